@@ -6,19 +6,20 @@ import {
   numberOf,
   type RunRecord,
 } from '@skep/contract';
+import { RandomStream, randomInt } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planStudy } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import { failedOutcome } from '../verdicts/reasons.ts';
 import { findingInWords, findingReport } from './finding-text.ts';
-import { Hunt, type HuntOptions } from './hunt.ts';
+import { Hunt, type HuntOptions, repeatsFor } from './hunt.ts';
 import { Roles } from './roles.ts';
 import { scenarioWith } from './scenario-text.ts';
 import { timelineInWords } from './symptoms.ts';
-import { faultsIn, lengthOf, Targets } from './targets.ts';
+import { faultsIn, lengthOf, Targets, type TimedFault } from './targets.ts';
 import { longFaults, timelineOf } from './timelines.ts';
-import type { Trial, TrialResult } from './trials.ts';
+import { isSearch, type Trial, type TrialResult } from './trials.ts';
 
 const studyOf = (text: string) => planStudy(text, { seed: '1', runner: 'process', version: '' });
 const programs = (hunt = '', more = '', count = 3) => `# My test
@@ -254,6 +255,8 @@ describe('a hunt', () => {
   interface Options extends Partial<HuntOptions> {
     readonly jobs?: number;
     readonly hunt?: string;
+    /** The number of nodes that get faults. */
+    readonly count?: number;
     /** The number of runs that the budget allows. */
     readonly affordable?: number;
     /** More fields of a run's result. */
@@ -265,9 +268,9 @@ describe('a hunt', () => {
   /** `subject` returns the failure of a run, if any. */
   async function hunted(
     subject: (trial: Trial) => ExpectationOutcome | ExpectationOutcome[] | false,
-    { jobs = 1, hunt: settings, affordable = Infinity, facts, takesMs, ...options }: Options = {},
+    { jobs = 1, hunt: settings, count, affordable = Infinity, facts, takesMs, ...options }: Options = {},
   ) {
-    const study = studyOf(programs(settings));
+    const study = studyOf(programs(settings, '', count));
     const trials: Trial[] = [];
     const runsBeforeAlarms: number[] = [];
     let started = 0;
@@ -301,7 +304,10 @@ describe('a hunt', () => {
     );
     await hunt.run();
     const words = hunt.findings.map(({ run }) => timelineInWords(run.timeline, hunt.targets));
-    return { ...hunt, trials, words, started, runsBeforeAlarms };
+    const smallest = hunt.findings.map(
+      (each) => each.smallest && timelineInWords(each.smallest, hunt.targets),
+    );
+    return { ...hunt, trials, words, smallest, started, runsBeforeAlarms };
   }
 
   it('stops after the first run if that fails', async () => {
@@ -341,10 +347,11 @@ describe('a hunt', () => {
   });
 
   it('shrinks the time of a fault, but not to the edge', async () => {
-    const { words, findings } = await hunted((trial) => has(trial, 'pause', 1, 12_000) && lost, {
+    const { words, smallest, findings } = await hunted((trial) => has(trial, 'pause', 1, 12_000) && lost, {
       hunt: ', faults: [pause]',
     });
-    expect(words).toEqual([expect.stringMatching(/^store-\d was paused at 2 s for 20 s$/)]);
+    expect(smallest).toEqual([expect.stringMatching(/^store-\d was paused at 2 s for 20 s$/)]);
+    expect(words).toEqual(['each node was paused in turn from 2 s for 20 s']);
     expect(findings[0]).toMatchObject({
       reruns: { failed: 5, failedOtherwise: 0, of: 5 },
       symptom: { text: 'client.lost was 3 on client-1 at 11 s, expected at most 0 at all times' },
@@ -365,8 +372,8 @@ describe('a hunt', () => {
   it('shrinks the actions of the user like faults', async () => {
     const subject = (trial: Trial) =>
       has(trial, 'crash') && trial.timeline.some((each) => 'action' in each && each.action === 0) && lost;
-    const { words } = await hunted(subject, { hunt: ACTIONS });
-    expect(words[0]!.split(', and ').sort()).toEqual([
+    const { smallest } = await hunted(subject, { hunt: ACTIONS });
+    expect(smallest[0]!.split(', and ').sort()).toEqual([
       expect.stringMatching(/^`.\/compact` ran at/),
       expect.stringMatching(/^store-\d was killed/),
     ]);
@@ -406,6 +413,66 @@ describe('a hunt', () => {
     expect(text.includes('nodes: { highest: store.isLeader }, from: [ store-1, store-2, store-3 ]')).toBe(
       tells,
     );
+  });
+
+  /** Only a fault on the primary loses a write, and each run has another primary. */
+  describe.each([
+    { count: 3, kind: 'crash', tells: true },
+    { count: 3, kind: 'crash', tells: false },
+    { count: 5, kind: 'crash', tells: true },
+    { count: 5, kind: 'crash', tells: false },
+    { count: 3, kind: 'partition', tells: true },
+    { count: 5, kind: 'pause', tells: false },
+  ])('with $count nodes, the fault $kind, and a known role: $tells', ({ count, kind, tells }) => {
+    const slots = Array.from({ length: count }, (_, at) => `store-${at + 1}`);
+    const hitOf = ({ timeline }: Pick<Trial, 'timeline'>, primary: string) =>
+      faultsIn(timeline).find(({ fault, role }) => role !== undefined || fault.nodes.includes(primary));
+
+    /** With `beginsWithMajority`, the faults of the search do no harm until one of them hits just a majority. */
+    function huntStore(seed: string, beginsWithMajority: boolean) {
+      const random = new RandomStream(seed, 'primary');
+      let primary = '';
+      const facts = () => {
+        primary = slots[randomInt(random, count)]!;
+        const roles = new Roles();
+        const metrics = { isPrimary: 1 };
+        if (tells) roles.add({ atMs: 0, slot: primary, generation: 1, state: '', torrents: [], metrics });
+        return { roles };
+      };
+      const subject = (trial: Trial) => {
+        const isMajority = ({ fault }: TimedFault) => fault.nodes.length === (count + 1) / 2;
+        const timeline =
+          beginsWithMajority && isSearch(trial)
+            ? faultsIn(trial.timeline).filter(isMajority)
+            : trial.timeline;
+        const hit = hitOf({ timeline }, primary);
+        return hit !== undefined && { ...lost, violation: { atMs: hit.atMs + 500, slot: primary } };
+      };
+      return hunted(subject, { seed, count, facts, hunt: `, faults: [${kind}], longest: 1s` });
+    }
+
+    it('saves a timeline that fails for every primary', { tags: ['slow'] }, async () => {
+      const lucky: string[] = [];
+      for (let seed = 1; seed <= 200; seed++) {
+        const { findings, words } = await huntStore(String(seed), seed % 2 === 0);
+        const { run } = findings[0]!;
+        if (!slots.every((primary) => hitOf(run, primary))) lucky.push(`seed ${seed}: ${words[0]}`);
+        if (tells) expect(words[0], `seed ${seed}`).toMatch(/^the node with store.isPrimary /);
+      }
+      expect(lucky).toEqual([]);
+    });
+  });
+
+  it('keeps the named node if the other forms do not fail, and asks for repeats if a rerun passed', async () => {
+    let reruns = 0;
+    const { words, findings } = await hunted((trial) => {
+      const isAlone = trial.timeline.length === 1 && !has(trial, 'crash', 2);
+      if (trial.phase === 'confirm') return isAlone && ++reruns !== 2 && lost;
+      return has(trial, 'crash') && (trial.phase !== 'shrink' || isAlone) && lost;
+    });
+    expect(words).toEqual([expect.stringMatching(/^store-\d was killed/)]);
+    expect(findings[0]!.reruns).toMatchObject({ failed: 4, of: 5 });
+    expect(repeatsFor(findings[0]!)).toBe(6);
   });
 
   it('goes back to a larger timeline if the smallest rarely fails', async () => {
@@ -495,7 +562,7 @@ describe('a hunt', () => {
     const { words, findings } = await hunted((trial) =>
       trial.phase === 'control' ? crashOf('store-1') : has(trial, 'crash') && lost,
     );
-    expect(words).toEqual([expect.stringMatching(/^store-\d was killed/), 'no faults']);
+    expect(words).toEqual([expect.stringMatching(/^each node was killed/), 'no faults']);
     expect(findings.map(({ reruns }) => reruns?.failed)).toEqual([5, undefined]);
   });
 
@@ -622,7 +689,7 @@ describe('a hunt', () => {
   it('reports the crash of a client as a finding, and says that it is the client', async () => {
     const { findings } = await hunted((trial) => has(trial, 'pause') && crashOf('client-1'));
     expect(findings).toMatchObject([
-      { run: { timeline: [{}] }, symptom: { text: expect.stringContaining('is a client') } },
+      { smallest: [{}], symptom: { text: expect.stringContaining('is a client') } },
     ]);
   });
 

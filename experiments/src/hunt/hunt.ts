@@ -1,5 +1,5 @@
 /** Searches for faults that break a scenario, shrinks them and confirms the result. It performs no I/O itself. */
-import { type Step, stepsFrom } from './shrink.ts';
+import { formsWithoutLuck, type Step, stepsFrom } from './shrink.ts';
 import { type Symptom, symptomsOf } from './symptoms.ts';
 import { type HuntPlan, Targets } from './targets.ts';
 import { baselineTimeline, timelineOf } from './timelines.ts';
@@ -25,6 +25,8 @@ export interface Finding extends Alarm {
   symptom: Symptom;
   /** The repeats of that run so far. The runs that selected its timeline do not count. */
   reruns?: Reruns | undefined;
+  /** The smallest timeline that has failed. That of `run` may be larger, so that it needs no luck. */
+  smallest?: Trial['timeline'];
   /** A run as long as the first failing one, but without faults. */
   control?: TrialResult | undefined;
   /** The number of runs of the search that showed it, and at least 1. */
@@ -71,6 +73,8 @@ const MAX_SHRINK_MS = 3 * 60_000;
 const RERUNS = 5;
 /** A finding may pass this many of its reruns. After one more, the hunt looks for a better timeline. */
 const MAX_MISSES = 1;
+/** The accepted chance that the command of a finding passes although the bug is still there. */
+const LUCKY_PASS = 0.001;
 /** A timeline that may have failed by luck must fail this many more times in a row. */
 const PROOFS = 2;
 /** The tries of an alarm that is in doubt. */
@@ -89,6 +93,17 @@ const failuresIn = ({ failed, failedOtherwise }: Reruns) => (failed === 0 ? 0 : 
 /** Whether most reruns of a finding have failed. */
 export const repeats = ({ reruns }: Finding): boolean =>
   reruns !== undefined && failuresIn(reruns) > reruns.of / 2;
+
+/** The reruns that did not fail at all. */
+export const passesIn = ({ failed, failedOtherwise, of }: Reruns): number => of - failed - failedOtherwise;
+
+/** How many runs of a finding's scenario make it unlikely that they all pass while the bug is still there. */
+export function repeatsFor({ reruns }: Finding): number {
+  if (reruns === undefined || passesIn(reruns) === 0) return 1;
+  // A few reruns are weak evidence. So this adds one pass and one failure to them (Laplace's rule of succession).
+  const chanceToPass = (passesIn(reruns) + 1) / (reruns.of + 2);
+  return Math.ceil(Math.log(LUCKY_PASS) / Math.log(chanceToPass));
+}
 
 const hasFailed = ({ record }: TrialResult) => record.verdict === 'failed';
 
@@ -273,7 +288,9 @@ export class Hunt {
   #offer(finding: Finding, run: TrialResult, reruns?: Reruns): void {
     if (finding.reruns !== undefined && finding.run !== run) {
       if (reruns === undefined) return;
-      const lead = failuresIn(reruns) - failuresIn(finding.reruns) || reruns.of - finding.reruns.of;
+      const before = finding.reruns;
+      const lead =
+        failuresIn(reruns) - failuresIn(before) || reruns.failed - before.failed || reruns.of - before.of;
       if (lead <= 0) return;
     }
     Object.assign(finding, { run, symptom: this.#shows(run, finding.symptom), reruns });
@@ -335,23 +352,46 @@ export class Hunt {
     return (await this.#trials.run(proofs, { endsAtOnce: (result) => !hasFailed(result) })) === undefined;
   }
 
-  /** Repeats the smallest timeline. As soon as that proves unreliable, tries the one before it, and then the first. */
+  /**
+   * Repeats the smallest timeline. As soon as that proves unreliable, tries the one before it, and then the first. The
+   * forms that need no luck come before all these, so they win a tie.
+   */
   async #confirm(finding: Finding, failing: readonly TrialResult[]): Promise<void> {
+    const { timeline: smallest } = failing[0]!;
+    finding.smallest = smallest;
+    for (const timeline of this.#options.isRepeatable ? [] : formsWithoutLuck(this.targets, smallest)) {
+      const reruns = await this.#repeat(finding, { timeline }, true);
+      if (failuresIn(reruns) === RERUNS) return;
+    }
     const first = failing.at(-1)!;
     for (const run of new Set([...failing.slice(0, 2), first])) {
-      const reruns = { failed: 0, failedOtherwise: 0, of: 0 };
-      // Failing and passing runs take different times. Only a count in the order of their starts is fair at any moment.
-      const take = (result: TrialResult) => {
-        reruns.of += 1;
-        if (this.#shows(result, finding.symptom)) reruns.failed += 1;
-        else if (hasFailed(result)) reruns.failedOtherwise += 1;
-        this.#offer(finding, run, { ...reruns });
-        return run !== first && reruns.of - reruns.failed - reruns.failedOtherwise > MAX_MISSES;
-      };
-      await this.#trials.run(this.#trials.copies('confirm', run, this.#options.isRepeatable ? 1 : RERUNS), {
-        take,
-      });
+      const reruns = await this.#repeat(finding, run, run !== first);
       if (reruns.of - failuresIn(reruns) <= MAX_MISSES) return;
     }
+  }
+
+  /** Counts how often a timeline fails, and offers it to the finding. One that has never run must fail at once. */
+  async #repeat(
+    finding: Finding,
+    trial: TrialResult | Pick<Trial, 'timeline'>,
+    mayGiveUp: boolean,
+  ): Promise<Reruns> {
+    const reruns = { failed: 0, failedOtherwise: 0, of: 0 };
+    let run = 'record' in trial ? trial : undefined;
+    // Failing and passing runs take different times. Only a count in the order of their starts is fair at any moment.
+    const take = (result: TrialResult) => {
+      reruns.of += 1;
+      if (this.#shows(result, finding.symptom)) {
+        reruns.failed += 1;
+        run ??= result;
+      } else if (hasFailed(result)) reruns.failedOtherwise += 1;
+      if (run === undefined) return true;
+      this.#offer(finding, run, { ...reruns });
+      return mayGiveUp && passesIn(reruns) > MAX_MISSES;
+    };
+    await this.#trials.run(this.#trials.copies('confirm', trial, this.#options.isRepeatable ? 1 : RERUNS), {
+      take,
+    });
+    return reruns;
   }
 }

@@ -1,6 +1,6 @@
 /** The logic of `skep hunt`. */
 export { findingInWords, findingReport, formatNodeLine } from './finding-text.ts';
-export { type Alarm, type Finding, Hunt, type HuntPort, repeats } from './hunt.ts';
+export { type Alarm, type Finding, Hunt, type HuntPort, passesIn, repeats, repeatsFor } from './hunt.ts';
 export { Roles } from './roles.ts';
 export { scenarioWith } from './scenario-text.ts';
 export { crashKey, listed, symptomsOf, timelineInWords } from './symptoms.ts';

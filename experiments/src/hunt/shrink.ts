@@ -5,7 +5,7 @@
 import type { Fault } from '@skep/contract';
 import type { Roles } from './roles.ts';
 import { faultsIn, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
-import { FIRST_FAULT_MS, SHORT_FAULT_MS } from './timelines.ts';
+import { FIRST_FAULT_MS, inTurn, onOneNode, SHORT_FAULT_MS } from './timelines.ts';
 
 export interface Step {
   /** Names the change. A hunt tries each change only once. */
@@ -33,13 +33,16 @@ function* partsOf<T>(list: readonly T[]): Generator<T[]> {
 
 const keeping = (timeline: readonly Timed[]): Step => ({ id: JSON.stringify(timeline), timeline });
 
-/** A fault on one node becomes a fault on its role, because another node may have that role in the next run. */
-function withRole(targets: Targets, each: TimedFault, roles: Roles | undefined): TimedFault | undefined {
-  const { nodes, from } = each.fault as { nodes: string[]; from?: string[] };
-  const cutsSome = from !== undefined && from.length < targets.nodes.length - 1;
-  const isOneOfSeveral = nodes.length === 1 && targets.nodes.length > 1;
-  const role = isOneOfSeveral && !cutsSome && !each.role && roles?.of(nodes[0]!, each.atMs);
-  return role ? { ...each, role } : undefined;
+/**
+ * A fault becomes one on the role that one of its nodes had, because another node may have that role in the next run.
+ */
+function withRole(targets: Targets, each: TimedFault, roles: Roles | undefined): TimedFault[] {
+  if (each.role !== undefined || targets.nodes.length === 1) return [];
+  return each.fault.nodes.flatMap((slot) => {
+    const role = roles?.of(slot, each.atMs);
+    const fault = role === undefined ? undefined : onOneNode(targets, each.fault, slot);
+    return fault === undefined ? [] : { ...each, fault, role };
+  });
 }
 
 /** Timelines with only one fault, or with one fault on each node in turn. */
@@ -48,7 +51,7 @@ function* guesses(targets: Targets, { timeline, roles }: Failing, violationMs: n
     .filter(({ atMs }) => atMs <= violationMs)
     .reverse();
   const alone = (each: TimedFault) => keeping([{ ...each, turn: undefined }]);
-  for (const each of suspects.flatMap((each) => withRole(targets, each, roles) ?? []).slice(0, SUSPECTS))
+  for (const each of suspects.flatMap((each) => withRole(targets, each, roles)).slice(0, SUSPECTS))
     yield alone(each);
   // A fault on all nodes, or on each in turn, does not depend on the roles. So these are more reliable than the rest.
   const isForAll = ({ fault }: TimedFault) => fault.nodes.length === targets.nodes.length;
@@ -100,13 +103,40 @@ function* allSteps(targets: Targets, failing: Failing, violationMs: number): Gen
   }
 }
 
+/** The number of nodes that a timeline may hit. */
+function reachOf(targets: Targets, timeline: readonly Timed[]): number {
+  return new Set(faultsIn(timeline).flatMap(({ fault, role }) => (role ? targets.nodes : fault.nodes))).size;
+}
+
+/**
+ * Forms of a timeline that hit every node, the gentlest first. A timeline that names only some nodes may fail only in the
+ * runs in which one of them is the leader. As a test, it would then pass by luck.
+ */
+export function formsWithoutLuck(targets: Targets, timeline: readonly Timed[]): Timed[][] {
+  const faults = faultsIn(timeline);
+  // The scenario limits how many nodes may lose their disks.
+  const losesDisks = faults.some(({ fault }) => 'disk' in fault && fault.disk === 'lose');
+  if (faults.length === 0 || losesDisks || reachOf(targets, timeline) === targets.nodes.length) return [];
+  const onEach = timeline.length === 1 ? inTurn(targets, faults[0]!) : [];
+  // A partition needs nodes on both sides.
+  const onAll = faults.some(({ fault }) => 'from' in fault)
+    ? []
+    : timeline.map((each) =>
+        'fault' in each
+          ? { ...each, turn: undefined, fault: { ...each.fault, nodes: [...targets.nodes] } }
+          : each,
+      );
+  return [onEach, onAll].filter((form) => form.length > 0 && targets.allows(form));
+}
+
 /** `violationMs` is the time of the failure. No step is empty, because the control tries that. */
 export function stepsFrom(targets: Targets, failing: Failing, violationMs = Infinity): Step[] {
   const steps = new Map([...allSteps(targets, failing, violationMs)].map((step) => [step.id, step]));
   steps.delete(keeping(failing.timeline).id);
-  const reachOf = (timeline: readonly Timed[]) =>
-    new Set(faultsIn(timeline).flatMap(({ fault, role }) => (role ? targets.nodes : fault.nodes))).size;
   return [...steps.values()]
     .filter(({ timeline }) => timeline.length > 0 && targets.allows(timeline))
-    .map((step) => ({ ...step, needsLuck: reachOf(step.timeline) < reachOf(failing.timeline) }));
+    .map((step) => ({
+      ...step,
+      needsLuck: reachOf(targets, step.timeline) < reachOf(targets, failing.timeline),
+    }));
 }

@@ -145,6 +145,36 @@ function append(targets: Targets, timeline: Timed[], wanted: Timed): boolean {
   return atMs < Infinity;
 }
 
+/** The same fault for one node alone. Undefined for a cut that spares some nodes, because another node has other sides. */
+export function onOneNode(targets: Targets, fault: Fault, slot: string): Fault | undefined {
+  const others = (slots: readonly string[]) => slots.filter((each) => each !== slot);
+  // This is how `faultOf` cuts all nodes off from each other.
+  if (fault.kind === 'degrade' && fault.lossRate === 1)
+    return Fault.parse({ kind: 'partition', nodes: [slot], from: others(targets.nodes), forMs: fault.forMs });
+  if (fault.kind !== 'partition') return { ...fault, nodes: [slot] };
+  const sides = [...fault.nodes, ...fault.from!];
+  if (!targets.nodes.every((each) => sides.includes(each))) return undefined;
+  return {
+    ...fault,
+    nodes: [slot],
+    from: allNodes(targets.plan).filter((each) => others(sides).includes(each)),
+  };
+}
+
+/** A series with this fault on each node in turn. Empty if the fault does not allow that, or the nodes are too many. */
+export function inTurn(targets: Targets, { atMs: firstMs, kind, fault: original }: TimedFault): Timed[] {
+  if (targets.nodes.length > MAX_IN_TURN) return [];
+  const timeline: Timed[] = [];
+  let atMs = firstMs;
+  for (const [id, slot] of targets.nodes.entries()) {
+    const fault = onOneNode(targets, original, slot);
+    if (fault === undefined || !append(targets, timeline, { id, atMs, kind, fault, turn: 'pass 1' }))
+      return [];
+    atMs = targets.endOf(timeline.at(-1)!) + Math.min(GAP_MS, targets.plan.hunt.longestMs);
+  }
+  return timeline;
+}
+
 /** The run without faults has each of the user's actions once, to show that they work. */
 export function baselineTimeline(targets: Targets): Timed[] {
   const timeline: Timed[] = [];
@@ -183,7 +213,7 @@ function seriesOf(targets: Targets, seed: string, number: number): Timed[] {
   const pool = shuffle(random, [...(variant.losing ?? targets.nodes)]);
   const takesRoles = pool.length > MAX_IN_TURN && variant.kind !== 'partial' && !variant.losing;
   const roles = takesRoles ? targets.roles : [];
-  const inTurn = (variant.kind === 'partition' ? [false, true] : [side === 1]).flatMap((isolates, pass) =>
+  const singles = (variant.kind === 'partition' ? [false, true] : [side === 1]).flatMap((isolates, pass) =>
     pool.slice(0, MAX_IN_TURN).map((slot, at) => ({
       ...entryFor({ scope: 'one', slot, isolates }),
       role: roles[at],
@@ -191,7 +221,7 @@ function seriesOf(targets: Targets, seed: string, number: number): Timed[] {
     })),
   );
   const wide = (['majority', 'all'] as const).map((scope) => entryFor({ scope }));
-  const entries = beginsWithAll ? [...wide.toReversed(), ...inTurn] : [...inTurn, ...wide];
+  const entries = beginsWithAll ? [...wide.toReversed(), ...singles] : [...singles, ...wide];
   if (number === MIXED_SERIES) {
     const tried = round.slice(0, number + 1).map((each) => each.variant);
     for (const other of variants.filter((each) => !tried.includes(each)))

@@ -50,6 +50,12 @@ export const namespaceNeeds: readonly { name: string; script: string; remedy(): 
     }),
   },
   {
+    // See `accessTo` in ../namespaces/holder.ts. With BusyBox's, programs would stay outside their PID namespace.
+    name: 'a `timeout` that runs its command as a child',
+    script: `${TOOLS_PATH}; timeout 0 sh -c "[ \\$PPID != $$ ]" || exit`,
+    remedy: () => installing('coreutils'),
+  },
+  {
     name: 'the kernel modules for shaping',
     script: `${TOOLS_PATH}; ${UNSHARE} sh -ec 'ip link add type veth; ip link add type bridge; nft add table ip t
       tc qdisc add dev lo root tbf rate 1mbit burst 16k latency 1ms'`,

@@ -22,10 +22,13 @@ import {
   kindsOf,
   listed,
   type NodeLine,
+  passesIn,
   repeats,
+  repeatsFor,
   scenarioWith,
   symptomsOf,
   type TrialResult,
+  timelineInWords,
   type UsualLines,
 } from '@skep/experiments/hunt';
 import { recordFinding } from '@skep/experiments/node';
@@ -98,8 +101,10 @@ export class HuntReport {
       if (!existsSync(path)) this.#files.set(finding, path);
     }
     const path = this.#files.get(finding)!;
-    const command = this.#command(basename(path));
-    const header = `# ${this.#sentence(finding)}\n# ${command}\n`;
+    const command = this.#command(finding, basename(path));
+    const header = [this.#sentence(finding), ...luckWarning(finding), command]
+      .map((line) => `# ${line}\n`)
+      .join('');
     const bugReport = join(run.bundle!, BUG_REPORT);
     saving(() => {
       recordFinding(run.bundle!, this.#sentence(finding));
@@ -150,7 +155,7 @@ export class HuntReport {
     const found = findings.map((finding) => {
       const file = this.#files.get(finding)!;
       const { foundInRun, alarms, reruns, run } = finding;
-      const command = this.#command(relative('', file));
+      const command = this.#command(finding, relative('', file));
       const { bundle, wasOverloaded } = run;
       const timeline = run.timeline.map(({ id: _, ...entry }) => entry);
       return {
@@ -189,6 +194,8 @@ export class HuntReport {
         problem: problemOf('failed'),
         lines: [
           summary,
+          ...this.#smallestFault(findings[index]!),
+          ...luckWarning(findings[index]!).map((line) => `  ! ${line}`),
           `  scenario      ${file}`,
           `  run it        ${command}`,
           `  bug report    ${bugReport}`,
@@ -239,6 +246,11 @@ export class HuntReport {
     if (junit) saving(() => writeJunit(junit, 'skep hunt', cases));
   }
 
+  #smallestFault({ smallest, run }: Finding): string[] {
+    if (smallest === undefined || smallest === run.timeline) return [];
+    return [`  smallest      It also failed after ${timelineInWords(smallest, this.#hunt.targets)}.`];
+  }
+
   #showFindings(): void {
     this.#source.watch.setFindings(this.#hunt.findings.map((finding) => this.#sentence(finding)));
   }
@@ -247,9 +259,10 @@ export class HuntReport {
     return printable(findingInWords(finding, this.#hunt.targets));
   }
 
-  #command(file: string): string {
+  #command(finding: Finding, file: string): string {
     const { runner, flags } = this.#source;
     const options = [...(flags.image ? ['--image', flags.image] : []), ...placeOptions(flags)];
+    if (repeatsFor(finding) > 1) options.push('--repeats', String(repeatsFor(finding)));
     return shellCommand(['skep', 'run', file, '--runner', runner, ...options]);
   }
 
@@ -302,6 +315,13 @@ export class HuntReport {
       ...advice,
     ];
   }
+}
+
+function luckWarning({ reruns }: Finding): string[] {
+  if (reruns === undefined || passesIn(reruns) === 0) return [];
+  return [
+    `This scenario did not fail in ${passesIn(reruns)} of ${countOf(reruns.of, 'rerun')}, so one pass does not show that the bug is fixed. Use --repeats.`,
+  ];
 }
 
 function doubtInWords({ run, symptom, runsAlone }: Hunt['doubts'][number]): string {
