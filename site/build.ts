@@ -1,5 +1,5 @@
 /**
- * `npm run site` writes the docs, the library's API reference and the playground to site/dist.
+ * `npm run site` writes the docs, the API reference of the libraries and the playground to site/dist.
  *
  * SITE_BASE is the site's path on its server, such as /skep/. In GitHub Actions, links to source files lead to the
  * commit that is being built. Elsewhere, set GITHUB_REPOSITORY to OWNER/NAME, or those links become plain text.
@@ -23,6 +23,9 @@ function copyPages(): void {
 
 async function writeApiReference(): Promise<void> {
   const stable = readFileSync(join(root, 'p2p-core/public-names.txt'), 'utf8').match(/^@.*/gm)!;
+  // The folder of each entry point, and the name by which a user imports it.
+  const folders = new Map(stable.map((name) => [name.replace('@skep/p2p-core', 'p2p-core/src'), name]));
+  folders.set('infra/lib', '@skep/infra');
   const layout: PluginOptions = {
     entryFileName: 'index',
     hidePageHeader: true,
@@ -39,7 +42,7 @@ async function writeApiReference(): Promise<void> {
   const typedoc = await Application.bootstrapWithPlugins({
     ...layout,
     name: 'Library API',
-    entryPoints: stable.map((name) => join(root, name.replace('@skep/p2p-core', 'p2p-core/src'), 'index.ts')),
+    entryPoints: [...folders.keys()].map((folder) => join(root, folder, 'index.ts')),
     tsconfig: join(import.meta.dirname, 'tsconfig.json'),
     plugin: ['typedoc-plugin-markdown'],
     router: 'module',
@@ -48,13 +51,16 @@ async function writeApiReference(): Promise<void> {
     disableSources: true,
     // `npm run check` checks the types, with a newer TypeScript than TypeDoc supports.
     skipErrorChecking: true,
-    validation: { notExported: false },
+    validation: { notExported: false, notDocumented: true },
+    requiredToBeDocumented: ['Class', 'Interface', 'Function', 'TypeAlias', 'Variable'],
+    // The constructs inherit many members from the CDK.
+    excludeExternals: true,
   });
   const project = await typedoc.convert();
   if (project === undefined) throw new Error('TypeDoc failed. See its messages above.');
-  // Name each module as a user imports it.
-  for (const module of project.children!)
-    module.name = join('@skep/p2p-core', module.name.replace(/^index$/, ''));
+  for (const module of project.children!) module.name = folders.get(module.name)!;
+  typedoc.validate(project);
+  if (typedoc.logger.hasWarnings()) throw new Error('The API reference has gaps. See the warnings above.');
   await typedoc.generateOutputs(project);
 }
 

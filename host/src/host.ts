@@ -17,6 +17,11 @@ import type { Uplink } from './uplink.ts';
 
 export type { Database, Databases, SqlRow, SqlStatement, SqlValue } from './sql.ts';
 
+/**
+ * The outside world of a node: its clock, random numbers, network and disk. Protocol code uses nothing else, so
+ * the same code runs on a real computer and in the simulator. `createNodeHost` returns the real one. Times are in
+ * milliseconds, and sizes in bytes. A failed operation reports a `HostError`.
+ */
 export interface Host {
   readonly clock: Clock;
   readonly random: Random;
@@ -28,6 +33,7 @@ export interface Host {
   readonly compute: Compute;
 }
 
+/** The reason of a `HostError`. The codes are the same on each operating system, and in the simulator. */
 export type HostErrorCode =
   | 'refused'
   | 'timeout'
@@ -61,6 +67,7 @@ export class HostError extends Error {
 
 // ---------------------------------------------------------------- time and randomness
 
+/** The time and the timers of a `Host`. In the simulator, the time is virtual. */
 export interface Clock {
   /** Monotonic milliseconds since an arbitrary origin. Unaffected by changes to the system clock. */
   now(): number;
@@ -70,11 +77,13 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void): Timer;
 }
 
+/** A callback that a `Clock` will call later. */
 export interface Timer {
   /** Prevents the callback from running. Safe to call twice, or after the timer has fired. */
   cancel(): void;
 }
 
+/** The random numbers of a `Host`. In the simulator, the same seed gives the same numbers. */
 export interface Random {
   /** Returns random bytes: cryptographically strong on a NodeHost, seeded on a SimHost. */
   bytes(length: number): Uint8Array;
@@ -90,6 +99,7 @@ export interface Address {
   readonly port: number;
 }
 
+/** Settings for one outgoing TCP connection. */
 export interface ConnectOptions {
   readonly timeoutMs?: number;
   /**
@@ -99,6 +109,7 @@ export interface ConnectOptions {
   readonly localHost?: string;
 }
 
+/** The TCP and UDP sockets of a `Host`, and its lookup of names. */
 export interface Network extends Partial<Uplink> {
   /** Starts connecting and returns immediately. Calls `onOpen` on success and `onClose` on failure. */
   connectTcp(remote: Address, handler: TcpHandler, options?: ConnectOptions): TcpConnection;
@@ -122,14 +133,17 @@ export interface Network extends Partial<Uplink> {
   resolve(name: string): Promise<readonly string[]>;
 }
 
+/** A port that accepts TCP connections. */
 export interface TcpListener {
   readonly local: Address;
   /** Stops accepting connections. Existing connections stay open. */
   close(): Promise<void>;
 }
 
+/** Receives one datagram, with the address of its sender. */
 export type UdpHandler = (message: Uint8Array, from: Address) => void;
 
+/** A bound UDP port. */
 export interface UdpSocket {
   readonly local: Address;
   /** Sends a copy of `message`. Delivery is not guaranteed, and errors are not reported. */
@@ -162,6 +176,7 @@ export interface TcpHandler {
   onClose(error?: HostError): void;
 }
 
+/** One end of a TCP connection. Its `TcpHandler` receives the incoming data. */
 export interface TcpConnection {
   readonly remote: Address;
   readonly local: Address;
@@ -198,6 +213,7 @@ export interface TcpConnection {
   destroy(error?: HostError): void;
 }
 
+/** A part of a torrent's content to send. `offset` and `length` are in bytes, within the whole `Content`. */
 export interface OutgoingBlock {
   /** Message header to send before the block. The Host takes ownership of it. */
   readonly header: Uint8Array;
@@ -207,6 +223,7 @@ export interface OutgoingBlock {
 
 // ---------------------------------------------------------------- HTTP
 
+/** The HTTP client and server of a `Host`. */
 export interface Http {
   /**
    * Sends one request and decompresses its response. Ignores credentials in the URL, and returns a redirect as
@@ -233,6 +250,7 @@ export interface PlainResponse {
   readonly body: ReadableStream<Uint8Array> | null;
 }
 
+/** Settings for one HTTP request. */
 export interface HttpInit {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -250,6 +268,7 @@ export interface HttpInit {
   readonly checkAddress?: (ip: string) => void;
 }
 
+/** Settings for an HTTP server. */
 export interface HttpServerOptions {
   /** Serves HTTPS only. @default plain HTTP */
   readonly tls?: ServerIdentity;
@@ -269,6 +288,7 @@ export interface ServerIdentity {
  */
 export type HttpHandler = (request: Request, remote: Address) => Response | Promise<Response>;
 
+/** A running HTTP server. */
 export interface HttpServer {
   readonly local: Address;
   /** Stops listening and closes all connections, including streams and pending requests. */
@@ -324,16 +344,19 @@ export interface Files {
  */
 export type NameRules = 'linux' | 'macos' | 'windows';
 
+/** An exclusive lock on a file, which lasts until `release`. */
 export interface FileLock {
   release(): Promise<void>;
 }
 
+/** One entry of a directory. */
 export interface FileEntry {
   /** Names and paths encode invalid UTF-8 bytes as lone surrogates (see `decodeFileName`). */
   readonly name: string;
   readonly kind: 'file' | 'directory' | 'link' | 'other';
 }
 
+/** The kind, size and time of a file. */
 export interface FileStat {
   readonly kind: 'file' | 'directory' | 'other';
   readonly sizeBytes: number;
@@ -365,6 +388,7 @@ export interface Payload {
   fillPiece(piece: PieceBuffer, offset: number, bytes: Uint8Array): void;
 }
 
+/** The files of a torrent on disk, in the order in which they form its `Content`. */
 export interface ContentLayout {
   /** The directory that contains all files. The Host never opens a file outside it. */
   readonly root: string;
@@ -375,6 +399,7 @@ export interface ContentLayout {
   readonly readOnly?: boolean;
 }
 
+/** One file of a `ContentLayout`. Its `length` is in bytes. */
 export interface ContentFile {
   /** Sanitised, '/'-separated path relative to the root. Paths that escape it fail with `unsafe-path`. */
   readonly path: string;
@@ -388,6 +413,7 @@ export interface ContentFile {
 /** The bytes of a file that `storePiece` must not change: `all` bytes, or only the non-zero `data`. */
 export type Protection = 'all' | 'data';
 
+/** Settings for `Content.createFiles`. */
 export interface CreateOptions {
   /** Layout indexes of the files to skip. @default none */
   readonly except?: ReadonlySet<number>;
@@ -398,6 +424,7 @@ export interface CreateOptions {
   readonly onCreated?: (created: ReadonlySet<number>) => Promise<void>;
 }
 
+/** The files of a torrent as one sequence of bytes. Offsets and lengths refer to that sequence. */
 export interface Content {
   readonly length: number;
   /**
@@ -453,6 +480,7 @@ export interface Content {
   close(): Promise<void>;
 }
 
+/** Memory for one piece while it arrives. Its `length` is in bytes. Call `release` when you no longer need it. */
 export interface PieceBuffer {
   readonly length: number;
   release(): void;
@@ -460,10 +488,13 @@ export interface PieceBuffer {
 
 // ---------------------------------------------------------------- compute
 
+/** SHA-1 for torrents of version 1, and SHA-256 for those of version 2 (BEP 52). */
 export type HashAlgorithm = 'sha1' | 'sha256';
 
+/** The length of each algorithm's hash, in bytes. */
 export const digestBytes: Readonly<Record<HashAlgorithm, number>> = { sha1: 20, sha256: 32 };
 
+/** The hash functions of a `Host`. */
 export interface Compute {
   /** Hashes a small message synchronously. Use `Content` to hash payload. */
   hash(algorithm: HashAlgorithm, bytes: Uint8Array): Uint8Array;

@@ -6,6 +6,7 @@ export interface Databases {
   open(path: string): Promise<Database>;
 }
 
+/** An open SQLite database. */
 export interface Database {
   /** Runs a query on the main thread. It sees only writes that have reached the disk. Throws `io` or `damaged`. */
   read(sql: string, ...values: SqlValue[]): readonly SqlRow[];
@@ -15,7 +16,10 @@ export interface Database {
   close(): void;
 }
 
+/** A value in a column, or for a `?` parameter. */
 export type SqlValue = null | number | string | Uint8Array;
+
+/** One row of a result, by the names of its columns. */
 export type SqlRow = Readonly<Record<string, SqlValue>>;
 /** One statement, followed by the values of its `?` parameters. */
 export type SqlStatement = readonly [sql: string, ...values: SqlValue[]];

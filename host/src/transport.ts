@@ -23,6 +23,8 @@ import type {
  * A reliable, ordered stream with the guarantees of `TcpConnection`. Every TCP connection is a ByteStream.
  */
 export type ByteStream = Omit<TcpConnection, 'sendBlocks' | 'receivePayload'>;
+
+/** The callbacks that receive the data and the events of a `ByteStream`. */
 export type StreamHandler = Required<Omit<TcpHandler, 'onPayload' | 'onReadError'>>;
 
 /** Opens byte streams, with the guarantees of `connectTcp` and `listenTcp`. */

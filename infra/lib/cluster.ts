@@ -1,7 +1,3 @@
-/**
- * A complete deployment: network, image, Lambda functions, launch templates, control API and schedules. By
- * default it also starts a cluster on this infrastructure.
- */
 import * as contract from '@skep/contract';
 import { Aws, CfnOutput, Fn, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -39,6 +35,7 @@ export interface OptionNames {
   readonly unset: readonly string[];
 }
 
+/** Properties of a `Cluster`. All are optional. */
 export interface ClusterProps extends VolumeProps, AlertProps {
   /**
    * The cluster to start. Pass `false` to deploy only the infrastructure and create clusters later.
@@ -127,6 +124,25 @@ export interface ClusterProps extends VolumeProps, AlertProps {
   readonly domain?: DomainProps;
 }
 
+/**
+ * A complete deployment: network, image, Lambda functions, launch templates, control API and schedules. By
+ * default it also starts a cluster on this infrastructure, with one EC2 instance for each node.
+ *
+ * The constructor throws if a name or `expiresAt` is not valid, or if two properties contradict each other.
+ * Deleting the stack terminates the nodes, and deletes all data.
+ *
+ * @example
+ * // Three bootstrap nodes and 20 peers on Spot, which end after four hours.
+ * new Cluster(stack, 'Bees', {
+ *   cluster: { bootstrap: 3, peers: 20 },
+ *   spotRoles: ['peer'],
+ *   expiresAt: new Date(Date.now() + 4 * 3_600_000).toISOString(),
+ * });
+ *
+ * @example
+ * // Only the infrastructure. `skep run --runner aws` then creates a cluster for each run.
+ * new Cluster(stack, 'Lab', { cluster: false });
+ */
 export class Cluster extends Construct {
   readonly network: INetwork;
   /** Undefined with a prebuilt image. */

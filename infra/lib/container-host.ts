@@ -5,8 +5,10 @@
 import { Token } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 
+/** The processor of the instances. Skep builds its image for it. */
 export type Architecture = 'arm64' | 'x86_64';
 
+/** The kind of instance that runs Skep's container. */
 export interface ContainerHostProps {
   /** @default arm64 */
   readonly architecture?: Architecture;
@@ -69,6 +71,7 @@ export function checkInstanceType(instanceType: ec2.InstanceType, architecture: 
   }
 }
 
+/** The disk of each node: an EBS volume of type gp3. */
 export interface VolumeProps {
   /**
    * Size of each node's disk, from 30 GiB.

@@ -1,4 +1,3 @@
-/** A public load balancer for the control API, with the user's domain name and certificate. */
 import { type CustomResource, Duration, Validations } from 'aws-cdk-lib';
 import type * as autoscaling from 'aws-cdk-lib/aws-autoscaling';
 import * as acm from 'aws-cdk-lib/aws-certificatemanager';
@@ -13,6 +12,7 @@ import { acknowledgeWildcard } from './acknowledgements.ts';
 import { lifecycleResource } from './invocation.ts';
 import type { INetwork } from './network.ts';
 
+/** The public name of the control API, and the addresses that may reach it. */
 export interface DomainProps {
   /** Domain name, such as `swarm.example.org`. */
   readonly name: string;
@@ -40,6 +40,7 @@ export interface ControlLoadBalancerProps extends DomainProps {
   readonly expiresAt: string | undefined;
 }
 
+/** A public load balancer for the control API, with the user's domain name and certificate. */
 export class ControlLoadBalancer extends Construct {
   readonly loadBalancer: elbv2.ApplicationLoadBalancer;
   /** Names the load balancer. A new expiry time changes the name only if the load balancer is gone. */

@@ -1,8 +1,3 @@
-/**
- * Runs the control API on one instance in an Auto Scaling group, with a private DNS name, storage and an
- * event queue. The control API has no EC2 permissions: it invokes the `deploy` and `teardown` functions
- * instead.
- */
 import { type CustomResource, Duration, Stack, Validations } from 'aws-cdk-lib';
 import * as autoscaling from 'aws-cdk-lib/aws-autoscaling';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -22,6 +17,7 @@ import { grantInvoke, lifecycleResource } from './invocation.ts';
 import { MachineEvents } from './machine-events.ts';
 import { type INetwork, selectNodeSubnets } from './network.ts';
 
+/** Properties of a `ControlPlane`. */
 export interface ControlPlaneProps extends ContainerHostProps {
   readonly network: INetwork;
   /** The image to run, as `registry/repository@sha256:…`, and the repository that holds it, unless it is public. */
@@ -66,6 +62,16 @@ const PORT = 7700;
 const LOCAL_PORT = 7701;
 const LOG_STREAM = 'control-api';
 
+/**
+ * Runs the control API on one instance in an Auto Scaling group, with a private DNS name, storage and an
+ * event queue. The control API has no EC2 permissions: it invokes the `deploy` and `teardown` functions
+ * instead.
+ *
+ * @example
+ * // Let a role of your own read the token that gives full access to the control API.
+ * const { controlPlane } = new Cluster(stack, 'Bees');
+ * controlPlane.state.adminToken.grantRead(role);
+ */
 export class ControlPlane extends Construct {
   readonly state: ControlState;
   readonly events: MachineEvents;

@@ -1,4 +1,3 @@
-/** The deployment's storage: a table, two secrets and a bucket. All are deleted with the stack. */
 import { Duration, RemovalPolicy, Validations } from 'aws-cdk-lib';
 import * as dynamodb from 'aws-cdk-lib/aws-dynamodb';
 import * as iam from 'aws-cdk-lib/aws-iam';
@@ -10,6 +9,7 @@ import { acknowledgeWildcard } from './acknowledgements.ts';
 const SECRET_LENGTH = 64;
 const STUDY_KEYS = 'studies/*';
 
+/** The deployment's storage: a table, two secrets and a bucket. All are deleted with the stack. */
 export class ControlState extends Construct {
   readonly table: dynamodb.Table;
   /** Holds result bundles, and content that seeds download through presigned URLs. */

@@ -1,7 +1,3 @@
-/**
- * The deployment's Lambda functions, each with its own role. At first a role may only write
- * logs; wiring.ts and the other constructs grant further permissions.
- */
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join, parse } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -16,6 +12,7 @@ import { grantLogs } from './deployment-logs.ts';
 /** Each function's code is in lambdas/src/<name>/handler.ts. */
 export type FunctionName = 'build' | 'deploy' | 'run-tests' | 'teardown' | 'watchdog' | 'reap' | 'lifecycle';
 
+/** Properties of `Functions`. */
 export interface FunctionsProps {
   readonly logGroup: logs.ILogGroup;
   /**
@@ -44,6 +41,15 @@ const descriptions: Record<FunctionName, { readonly description: string; readonl
 
 const names = Object.keys(descriptions) as FunctionName[];
 
+/**
+ * The deployment's Lambda functions, each with its own role. At first a role may only write
+ * logs. `Cluster` and the other constructs grant further permissions.
+ *
+ * @example
+ * // Let a role of your own start the self-tests of a cluster.
+ * const { functions } = new Cluster(stack, 'Bees');
+ * functions.get('run-tests').grantInvoke(role);
+ */
 export class Functions extends Construct {
   readonly #functions: ReadonlyMap<FunctionName, lambda.Function>;
 

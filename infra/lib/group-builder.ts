@@ -1,7 +1,3 @@
-/**
- * An ECR repository and a CodeBuild project for the images of groups with `build`. A user's Dockerfile may get the
- * credentials of its build. So these builds share no role and no repository with the build of Skep's own image.
- */
 import { Duration, Stack } from 'aws-cdk-lib';
 import type * as codebuild from 'aws-cdk-lib/aws-codebuild';
 import type * as ecr from 'aws-cdk-lib/aws-ecr';
@@ -15,6 +11,7 @@ import { buildProject, grantBuild, imageRepository, readBuildSpec } from './buil
 import { type Architecture, DEFAULT_ARCHITECTURE } from './container-host.ts';
 import { grantLogs } from './deployment-logs.ts';
 
+/** Properties of a `GroupBuilder`. */
 export interface GroupBuilderProps {
   /** The bucket in which the control API stores packs. */
   readonly bucket: s3.IBucket;
@@ -32,6 +29,10 @@ const LOG_PREFIX = 'group-build';
 /** Applies to the wait in CodeBuild's queue, and again to the build. */
 const timeLimit = Duration.minutes(30);
 
+/**
+ * An ECR repository and a CodeBuild project for the images of groups with `build`. A user's Dockerfile may get the
+ * credentials of its build. So these builds share no role and no repository with the build of Skep's own image.
+ */
 export class GroupBuilder extends Construct {
   /** Its images do not expire, because a running cluster needs its image for each new machine. */
   readonly repository: ecr.Repository;

@@ -1,7 +1,3 @@
-/**
- * An ECR repository and a CodeBuild project for Skep's container image. The source is uploaded as a CDK
- * asset. This construct starts no builds: the `build` function does, with the permissions from `grantBuild`.
- */
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,6 +11,7 @@ import { Construct } from 'constructs';
 import { buildProject, grantBuild, imageRepository, readBuildSpec } from './build-project.ts';
 import { type Architecture, DEFAULT_ARCHITECTURE } from './container-host.ts';
 
+/** Properties of an `ImageBuilder`. */
 export interface ImageBuilderProps {
   /** Receives the build logs. */
   readonly logGroup: logs.ILogGroup;
@@ -48,6 +45,10 @@ const buildTimeout = Duration.minutes(14);
 const UNTAGGED_IMAGES_KEPT_DAYS = 1;
 const DEFAULT_KEPT_IMAGES = 20;
 
+/**
+ * An ECR repository and a CodeBuild project for Skep's container image. The source is uploaded as a CDK
+ * asset. This construct starts no builds: the `build` function does, with the permissions from `grantBuild`.
+ */
 export class ImageBuilder extends Construct {
   readonly repository: ecr.Repository;
   readonly project: codebuild.Project;

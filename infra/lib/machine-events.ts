@@ -1,8 +1,3 @@
-/**
- * A queue of EC2 events that notifies the control API within seconds when an instance stops or EC2 announces
- * a Spot interruption. The events have no tags, so the queue also receives those of unrelated instances.
- * The control API ignores them.
- */
 import { Duration, RemovalPolicy, Validations } from 'aws-cdk-lib';
 import * as events from 'aws-cdk-lib/aws-events';
 import * as targets from 'aws-cdk-lib/aws-events-targets';
@@ -16,6 +11,11 @@ import { Construct } from 'constructs';
 const retention = Duration.hours(1);
 const endingStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
 
+/**
+ * A queue of EC2 events that notifies the control API within seconds when an instance stops or EC2 announces
+ * a Spot interruption. The events have no tags, so the queue also receives those of unrelated instances.
+ * The control API ignores them.
+ */
 export class MachineEvents extends Construct {
   readonly queue: sqs.Queue;
 

@@ -1,7 +1,3 @@
-/**
- * One CloudWatch dashboard, three alarms and an optional budget. The watchdog Lambda reports the metrics each
- * minute, so they do not depend on the control API. It reports none after the deployment has expired.
- */
 import { Aws, Duration } from 'aws-cdk-lib';
 import * as budgets from 'aws-cdk-lib/aws-budgets';
 import * as cloudwatch from 'aws-cdk-lib/aws-cloudwatch';
@@ -12,6 +8,7 @@ import * as sns from 'aws-cdk-lib/aws-sns';
 import { EmailSubscription } from 'aws-cdk-lib/aws-sns-subscriptions';
 import { Construct } from 'constructs';
 
+/** Who is warned of failures and of costs. */
 export interface AlertProps {
   /**
    * Address that receives the alarms and the budget's warnings.
@@ -25,11 +22,18 @@ export interface AlertProps {
   readonly budgetUsd?: number | undefined;
 }
 
+/** Properties of `Monitoring`. */
 export interface MonitoringProps extends AlertProps {
   readonly deploymentName: string;
   readonly reap: lambda.IFunction;
 }
 
+/**
+ * One CloudWatch dashboard, three alarms and an optional budget. The watchdog Lambda reports the metrics each
+ * minute, so they do not depend on the control API. It reports none after the deployment has expired.
+ *
+ * The constructor throws if `budgetUsd` is set without `alertEmail`.
+ */
 export class Monitoring extends Construct {
   constructor(scope: Construct, id: string, props: MonitoringProps) {
     super(scope, id);

@@ -1,10 +1,3 @@
-/**
- * The deployment's network, with separate subnets for peers, for other nodes and for the control API. EC2 chooses
- * the addresses of peers. In a shared subnet, it could give away the address of a dead bootstrap node.
- *
- * A new VPC has no NAT gateway. Instances have public addresses, and their security groups block
- * inbound traffic from the internet. DynamoDB and S3 traffic uses gateway endpoints.
- */
 import { Annotations, Fn, Stack, Token, Validations } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { Construct } from 'constructs';
@@ -32,6 +25,7 @@ export interface INetwork {
   readonly controlSubnets: ec2.SubnetSelection;
 }
 
+/** Properties of a new `Network`. */
 export interface NetworkProps {
   /**
    * IPv4 range, /16 to /18.
@@ -45,6 +39,7 @@ export interface NetworkProps {
   readonly zones?: readonly string[];
 }
 
+/** The IDs of an existing VPC and its subnets, for `Network.fromAttributes`. */
 export interface NetworkAttributes {
   readonly vpcId: string;
   /** Subnets reserved for bootstrap and index nodes. They must reach ECR and the control API. */
@@ -64,6 +59,19 @@ const PEER_SUBNET_BITS = 20;
 const NODE_SUBNET_BITS = 22;
 const CONTROL_SUBNET_BITS = 26;
 
+/**
+ * The deployment's network, with separate subnets for peers, for other nodes and for the control API. EC2 chooses
+ * the addresses of peers. In a shared subnet, it could give away the address of a dead bootstrap node.
+ *
+ * A new VPC has no NAT gateway. Instances have public addresses, and their security groups block
+ * inbound traffic from the internet. DynamoDB and S3 traffic uses gateway endpoints.
+ *
+ * The constructor throws if `cidr` or `zones` is not valid.
+ *
+ * @example
+ * const network = new Network(stack, 'Network', { cidr: '10.90.0.0/16', zones: ['eu-central-1a'] });
+ * new Cluster(stack, 'Bees', { network });
+ */
 export class Network extends Construct implements INetwork {
   /** Imports an existing VPC by its IDs, without changing it. */
   static fromAttributes(scope: Construct, id: string, attributes: NetworkAttributes): INetwork {

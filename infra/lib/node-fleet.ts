@@ -1,7 +1,3 @@
-/**
- * The nodes' launch templates, security group and instance role. This construct launches nothing: the
- * `deploy` function does, with the permissions from `grantLaunch`.
- */
 import { Aws, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
@@ -13,8 +9,10 @@ import { instanceRole } from './instance-role.ts';
 import { grantImageLookup, grantLaunch, grantTerminate } from './machine-grants.ts';
 import { type INetwork, selectNodeSubnets } from './network.ts';
 
+/** The job of a node. Bootstrap nodes form the ring, index nodes answer searches, and peers run the experiment. */
 export type NodeRole = 'bootstrap' | 'index' | 'peer';
 
+/** Properties of a `NodeFleet`. `Cluster` sets them from its own. */
 export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
   readonly network: INetwork;
   /** Holds the image that instances may pull. A public image needs none. */
@@ -47,6 +45,18 @@ const RING_PORT = 6882;
 const FREEZER_PORT = 24;
 export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
 
+/**
+ * The nodes' launch templates, security group and instance role. This construct launches nothing: the
+ * `deploy` function does, with the permissions from `grantLaunch`.
+ *
+ * The constructor throws if the instance type does not match the architecture, or if `onDemandFallback` is set
+ * while peers do not use Spot.
+ *
+ * @example
+ * // Let the nodes of a cluster accept connections from your own server.
+ * const { fleet } = new Cluster(stack, 'Bees');
+ * fleet.securityGroup.addIngressRule(ec2.Peer.ipv4('10.83.200.4/32'), ec2.Port.tcp(8080));
+ */
 export class NodeFleet extends Construct {
   /** One template per role. The `deploy` function adds the subnet and the user data at launch. */
   readonly launchTemplates: ReadonlyMap<NodeRole, ec2.LaunchTemplate>;

@@ -1,9 +1,9 @@
-/** The app's stack: one `Cluster`, and warnings about risky settings. */
 import { Annotations, Stack, type StackProps } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
 import { Cluster, type ClusterProps } from './cluster.ts';
 import { Network, type NetworkAttributes } from './network.ts';
 
+/** Properties of a `SkepStack`. */
 export interface SkepStackProps extends StackProps, Omit<ClusterProps, 'network'> {
   /**
    * An existing VPC to deploy into.
@@ -12,6 +12,7 @@ export interface SkepStackProps extends StackProps, Omit<ClusterProps, 'network'
   readonly networkAttributes?: NetworkAttributes;
 }
 
+/** The app's stack: one `Cluster`, and warnings about risky settings. */
 export class SkepStack extends Stack {
   readonly cluster: Cluster;
 

@@ -1,13 +1,10 @@
-/**
- * Schedules two functions. The watchdog Lambda heals clusters while the control API is down, and `reap`
- * removes expired resources. EventBridge invokes them, so they run even if all instances have failed.
- */
 import { Duration } from 'aws-cdk-lib';
 import * as events from 'aws-cdk-lib/aws-events';
 import * as targets from 'aws-cdk-lib/aws-events-targets';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import { Construct } from 'constructs';
 
+/** Properties of a `Watchdog`: the two functions, and how often they run. */
 export interface WatchdogProps {
   readonly watchdog: lambda.IFunction;
   readonly reap: lambda.IFunction;
@@ -17,6 +14,10 @@ export interface WatchdogProps {
   readonly reapInterval?: Duration;
 }
 
+/**
+ * Schedules two functions. The watchdog Lambda heals clusters while the control API is down, and `reap`
+ * removes expired resources. EventBridge invokes them, so they run even if all instances have failed.
+ */
 export class Watchdog extends Construct {
   constructor(scope: Construct, id: string, props: WatchdogProps) {
     super(scope, id);

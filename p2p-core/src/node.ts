@@ -54,6 +54,7 @@ import type { Policies } from './torrent/torrent-options.ts';
 import { webSeedSource } from './torrent/web-seeds/web-seed-source.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
 
+/** The settings of a node, for `createNode`. Only `listen` is required. */
 export interface NodeOptions extends Policies {
   /** The address to listen on, for both TCP and UDP. `::` serves IPv4 and IPv6. Port 0 picks a free port. */
   readonly listen: Address;
@@ -92,6 +93,7 @@ export interface NodeOptions extends Policies {
   readonly addressGroupOf?: ((host: string) => string) | undefined;
 }
 
+/** How a node takes part in the DHT (BEP 5). It joins through the nodes in `bootstrap`. */
 export interface DhtChoice extends Pick<DhtOptions, 'watchLookup'> {
   readonly bootstrap: readonly Address[];
   /** Send queries, but do not respond to any (BEP 43). */
@@ -102,6 +104,7 @@ export interface DhtChoice extends Pick<DhtOptions, 'watchLookup'> {
   readonly nodesFile?: string;
 }
 
+/** A torrent for `Node.add`: where its description comes from, where its files are, and what to do with them. */
 export interface AddOptions {
   /** Set exactly one of `metainfo` and `magnet`. */
   readonly metainfo?: Metainfo;
@@ -138,6 +141,7 @@ export interface AddOptions {
   readonly downloadBytesPerSecond?: number;
 }
 
+/** A running BitTorrent node, from `createNode`. Its torrents share one port, one DHT and the rate limits. */
 export interface Node {
   /** The listen address, with the port that was actually bound. */
   readonly listen: Address;

@@ -29,6 +29,7 @@ import type { TcpContext } from './net/tcp.ts';
 
 export { isOffline } from './net/offline.ts';
 
+/** Settings for `createNodeHost`. */
 export interface NodeHostOptions {
   /**
    * Receives exceptions from callbacks. By default they become uncaught exceptions, which exit the process.
@@ -69,6 +70,7 @@ export interface NodeHostOptions {
   readonly memoryBytes?: number | undefined;
 }
 
+/** The `Host` of a real computer, from `createNodeHost`. */
 export interface NodeHost extends Host {
   /**
    * Serves HTTP at a Unix domain socket that only this user can connect to. Replaces any file at `path`.

@@ -28,6 +28,7 @@ import type { Metainfo } from './metainfo.ts';
 import { pieceHeight, treeOfLayer, withPieceLayers } from './piece-hashes.ts';
 import { safeComponent, safePaths } from './safe-paths.ts';
 
+/** Settings for a new torrent, for `createMetainfo`. Sizes are in bytes. */
 export interface CreateOptions {
   /** Defaults to the last component of the path. To seed, the content must be stored under this name. */
   readonly name?: string;

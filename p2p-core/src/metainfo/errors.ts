@@ -1,5 +1,6 @@
 /** Errors and warnings from parsing or creating torrents and magnet links. */
 
+/** The reason of a `MetainfoError`. Programs should branch on it, and show the error's message to the user. */
 export type MetainfoErrorCode =
   | 'empty'
   | 'truncated'

@@ -17,6 +17,7 @@ import { invalidInfo, listed } from './errors.ts';
 import { type LinkCandidate, resolveNames, type TorrentLink, validateLinks } from './links.ts';
 import { safeComponent, safePaths } from './safe-paths.ts';
 
+/** One file of a torrent. Sizes and offsets are in bytes. */
 export interface TorrentFile {
   /**
    * Sanitized, '/'-separated path relative to the content root. Starts with the torrent's name. The paths of

@@ -23,6 +23,7 @@ import type { TorrentLink } from './links.ts';
 /** A hybrid torrent describes its content in both ways, so that all clients can share it. */
 export type TorrentFormat = 'v1' | 'v2' | 'hybrid';
 
+/** The info dictionary of a torrent: its files, and the hashes of its pieces. The infohash identifies it. */
 export interface TorrentInfo {
   readonly format: TorrentFormat;
   /** The torrent's 20 bytes on the wire: the SHA-1 of `infoBytes`, or for `v2` the start of their SHA-256. */
@@ -59,6 +60,7 @@ export interface V2Hashes {
   readonly layers: ReadonlyMap<string, Uint8Array>;
 }
 
+/** The size of the largest info dictionary that Skep accepts, in bytes. */
 export const MAX_INFO_BYTES = 10_000_000;
 /** Each piece must fit in memory, and no client creates larger ones. */
 export const MAX_PIECE_LENGTH = 256 * 1024 * 1024;

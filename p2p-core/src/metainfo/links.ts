@@ -8,6 +8,7 @@ import { invalidInfo } from './errors.ts';
 /** Checking links among more folders would block the event loop for seconds. */
 const MAX_FOLDERS = 50_000;
 
+/** A symbolic link in a torrent (BEP 47). */
 export interface TorrentLink {
   /** Same format as `TorrentFile.path`. No file has the same path. */
   readonly path: string;

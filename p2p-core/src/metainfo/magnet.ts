@@ -9,6 +9,7 @@ import { wireHashOf } from './info.ts';
 import type { Metainfo } from './metainfo.ts';
 import { decodeTrackerUrl, MAX_WEB_SEEDS } from './tracker-url.ts';
 
+/** The parts of a magnet link (BEP 9). `parseMagnet` reads one, and `formatMagnet` writes one. */
 export interface Magnet {
   /** 20 bytes: the v1 infohash, or the start of the v2 infohash if the link has no other. */
   readonly infoHash: Uint8Array;

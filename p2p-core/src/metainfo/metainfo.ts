@@ -24,6 +24,11 @@ import { parseInfo, type TorrentInfo } from './info.ts';
 import { pieceLayersOf, withPieceLayers } from './piece-hashes.ts';
 import { decodeTrackerUrl, MAX_WEB_SEEDS } from './tracker-url.ts';
 
+/**
+ * The content of a .torrent file (BEP 3): the info dictionary, and the places where a node can find peers.
+ * `parseMetainfo` reads such a file, `createMetainfo` describes files on disk, and `encodeMetainfo` writes the
+ * file.
+ */
 export interface Metainfo {
   readonly info: TorrentInfo;
   /** Tiers of tracker URLs in order of priority (BEP 12). No tier is empty. */

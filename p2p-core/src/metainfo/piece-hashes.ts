@@ -18,6 +18,7 @@ import { MetainfoError } from './errors.ts';
 import { type HashedFile, keyOfBytes } from './file-tree.ts';
 import { pieceLengthAt, type TorrentInfo } from './info.ts';
 
+/** The hash that one piece must have. */
 export interface PieceHash {
   readonly algorithm: PieceAlgorithm;
   readonly digest: Uint8Array;

@@ -24,6 +24,7 @@ const SEND_MS = 20;
 /** `unneeded` means that the node does not listen on a private address behind a router. */
 export type PortMappingState = 'pending' | 'mapped' | 'failed' | 'unneeded';
 
+/** The result of asking the router to forward the node's port. */
 export interface PortMappingStatus {
   readonly state: PortMappingState;
   /** The port that the node announces: the external one once it is mapped. */

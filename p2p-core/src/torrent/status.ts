@@ -2,6 +2,10 @@
 import { HostError, type HostErrorCode } from '@skep/host';
 import type { StoredPieces } from './storage/stored-pieces.ts';
 
+/**
+ * The stage of a torrent. `checking` hashes the files on disk, and `metadata` fetches the description of a magnet
+ * link from peers. `downloading` becomes `seeding` once all selected files are verified.
+ */
 export type TorrentState = 'checking' | 'metadata' | 'downloading' | 'seeding' | 'stopped' | 'error';
 
 /** Why a connection failed. `protocol` means that the peer broke the protocol or has a different torrent. */
@@ -16,6 +20,7 @@ export interface ForeignFile {
   readonly matchingBytes: number;
 }
 
+/** The result of the last announce to one tracker. */
 export interface TrackerStatus {
   /** Scheme, host and port. The rest of a tracker's URL may hold a password. */
   readonly url: string;
@@ -32,6 +37,7 @@ export interface TrackerStatus {
   readonly message?: string;
 }
 
+/** The state of one web server that has the content (BEP 19). */
 export interface WebSeedStatus {
   /** Scheme, host and port. */
   readonly url: string;
@@ -41,6 +47,7 @@ export interface WebSeedStatus {
   readonly message?: string;
 }
 
+/** The progress, peers and problems of a torrent at one moment. */
 export interface TorrentStatus {
   /** Lower-case hex. */
   readonly infoHash: string;
@@ -88,6 +95,10 @@ export interface TorrentStatus {
   readonly webSeeds: readonly WebSeedStatus[];
 }
 
+/**
+ * A problem with a torrent. Callers branch on `code`, such as `bad-options` or `exists`; `message` is for the
+ * user.
+ */
 export class TorrentError extends Error {
   readonly code: string;
   constructor(code: string, message: string) {

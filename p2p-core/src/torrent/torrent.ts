@@ -1,11 +1,3 @@
-/**
- * One torrent of a node. `Swarm` holds its peers, `ExtensionRouter` runs its wire extensions, `LocalContent`
- * manages its files, and `Transfer` downloads and uploads.
- *
- * States: checking → (metadata → checking →) downloading → seeding → stopped. A failure leads to `error`, and
- * `resume` recovers from it.
- */
-
 import type { Address, HostError } from '@skep/host';
 import { TokenBucket } from '@skep/host/timing';
 import type { TorrentInfo } from '../metainfo/index.ts';
@@ -34,6 +26,16 @@ import { defaultBlockPolicy } from './upload/block-policy.ts';
 import { defaultChokePolicy } from './upload/choke-policy.ts';
 import { type Condition, Waiters } from './waiters.ts';
 
+/**
+ * One torrent of a node, from `Node.add`. Read its progress with `status`, or wait for a state with `waitFor`.
+ *
+ * States: checking → (metadata → checking →) downloading → seeding → stopped. A failure leads to `error`, and
+ * `resume` recovers from it.
+ *
+ * @privateRemarks
+ * `Swarm` holds its peers, `ExtensionRouter` runs its wire extensions, `LocalContent` manages its files, and
+ * `Transfer` downloads and uploads.
+ */
 export class Torrent implements PeerSwarm {
   readonly infoHash: Uint8Array;
   readonly extensions: ExtensionRouter;

@@ -9,6 +9,7 @@ const THIS_COMPUTER = 0;
 const LOCAL_NETWORK = 1;
 const INTERNET = 2;
 
+/** Settings for one request of `webFetch`. */
 export interface WebInit
   extends Pick<HttpInit, 'headers' | 'signal' | 'timeoutMs' | 'isFromOutgoingHost' | 'family'> {
   /** The user chose the URL, so it may have a query even if it is local. @default false */

@@ -27,6 +27,7 @@ export type EncodableValue =
   | ReadonlyMap<string, EncodableValue | undefined>
   | { readonly [key: string]: EncodableValue | undefined };
 
+/** The reason of a `BencodeError`. */
 export type BencodeErrorCode =
   | 'truncated'
   | 'syntax'
@@ -50,6 +51,7 @@ export class BencodeError extends Error {
   }
 }
 
+/** Limits that keep a hostile input from using much memory. Decoding throws `BencodeError` above them. */
 export interface DecodeLimits {
   /** Max nesting depth of lists and dictionaries. @default 100 */
   readonly maxDepth?: number;
@@ -66,11 +68,15 @@ export interface DecodeLimits {
   readonly tolerant?: boolean;
 }
 
+/** Offsets into the input, from `start` up to but not including `end`. */
 export interface ByteRange {
   readonly start: number;
   readonly end: number;
 }
 
+/**
+ * A decoded value, with its place in the input. An infohash covers the original bytes, so callers need that place.
+ */
 export interface DecodedBencode {
   readonly value: BencodeValue;
   /** Number of bytes consumed. */
@@ -402,18 +408,22 @@ function keyForEncoder(key: string): string | Uint8Array {
 
 // Typed readers. Each returns undefined if the value has a different type.
 
+/** Returns the value if it is a dictionary, and otherwise undefined. */
 export function dictOf(value: BencodeValue | undefined): BencodeDict | undefined {
   return value instanceof Map ? value : undefined;
 }
 
+/** Returns the value if it is a list, and otherwise undefined. */
 export function listOf(value: BencodeValue | undefined): BencodeValue[] | undefined {
   return Array.isArray(value) ? value : undefined;
 }
 
+/** Returns the value if it is a byte string, and otherwise undefined. */
 export function bytesOf(value: BencodeValue | undefined): Uint8Array | undefined {
   return value instanceof Uint8Array ? value : undefined;
 }
 
+/** Returns the value if it is an integer that a `number` holds exactly, and otherwise undefined. */
 export function integerOf(value: BencodeValue | undefined): number | undefined {
   return Number.isSafeInteger(value) ? (value as number) : undefined;
 }

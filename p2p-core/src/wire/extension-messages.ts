@@ -2,6 +2,7 @@
 import type { BencodeDict, BencodeValue } from './bencode.ts';
 import { decodeBencode, dictOf, encodeBencode, integerOf, textOf } from './bencode.ts';
 
+/** The message in which a peer lists its extensions (BEP 10). */
 export interface ExtensionHandshake {
   /** The message id at which the sender receives each extension. The id 0 disables an extension. */
   readonly ids: ReadonlyMap<string, number>;
@@ -19,6 +20,7 @@ const limits = { maxTokens: 4096, allowTrailing: true, tolerant: true };
 const MAX_EXTENSIONS = 255;
 const commonKeys = new Set(['m', 'p', 'reqq', 'v']);
 
+/** Returns the bencoded payload of an extension handshake (BEP 10), without the message's header. */
 export function encodeExtensionHandshake(handshake: ExtensionHandshake): Uint8Array {
   const { client, listenPort, fields, requestQueue } = handshake;
   return encodeBencode({
@@ -30,6 +32,7 @@ export function encodeExtensionHandshake(handshake: ExtensionHandshake): Uint8Ar
   });
 }
 
+/** Reads the payload of an extension handshake (BEP 10). Returns undefined if it is not a bencoded dictionary. */
 export function decodeExtensionHandshake(payload: Uint8Array): ExtensionHandshake | undefined {
   const dict = decodeExtensionDict(payload)?.dict;
   if (dict === undefined) return undefined;
@@ -58,6 +61,7 @@ export function decodeExtensionDict(payload: Uint8Array): { dict: BencodeDict; e
   }
 }
 
+/** Returns the value if it is an integer from `min` to `max`, inclusive, and otherwise undefined. */
 export function integerWithin(value: BencodeValue | undefined, min: number, max: number): number | undefined {
   const integer = integerOf(value);
   return integer !== undefined && integer >= min && integer <= max ? integer : undefined;

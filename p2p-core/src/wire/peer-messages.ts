@@ -16,6 +16,7 @@ import {
   hashTypes,
 } from './hash-messages.ts';
 
+/** The reason of a `WireError`. */
 export type WireErrorCode = 'bad-handshake' | 'bad-length' | 'too-long' | 'bad-field';
 
 /** The peer violated the protocol, and the connection must be closed. */
@@ -30,11 +31,13 @@ export class WireError extends Error {
 
 // ---------------------------------------------------------------- handshake
 
+/** The length of a BitTorrent handshake, in bytes (BEP 3). */
 export const HANDSHAKE_LENGTH = 68;
 /** Offset in the handshake at which the infohash ends and the peer id starts. */
 export const INFO_HASH_END = 48;
 const protocol = new TextEncoder().encode('\x13BitTorrent protocol');
 
+/** The first message of each side of a connection (BEP 3). */
 export interface Handshake {
   /** 20 bytes. */
   readonly infoHash: Uint8Array;
@@ -50,6 +53,7 @@ export interface HandshakeFlags {
   readonly dht: boolean;
 }
 
+/** Returns the 68 bytes of a handshake (BEP 3). */
 export function encodeHandshake(handshake: Handshake): Uint8Array {
   const bytes = new Uint8Array(HANDSHAKE_LENGTH);
   bytes.set(protocol, 0);
@@ -99,6 +103,7 @@ export interface Block {
   readonly length: number;
 }
 
+/** A message between two peers, after the handshake (BEP 3, 6, 10 and 52). */
 export type PeerMessage =
   | {
       readonly type:
@@ -123,6 +128,7 @@ export type PeerMessage =
   /** `length` bytes of body follow and were not consumed; skip them. */
   | { readonly type: 'unknown'; readonly id: number; readonly length: number };
 
+/** The largest messages that a peer may send. Decoding throws `WireError` for a longer one. */
 export interface WireLimits {
   /** Only an upper bound. The caller checks the exact size once it knows the piece count. */
   readonly maxBitfieldBytes: number;
@@ -294,6 +300,7 @@ function maxBodyBytes(id: number, limits: WireLimits): number {
 /** Input of `encodeMessage`. For `piece`, use `encodePieceHeader`. */
 export type OutgoingMessage = Exclude<PeerMessage, { type: 'piece' | 'unknown' }>;
 
+/** Returns a message with its length prefix. For blocks of content, use `encodePieceHeader`. */
 export function encodeMessage(message: OutgoingMessage): Uint8Array {
   switch (message.type) {
     case 'keep-alive':

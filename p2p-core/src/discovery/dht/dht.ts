@@ -30,6 +30,7 @@ import { Announcement, PeerSearch, type RepeatOptions, type SearchComponents } f
 import { checkItem, type DhtItem, type ItemKey, targetOf } from './storage/item.ts';
 import { SwarmCount, type SwarmSize } from './storage/scrape.ts';
 
+/** The current state of a DHT node, and the counts of its traffic. */
 export interface DhtStats extends DhtTraffic {
   /** Number of nodes in the routing table, excluding unresponsive ("bad") nodes. */
   readonly nodes: number;

@@ -25,6 +25,7 @@ import type { DhtOptions } from './options.ts';
 import type { RateLimits } from './rate-limiter.ts';
 import { ItemStore } from './storage/item-store.ts';
 
+/** The answers of the DHT nodes that were asked to store a peer or an item. */
 export interface StoreResult {
   /** Number of nodes that stored the entry. */
   readonly accepted: number;

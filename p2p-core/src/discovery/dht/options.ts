@@ -3,6 +3,7 @@ import type { LookupWatcher } from './lookups/running-lookup.ts';
 import type { RateLimits } from './rate-limiter.ts';
 import type { PeerStoreOptions } from './storage/peer-store.ts';
 
+/** The settings of a DHT node (BEP 5), for `createDht`. */
 export interface DhtOptions {
   /** The address to bind. `::` serves IPv4 and IPv6, with a routing table for each (BEP 32). Port 0 selects a free port. */
   readonly local: Address;

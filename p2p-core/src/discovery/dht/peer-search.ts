@@ -9,6 +9,7 @@ export interface SearchComponents {
   readonly networks: Networks;
 }
 
+/** When a search for peers starts its next round. Delays are in milliseconds. */
 export interface RepeatOptions {
   /** Search again sooner if a round finds fewer peers than this. */
   readonly wantedPeers: number;

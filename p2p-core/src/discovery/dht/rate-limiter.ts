@@ -25,6 +25,7 @@ const LOOPBACK = 127;
 /** Hash salt that separates response counters from query counters. */
 const ANSWERS = 0x5bd1e995;
 
+/** How many queries a DHT node answers for one sender. */
 export interface RateLimits {
   /** Limit per address and port. */
   readonly queriesPerSecond: number;

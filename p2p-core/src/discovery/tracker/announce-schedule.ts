@@ -1,13 +1,3 @@
-/**
- * Decides when to announce, and to which tracker (BEP 3 and 12). This state machine does no I/O.
- *
- * Trackers are grouped in tiers and shuffled within each tier. Each round tries them in order until one
- * responds. That tracker moves to the front of its tier. If all fail, the retry delay doubles. Jitter keeps a
- * whole swarm from contacting a recovering tracker at the same moment.
- *
- * Each tracker that we use receives `started` first, `completed` if the download finishes, and `stopped`
- * last.
- */
 import { type Random, shuffle } from '@skep/host';
 import { backoffMs } from '@skep/host/timing';
 import type { AnnounceEvent } from './messages.ts';
@@ -34,6 +24,16 @@ const MAX_INTERVAL_MS = 24 * 3_600_000;
 /** The delay after a round in which every tracker failed, before jitter. */
 const retryBackoff = { firstMs: 15_000, maxMs: 30 * 60_000 };
 
+/**
+ * Decides when to announce, and to which tracker (BEP 3 and 12). This state machine does no I/O.
+ *
+ * Trackers are grouped in tiers and shuffled within each tier. Each round tries them in order until one
+ * responds. That tracker moves to the front of its tier. If all fail, the retry delay doubles. Jitter keeps a
+ * whole swarm from contacting a recovering tracker at the same moment.
+ *
+ * Each tracker that we use receives `started` first, `completed` if the download finishes, and `stopped`
+ * last.
+ */
 export class AnnounceSchedule {
   readonly #tiers: readonly Tracker[][];
   readonly #random: Random;

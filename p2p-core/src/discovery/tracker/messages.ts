@@ -1,8 +1,10 @@
 /** The requests, responses and errors that HTTP and UDP trackers have in common. */
 import { type Address, HostError, type HostErrorCode } from '@skep/host';
 
+/** The change that an announce reports (BEP 3). A regular announce has no event. */
 export type AnnounceEvent = 'started' | 'completed' | 'stopped';
 
+/** The message with which a peer joins a swarm at a tracker, or asks for more peers (BEP 3). */
 export interface AnnounceRequest {
   /** 20 bytes. */
   readonly infoHash: Uint8Array;
@@ -22,6 +24,7 @@ export interface AnnounceRequest {
   readonly trackerId?: Uint8Array;
 }
 
+/** A tracker's answer to an announce: some peers, and the time to announce again. */
 export interface AnnounceResponse {
   /** `host` may be a host name, which the caller must resolve. */
   readonly peers: readonly Address[];
@@ -35,6 +38,7 @@ export interface AnnounceResponse {
   readonly trackerId?: Uint8Array;
 }
 
+/** The size of a swarm, as a tracker reports it in a scrape (BEP 48). */
 export interface SwarmCounts {
   readonly seeds: number;
   readonly leeches: number;
@@ -42,6 +46,7 @@ export interface SwarmCounts {
   readonly downloads?: number | undefined;
 }
 
+/** Settings for one request to a tracker. */
 export interface CallOptions {
   /** @default 45,000 */
   readonly timeoutMs?: number;
@@ -79,6 +84,8 @@ export class TrackerError extends Error {
 export const DEFAULT_TIMEOUT_MS = 45_000;
 /** The most peers to read from one list. */
 export const MAX_PEERS = 2000;
+
+/** The message for a tracker URL that `isSupportedTracker` rejects. */
 export const UNSUPPORTED = 'Skep can use only trackers with http and https URLs, or udp URLs with a port.';
 const MAX_TEXT_LENGTH = 300;
 

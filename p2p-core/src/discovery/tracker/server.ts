@@ -21,6 +21,7 @@ import {
   viewOf,
 } from './udp-messages.ts';
 
+/** The settings of a tracker, for `startTracker`. */
 export interface TrackerServerOptions extends SwarmTableOptions {
   /** The address for both TCP and UDP. Port 0 picks a free port. */
   readonly listen: Address;
@@ -28,6 +29,7 @@ export interface TrackerServerOptions extends SwarmTableOptions {
   readonly intervalSeconds?: number | undefined;
 }
 
+/** A running tracker for HTTP (BEP 3) and UDP (BEP 15), from `startTracker`. */
 export interface TrackerServer {
   /** The listen address, with the port that was actually bound. */
   readonly local: Address;

@@ -1,7 +1,3 @@
-/**
- * Announces one torrent to its trackers when AnnounceSchedule requires it, and reports the returned peers.
- */
-
 import type { Address, Timer } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import type { AnnounceLimit } from './announce-limit.ts';
@@ -10,12 +6,14 @@ import { type AnnounceResponse, TrackerError } from './messages.ts';
 import { redactUrl } from './redaction.ts';
 import { announce, isSupportedTracker, type TrackerHost } from './trackers.ts';
 
+/** The progress of a torrent that an announce reports (BEP 3). */
 export interface TransferCounts {
   readonly uploadedBytes: number;
   readonly downloadedBytes: number;
   readonly leftBytes: number;
 }
 
+/** The torrent and the peer that a `TrackerAnnouncer` announces, and its callbacks. */
 export interface TrackerAnnouncerOptions {
   /** 20 bytes. */
   readonly infoHash: Uint8Array;
@@ -42,6 +40,9 @@ const TIMEOUT_MS = 45_000;
 /** Short, so that an unresponsive tracker does not delay shutdown. */
 const STOP_TIMEOUT_MS = 3000;
 
+/**
+ * Announces one torrent to its trackers when AnnounceSchedule requires it, and reports the returned peers.
+ */
 export class TrackerAnnouncer {
   readonly #host: TrackerHost;
   readonly #options: TrackerAnnouncerOptions;

@@ -11,8 +11,10 @@ import {
 } from './messages.ts';
 import { announceOverUdp, isUdpTracker, scrapeOverUdp } from './udp-tracker.ts';
 
+/** The parts of a `Host` that tracker clients need. */
 export type TrackerHost = Pick<Host, 'clock' | 'http' | 'net' | 'random'>;
 
+/** Whether Skep can announce to this URL: http, https, or udp with a port. */
 export const isSupportedTracker = (url: string): boolean => isHttpTracker(url) || isUdpTracker(url);
 
 /** Announces to the tracker at `url`. Rejects with TrackerError. */

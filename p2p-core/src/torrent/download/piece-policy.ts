@@ -35,6 +35,7 @@ export interface PieceProgress extends Pick<PieceChoice, 'nowMs' | 'pieceCount' 
   readonly startedMs: number;
 }
 
+/** Decides which piece a node asks a peer for, such as the rarest one or the next one in order. */
 export interface PiecePolicy {
   /**
    * Returns one of `choice.candidates()`, or undefined to ask this peer for nothing now. The node then asks again

@@ -4,6 +4,7 @@ import type { Address, HeldMemory, Host } from '@skep/host';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import type { BencodeDict } from '../../wire/bencode.ts';
 
+/** Your own messages between peers, through the extension protocol (BEP 10). */
 export interface Extension {
   /** The name in the extension handshake. Unique within a node. */
   readonly name: string;
@@ -33,6 +34,7 @@ export interface ExtensionSession {
   tick?(nowMs: number): void;
 }
 
+/** A connected peer, as an `Extension` sees it. */
 export interface ExtensionPeer {
   readonly peerIdHex: string;
   readonly address: Address;

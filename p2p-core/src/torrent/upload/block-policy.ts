@@ -19,6 +19,7 @@ export interface BlockRequest {
   readonly neighbours: number;
 }
 
+/** The requests that wait for an upload, from which a `BlockPolicy` picks one. */
 export interface RequestChoice {
   readonly nowMs: number;
   /** Returns a number in [0, 1). It repeats with the seed of a simulated run. */
@@ -35,6 +36,7 @@ export interface RequestChoice {
   readonly requests: readonly BlockRequest[];
 }
 
+/** The facts from which a `BlockPolicy` chooses the pieces to suggest to one peer. */
 export interface SuggestionChoice {
   readonly nowMs: number;
   readonly peer: ChokePeer;
@@ -45,6 +47,7 @@ export interface SuggestionChoice {
   readonly unsent: () => number[];
 }
 
+/** Decides which request of the unchoked peers a node serves next, and which pieces a seed suggests. */
 export interface BlockPolicy {
   /** Returns one of `choice.requests`, or undefined to hold them all back. The node then asks again within 1 s. */
   pickRequest(choice: RequestChoice): BlockRequest | undefined;
@@ -71,6 +74,11 @@ function costOf(request: BlockRequest, { isSeeding, pieceLength }: RequestChoice
   return (isSeeding ? forSeed : debt < 1 ? 0 : debt) + neighbours;
 }
 
+/**
+ * Skep's own policy. Under an upload limit, a leech serves the peer that owes it least, and a seed the piece that
+ * it has sent least. Without a limit, the node takes the requests in order, but holds back those that would delay
+ * a seed's first copy. A request that has waited for 15 s is no longer held back.
+ */
 export const defaultBlockPolicy: BlockPolicy = {
   pickRequest(choice) {
     const { requests, isLimited } = choice;

@@ -52,6 +52,8 @@ export const placeReasons = [
   'snubbed',
   'subnet',
 ] as const;
+
+/** Why a `ChokePolicy` has given a peer its place in the order of uploads. */
 export type PlaceReason = (typeof placeReasons)[number];
 
 /** Who may download until the next round. */
@@ -76,6 +78,7 @@ export interface UploadPlan {
   readonly reasons?: ReadonlyMap<ChokePeer, PlaceReason>;
 }
 
+/** Decides to which peers a node uploads (BEP 3, "choking"). */
 export interface ChokePolicy {
   /** Called for each torrent at the start of each round. */
   choosePeers(round: ChokeRound): UploadPlan;

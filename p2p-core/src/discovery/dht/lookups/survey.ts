@@ -5,12 +5,16 @@ import type { Family } from '../endpoint.ts';
 import { type KrpcResponse, listedContacts } from '../krpc.ts';
 import { ID_LENGTH, writeId } from '../node-id.ts';
 
+/** Another node of the DHT. */
 export interface DhtContact {
   /** 20 bytes. */
   readonly id: Uint8Array;
   readonly address: Address;
 }
 
+/**
+ * A question to one DHT node: the nodes that it knows near `target` (20 bytes), or also its infohashes (BEP 51).
+ */
 export interface SurveyQuery {
   readonly method: 'find_node' | 'sample_infohashes';
   readonly target: Uint8Array;

@@ -11,7 +11,10 @@ import { KRPC_PROTOCOL_ERROR, type KrpcItem, type RejectedQuery } from '../krpc.
 
 hashes.sha512 = sha512;
 
+/** The size of the largest bencoded value in a DHT item (BEP 44). */
 export const MAX_VALUE_BYTES = 1_000;
+
+/** The size of the largest salt of a mutable item (BEP 44). */
 export const MAX_SALT_BYTES = 64;
 
 export interface ImmutableItem {
@@ -20,6 +23,7 @@ export interface ImmutableItem {
   readonly seq?: undefined;
 }
 
+/** A signed value in the DHT, which the owner of the key can replace (BEP 44). */
 export interface MutableItem {
   /** One bencoded value of at most 1,000 bytes. */
   readonly value: Uint8Array;
@@ -33,6 +37,7 @@ export interface MutableItem {
   readonly signature: Uint8Array;
 }
 
+/** A value in the DHT (BEP 44). An immutable item is found by its hash, and a mutable one by its key and salt. */
 export type DhtItem = ImmutableItem | MutableItem;
 
 /** Names an item: by its 20-byte target, or by its key and salt. An item with a salt needs the second form. */

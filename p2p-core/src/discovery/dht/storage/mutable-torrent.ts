@@ -8,6 +8,7 @@ import type { Dht } from '../dht.ts';
 import { ID_LENGTH } from '../node-id.ts';
 import { MAX_SALT_BYTES, type MutableItem } from './item.ts';
 
+/** The address of a torrent that its publisher can update (BEP 46). */
 export type MutableLink = Pick<MutableItem, 'publicKey' | 'salt'>;
 
 /** Reads `magnet:?xs=urn:btpk:KEY&s=SALT`. Returns undefined for other text, and for a malformed key or salt. */

@@ -13,6 +13,7 @@ import type { KrpcResponse } from '../krpc.ts';
 import { removeUnordered } from '../remove-unordered.ts';
 import { filterBitsOf, PeerFilter } from './scrape.ts';
 
+/** Limits on the peers that a DHT node stores for others. */
 export interface PeerStoreOptions {
   readonly maxPeersPerInfoHash?: number;
   readonly maxPeers?: number;
