@@ -64,7 +64,7 @@ it.each(Object.entries(studies))('%s has passed, with all the runs that its comm
   );
 });
 
-it('names the exceeded budgets in the headline of a benchmark', () => {
+it('names the exceeded budgets of a benchmark', () => {
   const output = [
     'first picture: 438, 1012, 493 ms (budget: 1,000)',
     'Swarm, 200 peers, drag: 5.9 ms (budget: 8)',

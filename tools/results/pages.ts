@@ -10,6 +10,7 @@ import {
   type StudyResults,
   type StudySummary,
 } from '@skep/experiments';
+import { compareRunners, compareWithOthers, runnerStudies } from './comparisons.ts';
 import { type Findings, pagesFolder, readRecord, readTable, root, type StudyRecord } from './data.ts';
 import { type Benchmark, type ScenarioStudy, studies, topics } from './studies.ts';
 
@@ -27,6 +28,7 @@ export function markdownTable([headings = [], ...rows]: readonly string[][]): st
 }
 
 const wrap = (text: string) => text.trim().replace(/(?=.{111})(.{1,110}) /g, '$1\n');
+const paragraph = (text: string) => wrap(text.replace(/\s+/g, ' '));
 
 function writePage(path: string, blocks: readonly (string | undefined)[]): void {
   writeFileSync(path, `${[...blocks.filter(Boolean), NOTICE].join('\n\n')}\n`);
@@ -143,22 +145,51 @@ function sectionOf(name: string, { scenario, runner }: ScenarioStudy): (string |
 
 function benchmarkSection(name: string, study: Benchmark, heading = name): (string | undefined)[] {
   const record = readRecord(name);
-  const text = wrap(study.text.replace(/\s+/g, ' '));
+  const text = paragraph(study.text);
   if (record === undefined)
     return [`## ${heading}`, text, `Run \`npm run results -- ${name}\` to measure it.`];
-  const unmet = unmetGoalsOf(record).map((sentence) => wrap(`**${sentence}**`));
-  return [`## ${heading}`, ...unmet, text, ...originOf(record, study.class === 'simulated'), record.output];
+  const origin = originOf(record, study.class === 'simulated');
+  return [`## ${heading}`, text, record.output, ...unmetGoalsOf(record).map(wrap), ...origin];
+}
+
+/** The studies of this topic run the same scenario, so they share one table. */
+function runnersSection(): string[] {
+  const { table, conclusion } = compareRunners();
+  const origins = Object.entries(runnerStudies).flatMap(([name, runner]) => {
+    const [command, origin] = originOf(readRecord(name)!, studies[name]!.class === 'simulated');
+    return [
+      wrap(`**${runner}.** ${origin} See the [runs](data/${name}.csv) and their [plot](${name}.svg).`),
+      command!,
+    ];
+  });
+  return [
+    paragraph(`Can you trust a result from the simulator? We ran [one scenario](../../scenarios/fidelity.yaml) on three
+      runners. Three leeches download a file while the ring's leader crashes or freezes, or while the links lose 5 % of
+      their packets. The table has the medians, with 95 % intervals in brackets.`),
+    markdownTable(table),
+    '## Conclusion',
+    paragraph(`**${conclusion}**`),
+    paragraph(`So use the simulator where the rate of a link or a timeout sets the time. Measure on your real runner where
+      the time depends on starting or stopping a machine, because the simulator only assumes those times.`),
+    paragraph(`This check has limits. All three runners modelled the links in software, so it says nothing about real TCP
+      under loss. For that, use \`cluster.shaping: kernel\`. To check your own scenario, run \`skep study fidelity\`.`),
+    '## The data',
+    ...origins,
+  ];
+}
+
+function sectionsOf(topic: string): (string | undefined)[] {
+  if (topic === 'runners') return runnersSection();
+  return Object.entries(studies).flatMap(([name, study]) => {
+    if ('topic' in study) return study.topic === topic ? sectionOf(name, study) : [];
+    return study.section?.topic === topic ? benchmarkSection(name, study, study.section.heading) : [];
+  });
 }
 
 /** Writes a page for each topic, and their index. */
 export function writeTopicPages(): void {
-  for (const [topic, title] of Object.entries(topics)) {
-    const sections = Object.entries(studies).flatMap(([name, study]) => {
-      if ('topic' in study) return study.topic === topic ? sectionOf(name, study) : [];
-      return study.section?.topic === topic ? benchmarkSection(name, study, study.section.heading) : [];
-    });
-    writePage(join(pagesFolder, `${topic}.md`), [`# ${title}`, ...sections]);
-  }
+  for (const [topic, title] of Object.entries(topics))
+    writePage(join(pagesFolder, `${topic}.md`), [`# ${title}`, ...sectionsOf(topic)]);
   // `npm run conformance` writes the last page.
   const pages = Object.entries({ ...topics, conformance: 'Eight BitTorrent clients under `skep check`' });
   writePage(join(pagesFolder, 'README.md'), [
@@ -178,12 +209,14 @@ export function writeBenchmarkPage(): void {
   const sections = Object.entries(studies).flatMap(([name, study]) =>
     'args' in study ? benchmarkSection(name, study) : [],
   );
+  const { table, conclusion } = compareWithOthers();
   writePage(join(root, 'tools/bench/RESULTS.md'), [
     '# Benchmark results',
-    wrap(
-      'Absolute figures depend on the machine and its load, so compare figures from the same run. ' +
-        '`npm run bench -- --help` lists further benchmarks.',
-    ),
+    paragraph(`Each figure in this table is Skep's, divided by that of another program in the same run. **Below 1, Skep
+      needs less. Above 1, it is behind.** Absolute figures depend on the machine, and are in the sections below.`),
+    markdownTable(table),
+    paragraph(conclusion),
+    '`npm run bench -- --help` lists further benchmarks.',
     ...sections,
   ]);
 }
