@@ -40,15 +40,12 @@ it('keeps a private copy of the files of a failed run, without links and FIFOs',
   for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);
 });
 
-it.runIf(process.getuid?.() === 0)(
-  'copies the data of another user from the disk for power cuts',
-  async () => {
-    const cut = { at: '0s', fault: { kind: 'crash', nodes: 'app-1', power: true } };
-    const { code, said, data } = await skep('power', scenario([cut, failure], { user: 'nobody' }));
-    expect(code, said).toBe(1);
-    for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);
-  },
-);
+it('copies the data of another user from the disk for power cuts', { tags: ['needs-root'] }, async () => {
+  const cut = { at: '0s', fault: { kind: 'crash', nodes: 'app-1', power: true } };
+  const { code, said, data } = await skep('power', scenario([cut, failure], { user: 'nobody' }));
+  expect(code, said).toBe(1);
+  for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);
+});
 
 it('keeps the result and the other nodes if a data folder has become a link', async () => {
   const swap = '[ $SKEP_SLOT = app-2 ] || { mv $SKEP_DATA $SKEP_DATA.old; ln -s $SKEP_DATA.old $SKEP_DATA; }';

@@ -69,7 +69,7 @@ const expectLog = (node: string, text: string | RegExp) =>
 const tryConnection = (host: string) =>
   `/usr/bin/python3 -c "import socket; socket.create_connection(('${host}', 7000), timeout=1)" 2>&1 | tail -n 1`;
 
-describe.runIf(process.getuid?.() === 0)('a power cut', { timeout: 180_000 }, () => {
+describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
   const loopDevices = () =>
     globSync('/sys/devices/virtual/block/loop*/loop/backing_file').filter((path) =>
       /server-1\/(data\/)?disk\.img/.test(readFileSync(path, 'utf8')),

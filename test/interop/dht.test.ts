@@ -1,7 +1,7 @@
 /**
  * Tests our DHT with libtorrent's on real sockets. Each joins through the other and finds the other's peers.
  */
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { fromHex, toHex } from '@skep/host/bytes';
@@ -158,21 +158,18 @@ describe('DHT with libtorrent', () => {
   });
 
   // Only public addresses have bound ids, so this test needs a network namespace.
-  it.runIf(spawnSync('unshare', ['-rn', 'ip', 'link']).status === 0)(
-    "both accept each other's bound ids",
-    async () => {
-      const program = join(import.meta.dirname, 'bound-ids.ts');
-      const env = { ...process.env, SKEP_OFFLINE: '0' };
-      const { stdout } = await promisify(execFile)('unshare', ['-rn', process.execPath, program], { env });
-      const expected = {
-        acceptsBoundId: true,
-        acceptsOtherId: false,
-        hasBoundId: true,
-        reportsOurAddress: true,
-      };
-      expect(JSON.parse(stdout)).toEqual([expected, expected]);
-    },
-  );
+  it("both accept each other's bound ids", { tags: ['needs-namespaces'] }, async () => {
+    const program = join(import.meta.dirname, 'bound-ids.ts');
+    const env = { ...process.env, SKEP_OFFLINE: '0' };
+    const { stdout } = await promisify(execFile)('unshare', ['-rn', process.execPath, program], { env });
+    const expected = {
+      acceptsBoundId: true,
+      acceptsOtherId: false,
+      hasBoundId: true,
+      reportsOurAddress: true,
+    };
+    expect(JSON.parse(stdout)).toEqual([expected, expected]);
+  });
 
   it('a new node joins with libtorrent as its only bootstrap node', async () => {
     const newcomer = await start([{ host: '127.0.0.1', port: libtorrentPort }]);

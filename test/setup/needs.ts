@@ -31,6 +31,10 @@ export const needs: Record<string, Need> = {
     reason: 'The loopback interface does not have all addresses of 127.0.0.0/8.',
   },
   'needs-linux': { isMet: () => process.platform === 'linux', reason: 'This system is not Linux.' },
+  'needs-namespaces': {
+    isMet: () => spawnSync('unshare', ['--map-root-user', '--net', 'ip', 'link']).status === 0,
+    reason: 'This user cannot create a network namespace.',
+  },
   'needs-root': { isMet: () => process.getuid?.() === 0, reason: 'The user is not root.' },
 };
 
