@@ -89,7 +89,7 @@ export function describeMachine(title: string, runner: MachineRunner): void {
       );
       expect((await skep('logs', 'web-1')).stdout).toContain('web-1 | I serve');
       // Other commands must not change a run.
-      expect((await skep('kill', 'web-1')).stderr).toContain('No control API is running');
+      expect((await skep('kill', 'web-1')).stderr).toContain('cannot reach the run that is in progress');
 
       const forward = startSkep('port-forward', 'web-1', ':80');
       const [address] = /127\.0\.0\.1:\d+/.exec(await forward.line())!;

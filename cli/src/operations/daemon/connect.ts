@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { type ApiClient, ApiError, type ClusterView } from '@skep/contract';
 import { Command, Option } from 'commander';
 import { apiClient } from '../../api/client.ts';
+import { readLiveRuns } from '../../api/live-runs.ts';
 import { readDaemonRecord } from '../../api/records.ts';
 import { readSharedApis } from '../../api/shared-apis.ts';
 import { absolutePath, parseHttpUrl } from '../../basics/arguments.ts';
@@ -82,11 +83,11 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
   }
   const [only] = known;
   if (only === undefined) {
-    throw new CliError(
-      'unreachable',
-      exitCodes.unreachable,
-      'No control API is running. Start one with `skep up`, connect to AWS with `skep aws connect`, or use --api URL.',
-    );
+    const message =
+      readLiveRuns(directory).length > 0
+        ? 'This command cannot reach the run that is in progress. Use `skep nodes`, `logs`, `exec` or `port-forward`, or open the link that the run has printed.'
+        : 'No control API is running. Start one with `skep up`, connect to AWS with `skep aws connect`, or use --api URL.';
+    throw new CliError('unreachable', exitCodes.unreachable, message);
   }
   if (known.length > 1) {
     throw usageError(
