@@ -7,11 +7,15 @@ import socket
 import time
 
 GROUP = "224.0.0.251"
-TARGETS = {"multicast": (GROUP, 5353), "broadcast": ("255.255.255.255", 7001), "subnet": ("10.77.255.255", 7002)}
+TARGETS = {
+    "multicast": (GROUP, 5353),
+    "broadcast": ("255.255.255.255", 7001),
+    "subnet": ("10.77.255.255", 7002),
+}
 NAME = os.environ["SKEP_SLOT"]
 
 links = {}
-for way, (_, port) in TARGETS.items():
+for way, (_group, port) in TARGETS.items():
     link = socket.socket(type=socket.SOCK_DGRAM)
     link.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
     link.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton(GROUP) + bytes(4))

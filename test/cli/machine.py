@@ -55,7 +55,15 @@ def result_of(probe: Callable[[], None]) -> str:
 
 while not os.path.exists(os.environ["SKEP_START"]):
     time.sleep(0.1)
-probes = [opens_output, sees_own_devices, sees_cgroups, pings, has_raw_sockets, has_local_ipv6, has_link_local_ipv6]
+probes = [
+    opens_output,
+    sees_own_devices,
+    sees_cgroups,
+    pings,
+    has_raw_sockets,
+    has_local_ipv6,
+    has_link_local_ipv6,
+]
 metrics = {probe.__name__: result_of(probe) for probe in probes}
 hardware = Path("/sys/class/net/eth0/address").read_text().strip()
 print(json.dumps({"metrics": {**metrics, "hardware": hardware}}))

@@ -17,7 +17,8 @@ for _ in range(40):
     while select.select([link], [], [], 0)[0]:
         text, (sender, _) = link.recvfrom(99)
         if sender == other: heard.add(text.decode())
-print(own, *sorted(heard))`;
+# Both nodes share the output, so each must write its line at once.
+sys.stdout.write(' '.join([own, *sorted(heard)]) + '\\n')`;
 
 it('passes broadcast and unicast between the nodes of two bridges', () => {
   const script = `echo | sh "$0" run_router >/dev/null

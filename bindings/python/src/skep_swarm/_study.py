@@ -188,7 +188,7 @@ class Study:
         may have ended early.
         """
         module = _import(library)
-        tables = []
+        tables: list[Any] = []
         for row, each in zip(_read_lines(self.path / "runs.ndjson"), self, strict=True):
             columns = {name: row[name] for name in ("run", "variant", "verdict")}
             if library == "polars":

@@ -73,7 +73,8 @@ class Session:
             source, target = map(parse_address, request["forward"])
             self._resources.callback(relay.Relay(source, target).close)
         elif "capture" in request:
-            self._resources.callback(Capture(request["capture"]["path"], request["capture"]["maxBytes"]).close)
+            capture = Capture(request["capture"]["path"], request["capture"]["maxBytes"])
+            self._resources.callback(capture.close)
         elif "connect" in request:
             relay.connect(parse_address(request["connect"])).close()
         elif "forgetConnections" in request:
