@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { planStudy } from '@skep/experiments';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
@@ -19,6 +20,13 @@ it("each variant of the README's ten-line scenario passes", { timeout: 240_000 }
   expect(code, stdout + stderr).toBe(0);
   expect(stdout).toContain('All 3 runs passed');
 });
+
+it.each([...readme.matchAll(/```yaml\n(name: (.+?)\n.+?)```/gs)].map(([, text, name]) => [name!, text!]))(
+  "the README's scenario %s is valid as printed",
+  (_name, text) => {
+    expect(planStudy(text, { seed: '1', runner: 'process', version: '' }).runs).not.toEqual([]);
+  },
+);
 
 it("the README's hunt is the whole example that it runs", () => {
   const shown = /```yaml\n(name: redis.+?)```/s.exec(readme)![1]!;

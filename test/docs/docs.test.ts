@@ -30,6 +30,12 @@ it('the generated reference is up to date', async () => {
   }
 });
 
+it("the index of the docs lists each page, because the site's sidebar comes from it", () => {
+  const listed = readProse(join(root, 'docs/README.md')).match(/(?<=^- \[.+?\]\()[^)]+/gm)!;
+  const pages = globSync('**/*.md', { cwd: join(root, 'docs') });
+  expect(pages.filter((page) => !listed.includes(page))).toEqual(['README.md']);
+});
+
 it('relative links in Markdown files point to existing files and headings', () => {
   const pages = globSync('**/*.md', { cwd: root, exclude: ['**/node_modules', '**/dist', '**/cdk.out'] });
   expect(pages).toContain('README.md');

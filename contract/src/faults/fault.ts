@@ -99,7 +99,7 @@ const PartitionFault = z.strictObject({
   nodes: Nodes,
   from: Nodes.optional().describe(
     'The other side of the partition, excluding any in `nodes`. By default, all other nodes and the ' +
-      'control API.',
+      'control API. The node of a program still reaches the control API, unless `from` names `control-api`.',
   ),
   way: z
     .enum(['both', 'in', 'out'])
