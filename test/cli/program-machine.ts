@@ -7,6 +7,8 @@ import { type Running, startCli } from 'skep/testing';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 
 export interface MachineRunner {
+  /** Whether the platform itself gives its machines no `::1`. */
+  readonly lacksLocalIpv6?: () => boolean;
   /** The options of `skep run` that choose the runner. */
   flags?(): string[];
   start?: (args: readonly string[], state: string) => Running;
@@ -66,7 +68,7 @@ export function describeMachine(title: string, runner: MachineRunner): void {
         sees_cgroups: 'yes',
         pings: 'yes',
         has_raw_sockets: 'no',
-        has_local_ipv6: 'yes',
+        has_local_ipv6: runner.lacksLocalIpv6?.() ? 'no' : 'yes',
         has_link_local_ipv6: 'no',
         hardware: expect.not.stringMatching(String(one!.hardware)),
       });

@@ -41,7 +41,10 @@ const onDocker = (args: string[]) => [...args, '--runner', 'docker', '--image', 
 const run = (args: string[]) => runCli(onDocker(args), at('state'));
 
 describeTopology('Docker', { run });
-describeMachine('Docker', { flags: () => onDocker([]) });
+describeMachine('Docker', {
+  flags: () => onDocker([]),
+  lacksLocalIpv6: () => docker('run', '--rm', BASE_IMAGE, 'cat', '/proc/net/if_inet6') === '',
+});
 describeProgramLife('commands on Docker', { run });
 describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
 const prepare = async () => ({ flags: onDocker([]) });
