@@ -151,5 +151,5 @@ export function timelineInWords(timeline: readonly Timed[], targets: Targets): s
   });
   if (first === undefined) return 'no faults';
   if (more.length <= 2) return [first, ...more].join(', and ');
-  return `${first} and ${timeline.length - units[0]!.length} more entries followed`;
+  return `${first} and ${timeline.length - units[0]!.length} more steps followed`;
 }

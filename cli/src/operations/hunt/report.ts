@@ -58,7 +58,10 @@ const MAX_SCRIPT_BYTES = 16 * 1024;
 const OVERLOAD =
   'This computer was overloaded during that run, which can cause a failure. Repeat it on an idle one.';
 
-const UNSYNCED = 'Unsynced writes survived every crash. To lose them, add `power` to hunt.faults.';
+const UNSYNCED =
+  'A crash keeps the writes that a program has not synced. To lose them, add `power` to hunt.faults.';
+const MAYBE_FEWER =
+  'A fault on one node, such as the leader, may be enough. The hunt tries that if your program prints a metric such as isLeader.';
 
 const UNUSUAL =
   '  These log lines are unusual, because no run without faults had them. They need not be the cause:';
@@ -246,9 +249,13 @@ export class HuntReport {
     if (junit) saving(() => writeJunit(junit, 'skep hunt', cases));
   }
 
+  /** The saved timeline may hit more nodes than the failure needs. A maintainer should know that. */
   #smallestFault({ smallest, run }: Finding): string[] {
-    if (smallest === undefined || smallest === run.timeline) return [];
-    return [`  smallest      It also failed after ${timelineInWords(smallest, this.#hunt.targets)}.`];
+    if (smallest === undefined) return [];
+    if (smallest !== run.timeline)
+      return [`  smallest      It also failed after ${timelineInWords(smallest, this.#hunt.targets)}.`];
+    const hitsSeveral = smallest.some((each) => 'fault' in each && each.fault.nodes.length > 1);
+    return hitsSeveral && !run.roles?.metrics.length ? [`  smallest      ${MAYBE_FEWER}`] : [];
   }
 
   #showFindings(): void {
