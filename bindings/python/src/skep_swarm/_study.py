@@ -78,7 +78,8 @@ class Run:
             warnings.warn(f"{self.path.name} lacks observations of {gap['metric']} {period}.", stacklevel=2)
         has_rows = summary is not None and summary["rows"] > 0
         table = self.path / "observations.csv" if has_rows else io.BytesIO(b"atMs,node,name,value\n")
-        types = {"atMs": float, "node": str, "name": str, "value": float}
+        number, text = (module.Float64, module.String) if library == "polars" else (float, str)
+        types = {"atMs": number, "node": text, "name": text, "value": number}
         if library == "polars":
             return module.read_csv(table, schema=types)
         return module.read_csv(table, dtype=types, keep_default_na=False)
