@@ -38,7 +38,7 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
     ]);
     expect(ready.code, ready.stdout).toBe(0);
     expect(missing.stdout).toMatch(/missing +an image.*\n.*(ErrImagePull|ImagePullBackOff)/);
-    expect(missing.stdout).toContain(`skep doctor kubernetes --image IMAGE --namespace ${lab.name}`);
+    expect(missing.stdout).toContain(`skep doctor kubernetes --registry REGISTRY --namespace ${lab.name}`);
     expect(noClass.stdout).toMatch(/missing +a volume.*\n.*no default storage class/);
     expect(misspelt.stdout).toMatch(/missing +valid values.*lables/s);
     const nowhere = values(
