@@ -45,6 +45,29 @@ describe('a node on processes', { timeout: 120_000 }, () => {
       expect(at('home-1', 5_000)![way]).not.toContain('app');
   });
 
+  it('counts its multicast and broadcast as sent, but not as received, also after a move', async () => {
+    const { startRun, recordOf } = machineBench();
+    // Each packet has 1,000 bytes with its headers. Every machine is in the multicast group 224.0.0.1.
+    const announce = `import socket, subprocess, time
+link = socket.socket(type=socket.SOCK_DGRAM)
+link.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+def announce(subnet):
+    for host in ['224.0.0.1', '255.255.255.255', subnet]: link.sendto(bytes(972), (host, 9))
+announce('10.77.255.255')
+print('announced')
+while '10.77.' in subprocess.getoutput('hostname -I'): time.sleep(0.1)
+announce('10.78.255.255')
+time.sleep(3)`;
+    const groups = { app: { command: ['/usr/bin/python3', '-c', announce], ready: { log: 'announced' } } };
+    const timeline = [{ at: '1s', fault: { kind: 'move', nodes: 'app-1' } }];
+    const measure = ['app.sentBytes.sum', 'app.receivedBytes.sum'];
+    await expectPass(startRun({ name: 'bytes', cluster: { groups }, timeline, measure, waitFor: ['app'] }));
+    expect(recordOf('bytes').metrics).toMatchObject({
+      'app.sentBytes.sum': 6_000,
+      'app.receivedBytes.sum': 0,
+    });
+  });
+
   it('saves a capture with the latency, and without the packets that a fault dropped', async () => {
     const { startRun, pathOf, recordOf } = machineBench(withoutRoot);
     const ping = (host: string) => ({

@@ -12,6 +12,7 @@ import {
   queueRule,
   rateLimit,
   redirect,
+  skipSenderRule,
   vethDetour,
 } from './rules.ts';
 import type {
@@ -41,12 +42,18 @@ export interface KernelOptions {
 /** The Internet's MTU. With larger packets, such as the 9,001 bytes of EC2, TCP suffers far less from loss. */
 const MAX_MTU = 1_500;
 
+/** IPv4 multicast is 224.0.0.0/4. */
+const isMulticast = (host: string) => Number.parseInt(host, 10) >> 4 === 0xe;
+
+/** The broadcast addresses in the output of `ip address show`. */
+const broadcastsIn = (output: string) => output.match(/(?<=\bbrd )\d+(\.\d+){3}/g) ?? [];
+
 /** Lowers the MTU and sets up the NAT, if any. Call it before the node sends its first packet. */
 export async function openKernelNetwork(
   helper: NetworkHelper,
   options: KernelOptions,
 ): Promise<KernelNetwork> {
-  const { output } = await helper.ask({ tool: 'ip', input: `link show dev ${options.device}\n` });
+  const { output } = await helper.ask({ tool: 'ip', input: `address show dev ${options.device}\n` });
   if (Number(/\bmtu (\d+)/.exec(output)![1]) > MAX_MTU)
     await helper.ask({ tool: 'ip', input: `link set dev ${options.device} mtu ${MAX_MTU}\n` });
   if (options.nat) await helper.ask({ tool: 'nft', input: `${natRules(options.device, options.nat)}\n` });
@@ -57,7 +64,7 @@ export async function openKernelNetwork(
     await helper.ask({ capture: options.capture });
     await helper.ask({ tool: 'nft', input: `${captureRules(options.device, skipped)}\n` });
   }
-  return new KernelNetwork(helper, options, await canUseNetem(helper));
+  return new KernelNetwork(helper, options, await canUseNetem(helper), broadcastsIn(output));
 }
 
 /** Tries netem and the modules that lead packets to it. */
@@ -91,6 +98,9 @@ class KernelNetwork implements KernelTarget {
   readonly #nat: { readonly kind: NatKind; readonly ownAddress: string } | undefined;
   /** The address at which other nodes reach this one. */
   #address: string;
+  /** The broadcast addresses of all subnets in which the node has been. */
+  readonly #broadcasts: Set<string>;
+  readonly #hasCapture: boolean;
   #hasPower = true;
   #link: LinkConditions = {};
   #paths: readonly PathConditions[] = [];
@@ -102,9 +112,12 @@ class KernelNetwork implements KernelTarget {
 
   constructor(
     helper: NetworkHelper,
-    { system, address, device, exemptHosts, nat }: KernelOptions,
+    { system, address, device, exemptHosts, nat, capture }: KernelOptions,
     hasNetem: boolean,
+    broadcasts: readonly string[],
   ) {
+    this.#broadcasts = new Set(['255.255.255.255', ...broadcasts]);
+    this.#hasCapture = capture !== undefined;
     this.#helper = helper;
     this.#address = address;
     this.#nat = nat && { kind: nat.kind, ownAddress: address };
@@ -134,6 +147,10 @@ class KernelNetwork implements KernelTarget {
     return this.#inOrder(() => this.#helper.ask({ counters: true }));
   }
 
+  isMulticastOrBroadcast(host: string): boolean {
+    return isMulticast(host) || this.#broadcasts.has(host);
+  }
+
   setPower(hasPower: boolean): Promise<void> {
     return this.#inOrder(async () => {
       if (hasPower === this.#hasPower) return;
@@ -148,11 +165,17 @@ class KernelNetwork implements KernelTarget {
       this.#address = address;
       await this.#helper.ask({ reroute: [old, address] });
       if (this.#nat === undefined) {
+        // The node's own multicast and broadcast will come back from the new address.
+        await this.#run('nft', skipSenderRule('skep_traffic', address));
+        if (this.#hasCapture) await this.#run('nft', skipSenderRule('skep_capture', address));
         // The new address comes first, because a device without any address loses its routes.
-        await this.#run(
-          'ip',
-          `address add ${address}/16 broadcast + noprefixroute dev ${this.#device}\naddress del ${old}/16 dev ${this.#device}`,
-        );
+        const commands = [
+          `address add ${address}/16 broadcast + noprefixroute dev ${this.#device}`,
+          `address del ${old}/16 dev ${this.#device}`,
+          `address show dev ${this.#device}`,
+        ];
+        const { output } = await this.#run('ip', commands.join('\n'));
+        for (const broadcast of broadcastsIn(output)) this.#broadcasts.add(broadcast);
         await this.#setPaths(this.#paths);
       } else {
         await this.#run(

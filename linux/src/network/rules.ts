@@ -157,6 +157,10 @@ export function captureRules(link: string, skipped: readonly string[]): string {
   }`;
 }
 
+/** Makes the table of `counterRules` or `captureRules` also skip the packets from this address. */
+export const skipSenderRule = (table: 'skep_traffic' | 'skep_capture', address: string): string =>
+  `insert rule ip ${table} received ip saddr ${address} accept`;
+
 export const queueRule = (link: string): string =>
   `*raw\n-A PREROUTING -i ${link} -m mark ! --mark 0 -j NFQUEUE --queue-num 1\nCOMMIT`;
 

@@ -32,6 +32,8 @@ export interface KernelTarget {
   readonly lost: Promise<Error>;
   setConditions(conditions: Conditions): Promise<void>;
   counters(): Promise<Counters>;
+  /** This includes the broadcast address of the node's subnet, also of one that it has left. */
+  isMulticastOrBroadcast(host: string): boolean;
   /** Without power, the node sends and receives nothing. */
   setPower(hasPower: boolean): Promise<void>;
   /** Replaces the address at which other nodes reach this one. */

@@ -66,6 +66,7 @@ export function brokenNetwork(error: Error): KernelTarget {
     lost: new Promise(() => undefined),
     setConditions: fail,
     counters: fail,
+    isMulticastOrBroadcast: () => false,
     setPower: fail,
     moveTo: fail,
   };

@@ -9,6 +9,7 @@ import type { MachineContext, Service } from '../ports/service.ts';
 const MIN_RATE_WINDOW_MS = 2_000;
 const READ_AT_SHARE = 0.8;
 
+/** `isCounted` selects the other ends of unicast traffic. Sent multicast and broadcast always count. */
 export function createTrafficService(
   context: MachineContext,
   kernel: KernelTarget,
@@ -19,7 +20,7 @@ export function createTrafficService(
   let reported = Promise.withResolvers<void>();
   const readings: (Counters & { atMs: number })[] = [];
   const counted = (bytes: Record<string, number>) =>
-    Object.entries(bytes).filter(([host]) => isCounted(host));
+    Object.entries(bytes).filter(([host]) => isCounted(host) || kernel.isMulticastOrBroadcast(host));
   const sumOf = (bytes: Record<string, number>) => counted(bytes).reduce((sum, [, each]) => sum + each, 0);
 
   async function read(): Promise<never> {
