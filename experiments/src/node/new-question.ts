@@ -19,7 +19,7 @@ import {
 import { parse } from 'csv-parse/sync';
 import { messagesOfTables } from '../messages/figures.ts';
 import { computeMetric, type ProgramData, withComputedMetrics } from '../program-metrics.ts';
-import { countedRuns, metricOf } from '../statistics/values.ts';
+import { countedRuns, isObserved, metricOf } from '../statistics/values.ts';
 import type { StudyResults } from '../study/results.ts';
 import { summaryOf } from '../verdicts/readings.ts';
 import { ResultsError } from './files.ts';
@@ -91,11 +91,6 @@ function addMetric(
   if (value === undefined) return { reason: `no running node had a number for ${own} at the end` };
   const coverage = { ...record.coverage, ...(counts.withValue < counts.nodes && { [metric]: counts }) };
   return { record: { ...record, metrics: { ...record.metrics, [metric]: value }, coverage } };
-}
-
-function isObserved({ distributions = {} }: RunRecord, metric: OwnMetric): boolean {
-  const { group, name } = parseOwnMetric(metric);
-  return Object.hasOwn(distributions, `${group}.${name}`);
 }
 
 function describeUnknown({ lastValues = [], distributions = {} }: RunRecord, name: string): string {

@@ -20,6 +20,7 @@ import { describeChanges } from './changes.ts';
 import { describeStudyFailure, failedMetricsOf } from './first-failure.ts';
 import { groupSentences } from './groups.ts';
 import { overviewOf } from './overview.ts';
+import { lengthWarning } from './run-lengths.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
 import { countedRuns, countRuns, gapsOf, lackOf, metricNamesOf, type RunCounts, valuesOf } from './values.ts';
@@ -66,6 +67,7 @@ export function analyse(results: StudyResults): StudySummary {
       ...runWarnings(results.variants.flatMap(countedRuns)),
       ...unfinishedWarning(results),
       ...lossWarning(results),
+      ...lengthWarning(results, [...keyMetrics, ...(baseline.plan.expect.variants ?? []).map(windowedName)]),
       ...unrecordedWarnings(results, measure),
       ...(runs.planned > 1 ? fewRunsWarning(variants, keyMetrics) : []),
     ],

@@ -2,7 +2,9 @@
 import {
   isMessageMetric,
   isOwnMetric,
+  type OwnMetric,
   parseGroupMetric,
+  parseOwnMetric,
   type RunMetricName,
   type RunRecord,
   runMetricNames,
@@ -75,6 +77,12 @@ export function countsInStudy({ verdict, expectations }: RunRecord): boolean {
     ({ reason }) => reason?.kind === 'messages' && reason.problem === 'none-received',
   );
   return verdict !== 'inconclusive' || hasNoDelivery;
+}
+
+/** Whether the programs of a run have printed the metric as observations, and not as a current value. */
+export function isObserved({ distributions = {} }: RunRecord, metric: OwnMetric): boolean {
+  const { group, name } = parseOwnMetric(metric);
+  return Object.hasOwn(distributions, `${group}.${name}`);
 }
 
 export function countedRuns({ runs }: VariantResults): RunRecord[] {
