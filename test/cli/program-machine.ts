@@ -100,14 +100,20 @@ export function describeMachine(title: string, runner: MachineRunner): void {
       expect(await skep('exec', 'gate-1', 'touch $SKEP_DATA/go')).toMatchObject({ code: 0 });
       await vi.waitFor(async () => expect(await page()).toMatch(/^start 2/), PATIENCE);
 
+      const shell = startSkep('exec', 'web-2', 'echo started; sleep 99');
+      await shell.line();
+
       run.child.kill('SIGINT');
       await run.finished;
+      expect((await shell.finished).stderr).toContain('The run has ended');
       expect(await forward.finished).toMatchObject({
         code: 0,
         stderr: expect.stringContaining('The run has ended.'),
       });
       expect(recordOf('web').warnings).toContainEqual(
-        expect.stringMatching(/skep exec .*: touch on gate-1 at [^ ]+ m?s\.$/),
+        expect.stringMatching(
+          /skep exec .*: touch on gate-1 at [^ ]+ m?s(,| and) echo on web-2 at [^ ]+ m?s\.$/,
+        ),
       );
       expect((await skep('nodes')).stderr).toContain('No control API is running');
     });

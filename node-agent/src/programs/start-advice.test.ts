@@ -16,6 +16,12 @@ it.each(['sh: 1: bin/node: Exec format error', 'bin/node: line 1: \x7fELF\x02: n
   (output) => expect(startAdvice(output, {})).toContain('SKEP_ARCH'),
 );
 
+it.each([
+  'nginx: [emerg] chown("/data/body", 65534) failed (22: Invalid argument)',
+  "chown: changing ownership of 'data': Operation not permitted",
+  'setgid(33) failed (1: Operation not permitted)',
+])('names the field `user` after %j', (output) => expect(startAdvice(output, {})).toContain('`user`'));
+
 it.each(['error: key: not found', 'GET /health: 404 not found', ''])('has no advice for %j', (output) => {
   expect(startAdvice(output, {})).toBeUndefined();
 });

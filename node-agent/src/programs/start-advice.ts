@@ -5,6 +5,8 @@ import type { AgentConfig } from '@skep/contract';
 const wrongFormat = /Exec format error|cannot execute binary file|line 1: .?ELF/;
 /** A shell's message, such as `redis.sh: 15: exec: redis-server: not found`. */
 const shellCannotFind = /(?:sh|\d): (?:exec: )?(\S+): (?:command )?not found$/m;
+/** Linux answers `Invalid argument` if the user does not exist in the node's user namespace. */
+const cannotChangeUser = /\b(chown|set[ug]id|setgroups)\b.*(Operation not permitted|Invalid argument)/;
 
 /** Returns whole sentences if `output` shows such an error. */
 export function startAdvice(output: string, { image }: Pick<AgentConfig, 'image'>): string | undefined {
@@ -12,6 +14,11 @@ export function startAdvice(output: string, { image }: Pick<AgentConfig, 'image'
     return (
       'A program seems to be compiled for another system or architecture. Compile it in `setup`, as in ' +
       '`GOOS=linux GOARCH=$SKEP_ARCH go build`, or in a Dockerfile that `build` names.'
+    );
+  if (image === undefined && cannotChangeUser.test(output))
+    return (
+      'The program seems to change its user or the owner of a file, which a node does not allow. ' +
+      "If Skep runs on processes as root, name that user in the group's field `user`."
     );
   const [, command] = shellCannotFind.exec(output) ?? [];
   if (command === undefined) return undefined;

@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { findCluster } from '../../operations/daemon/find-cluster.ts';
+import { findCluster, hasRunEnded } from '../../operations/daemon/find-cluster.ts';
 import { chosenRunner } from '../../runners/registry.ts';
 import { instanceOf, notAProgram, programTarget } from './program-node.ts';
 
@@ -33,7 +33,8 @@ export function execCommand(perform: Perform): Command {
 }
 
 async function exec(context: Context, slot: string, words: string[], name: string | undefined) {
-  const { api, cluster, runner } = await findCluster(context, { cluster: name });
+  const found = await findCluster(context, { cluster: name });
+  const { api, cluster, runner } = found;
   const instance = instanceOf(cluster, slot);
   if (instance !== undefined) {
     context.output.note(`${slot} runs on AWS. Open a shell on its instance with this command:`);
@@ -54,5 +55,7 @@ async function exec(context: Context, slot: string, words: string[], name: strin
   const [code, signal] = await once(child, 'exit').catch(() => {
     throw new CliError('missing-program', exitCodes.machine, `${line[0]} is not on the PATH. Install it.`);
   });
+  if (code !== 0 && hasRunEnded(context, found))
+    context.output.note(`The run has ended, which stops all commands on ${slot}.`);
   return code ?? 128 + constants.signals[signal as NodeJS.Signals];
 }

@@ -68,6 +68,11 @@ function choiceError(
     : notFoundError(`No cluster is named ${printable(wanted)}. ${choices}`);
 }
 
+/** Whether the cluster belongs to a run that is over. This is already true while the run stops its nodes. */
+export function hasRunEnded({ env }: Context, { isRun, url }: FoundCluster): boolean {
+  return isRun && !readLiveRuns(stateDirectory(env)).some((run) => run.url === url);
+}
+
 /** Whether the cluster is still there. A lasting control API may be restarting, but that of a run ends with it. */
 export function stillExists({ api, cluster, isRun }: FoundCluster): Promise<boolean> {
   return api.getCluster({ params: { cluster: cluster.name } }).then(
