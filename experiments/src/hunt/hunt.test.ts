@@ -16,8 +16,9 @@ import { findingInWords, findingReport } from './finding-text.ts';
 import { Hunt, type HuntOptions, repeatsFor } from './hunt.ts';
 import { Roles } from './roles.ts';
 import { scenarioWith } from './scenario-text.ts';
+import { formsWithoutLuck } from './shrink.ts';
 import { timelineInWords } from './symptoms.ts';
-import { faultsIn, lengthOf, Targets, type TimedFault } from './targets.ts';
+import { faultsIn, lengthOf, Targets } from './targets.ts';
 import { longFaults, timelineOf } from './timelines.ts';
 import { isSearch, type Trial, type TrialResult } from './trials.ts';
 
@@ -428,8 +429,15 @@ describe('a hunt', () => {
     const hitOf = ({ timeline }: Pick<Trial, 'timeline'>, primary: string) =>
       faultsIn(timeline).find(({ fault, role }) => role !== undefined || fault.nodes.includes(primary));
 
-    /** With `beginsWithMajority`, the faults of the search do no harm until one of them hits just a majority. */
-    function huntStore(seed: string, beginsWithMajority: boolean) {
+    /** Real runs overlap, so any of them can raise the first alarm. These select the faults of the search that do harm. */
+    const firstAlarms = {
+      'any fault': ({ timeline }: Trial) => timeline,
+      'a majority': ({ timeline }: Trial) =>
+        faultsIn(timeline).filter(({ fault }) => fault.nodes.length === (count + 1) / 2),
+      'a random timeline': ({ phase, timeline }: Trial) => (phase === 'random' ? timeline : []),
+    };
+
+    function huntStore(seed: string, harmfulIn: (trial: Trial) => Trial['timeline']) {
       const random = new RandomStream(seed, 'primary');
       let primary = '';
       const facts = () => {
@@ -440,27 +448,47 @@ describe('a hunt', () => {
         return { roles };
       };
       const subject = (trial: Trial) => {
-        const isMajority = ({ fault }: TimedFault) => fault.nodes.length === (count + 1) / 2;
-        const timeline =
-          beginsWithMajority && isSearch(trial)
-            ? faultsIn(trial.timeline).filter(isMajority)
-            : trial.timeline;
+        const timeline = isSearch(trial) ? harmfulIn(trial) : trial.timeline;
         const hit = hitOf({ timeline }, primary);
         return hit !== undefined && { ...lost, violation: { atMs: hit.atMs + 500, slot: primary } };
       };
       return hunted(subject, { seed, count, facts, hunt: `, faults: [${kind}], longest: 1s` });
     }
 
-    it('saves a timeline that fails for every primary', { tags: ['slow'] }, async () => {
-      const lucky: string[] = [];
-      for (let seed = 1; seed <= 200; seed++) {
-        const { findings, words } = await huntStore(String(seed), seed % 2 === 0);
-        const { run } = findings[0]!;
-        if (!slots.every((primary) => hitOf(run, primary))) lucky.push(`seed ${seed}: ${words[0]}`);
-        if (tells) expect(words[0], `seed ${seed}`).toMatch(/^the node with store.isPrimary /);
+    it.each(Object.entries(firstAlarms))(
+      'saves a timeline that fails for every primary, after %s',
+      { tags: ['slow'], timeout: 300_000 },
+      async (_, harmfulIn) => {
+        const lucky: string[] = [];
+        for (let seed = 1; seed <= 200; seed++) {
+          const { findings, words } = await huntStore(String(seed), harmfulIn);
+          const { run } = findings[0]!;
+          if (!slots.every((primary) => hitOf(run, primary))) lucky.push(`seed ${seed}: ${words[0]}`);
+          if (tells) expect(words[0], `seed ${seed}`).toMatch(/^the node with store.isPrimary /);
+        }
+        expect(lucky).toEqual([]);
+      },
+    );
+  });
+
+  it.each([
+    ['crash', 3],
+    ['partition', 3],
+    ['crash, pause, partition', 3],
+    ['crash, pause', 9],
+  ])('can move each kind of a timeline with %s to all %i nodes', (kinds, count) => {
+    const targets = targetsOf(programs(`, faults: [${kinds}], longest: 1s`, '', count));
+    for (let number = 0; number < 100; number++) {
+      const timeline = timelineOf(targets, '1', number).timeline.slice(0, 2);
+      const forms = [timeline, ...formsWithoutLuck(targets, timeline)];
+      for (const { kind } of faultsIn(timeline)) {
+        const reaches = forms.map((form) => {
+          const ofKind = faultsIn(form).filter((each) => each.kind === kind);
+          return new Set(ofKind.flatMap(({ fault }) => fault.nodes)).size;
+        });
+        expect(reaches, timelineInWords(timeline, targets)).toContain(count);
       }
-      expect(lucky).toEqual([]);
-    });
+    }
   });
 
   it('keeps the named node if the other forms do not fail, and asks for repeats if a rerun passed', async () => {

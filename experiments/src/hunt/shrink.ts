@@ -4,8 +4,8 @@
  */
 import type { Fault } from '@skep/contract';
 import type { Roles } from './roles.ts';
-import { faultsIn, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
-import { FIRST_FAULT_MS, inTurn, onOneNode, SHORT_FAULT_MS } from './timelines.ts';
+import { faultsIn, lengthOf, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
+import { FIRST_FAULT_MS, inTurn, onAllNodes, onOneNode, SHORT_FAULT_MS } from './timelines.ts';
 
 export interface Step {
   /** Names the change. A hunt tries each change only once. */
@@ -116,17 +116,19 @@ export function formsWithoutLuck(targets: Targets, timeline: readonly Timed[]): 
   const faults = faultsIn(timeline);
   // The scenario limits how many nodes may lose their disks.
   const losesDisks = faults.some(({ fault }) => 'disk' in fault && fault.disk === 'lose');
-  if (faults.length === 0 || losesDisks || reachOf(targets, timeline) === targets.nodes.length) return [];
-  const onEach = timeline.length === 1 ? inTurn(targets, faults[0]!) : [];
-  // A partition needs nodes on both sides.
-  const onAll = faults.some(({ fault }) => 'from' in fault)
-    ? []
-    : timeline.map((each) =>
-        'fault' in each
-          ? { ...each, turn: undefined, fault: { ...each.fault, nodes: [...targets.nodes] } }
-          : each,
-      );
-  return [onEach, onAll].filter((form) => form.length > 0 && targets.allows(form));
+  if (losesDisks) return [];
+  // Each kind counts alone, because a pause of the leader does not show a bug that needs its crash.
+  const incomplete = [...Map.groupBy(faults, ({ kind }) => kind).values()].filter(
+    (ofKind) => reachOf(targets, ofKind) < targets.nodes.length,
+  );
+  if (incomplete.length === 0) return [];
+  // Several faults may have remained only because they hit the leader more often. One of them in turn is then enough.
+  const onEach = incomplete.map((ofKind) => {
+    const [longest] = ofKind.toSorted((one, other) => lengthOf(other.fault) - lengthOf(one.fault));
+    return inTurn(targets, { ...longest!, atMs: ofKind[0]!.atMs });
+  });
+  const onAll = onAllNodes(targets, timeline, incomplete.flat());
+  return [...onEach, onAll].filter((form) => form.length > 0 && targets.allows(form));
 }
 
 /** `violationMs` is the time of the failure. No step is empty, because the control tries that. */

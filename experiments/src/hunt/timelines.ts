@@ -175,6 +175,30 @@ export function inTurn(targets: Targets, { atMs: firstMs, kind, fault: original 
   return timeline;
 }
 
+/**
+ * The timeline with the `chosen` faults on all nodes. Later entries wait until their nodes are back.
+ * Empty if that is impossible.
+ */
+export function onAllNodes(
+  targets: Targets,
+  original: readonly Timed[],
+  chosen: readonly TimedFault[],
+): Timed[] {
+  // A partition needs nodes on both sides.
+  if (chosen.some(({ fault }) => 'from' in fault)) return [];
+  const timeline: Timed[] = [];
+  let delayMs = 0;
+  for (const each of original) {
+    const isChosen = 'fault' in each && chosen.includes(each);
+    const entry = isChosen
+      ? { ...each, turn: undefined, fault: { ...each.fault, nodes: [...targets.nodes] } }
+      : each;
+    if (!append(targets, timeline, { ...entry, atMs: each.atMs + delayMs })) return [];
+    delayMs = timeline.at(-1)!.atMs - each.atMs;
+  }
+  return timeline;
+}
+
 /** The run without faults has each of the user's actions once, to show that they work. */
 export function baselineTimeline(targets: Targets): Timed[] {
   const timeline: Timed[] = [];
