@@ -155,6 +155,7 @@ export class Targets {
   readonly #planned: readonly Outage[];
   readonly #graphNodes: ReadonlySet<string>;
   readonly #neighbours: ReturnType<typeof neighboursByNode>;
+  readonly #candidates = new Map<string, readonly string[]>();
 
   /**
    * `startupMs` is the time that the cluster needed to start. A new machine needs about as long.
@@ -181,9 +182,16 @@ export class Targets {
     });
   }
 
+  /** Keeps each answer, because shrinking asks for the same few selectors thousands of times. */
+  #candidatesOf(selector: NodeSelector): readonly string[] {
+    const key = JSON.stringify(selector);
+    if (!this.#candidates.has(key)) this.#candidates.set(key, candidatesOf(this.plan, selector));
+    return this.#candidates.get(key)!;
+  }
+
   #outageOf(entry: TimelineEntry, fromMs: number): Outage {
     const { fault, leave, upgrade, churn } = entry;
-    const nodes = candidatesOf(this.plan, fault?.nodes ?? leave ?? upgrade?.nodes ?? churn?.group ?? []);
+    const nodes = this.#candidatesOf(fault?.nodes ?? leave ?? upgrade?.nodes ?? churn?.group ?? []);
     const staysDown =
       leave ??
       churn?.arriveEveryMs ??
@@ -228,7 +236,7 @@ export class Targets {
       from?: NodeSelector;
       with?: NodeSelector;
     };
-    const named = [...own.nodes, ...candidatesOf(this.plan, from), ...candidatesOf(this.plan, others)];
+    const named = [...own.nodes, ...this.#candidatesOf(from), ...this.#candidatesOf(others)];
     return [...outages, ...this.#planned]
       .filter(({ nodes, areGone }) => nodes.some((slot) => (areGone ? named : own.nodes).includes(slot)))
       .sort((one, other) => one.fromMs - other.fromMs)
