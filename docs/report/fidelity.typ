@@ -16,7 +16,7 @@ while the ring's leader crashes or freezes, or while the links lose packets.
     row([Detect a freeze], "freeze", "healDetect"), row([Detect a crash], "crash", "healDetect"),
     row([Replace after a freeze], "freeze", "healReplace"), row([Replace after a crash], "crash", "healReplace"),
   ),
-  caption: [The same scenario on three runners (#runners.map(source).join(", ")). The process runner had a slower computer than the Kubernetes runner.],
+  caption: [The same scenario on three runners (#runners.map(source).join(", ")).],
 ) <agreement>
 
 #claim(widest("crash", "downloadMedian") < 0.15 and widest("freeze", "healDetect") < 0.15)[The runners agree where a link's rate

@@ -376,7 +376,7 @@ _Reach_ is the share of the running nodes that get a message within #of-gossip("
 #factor(sparse-over-dense("delayMedian")), and has #factor(1 / sparse-over-dense("duplicates")) times the duplicates.
 #claim(meshes.all(((degree, churn)) => most(..mesh(degree, churn, "duplicates")) < degree))[In every run, the duplicates stay below $D$], as
 theory predicts. #claim(meshes.all(key => median(..mesh(..key, "reach")) == 1))[This much churn costs no reach.]
-All nodes share two cores, so the delays include some waiting for a core.
+All nodes share two cores, so the delays include some waiting for a core, and some crashes came later than planned.
 
 #let (ours, mininet) = ("Skep", "Mininet").map(tool => studies.nodes.rows.filter(row => row.tool == tool).last())
 #let cost-of(row) = [#seconds(1000 * row.at("start (s)")) and #calc.round(row.at("memory (MiB)"))~MiB]
