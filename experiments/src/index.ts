@@ -1,17 +1,39 @@
 /** Runs scenarios against a control API that a runner provides. */
-export { minimumDistributionMs } from './bound.ts';
-export { type ContentPort, describeContent, type ExperimentContent } from './content.ts';
+
+export { type ContentPort, describeContent, type ExperimentContent } from './cluster/content.ts';
+export { minimumDistributionMs } from './plan/bound.ts';
+export { inlineScripts } from './plan/inline-scripts.ts';
+export { inlineStrategies } from './plan/inline-strategies.ts';
+export {
+  type PlannedRun,
+  type PlannedVariant,
+  planStudy,
+  type StudyOptions,
+  type StudyPlan,
+  studyWarnings,
+} from './plan/plan.ts';
+export { type RunSize, runSizeOf } from './plan/run-size.ts';
+export {
+  describeMistake,
+  fieldName,
+  MAX_SCENARIO_BYTES,
+  type Mistake,
+  ScenarioError,
+  ScenarioSource,
+} from './plan/scenario-source.ts';
+export { shellCommand } from './plan/shell-command.ts';
+export { matchesVariant } from './plan/variants.ts';
+export { isOverload } from './record/load.ts';
+export { collectorProblem } from './record/monitor.ts';
+export type { Table } from './report/chart.ts';
+export { renderReport } from './report/page.ts';
+export { renderCharts } from './report/standalone.ts';
+export { metricsTable } from './report/tables.ts';
 export {
   type ExperimentProgress,
   runExperiment,
   SLOW_CLUSTER_MS,
-} from './experiment.ts';
-export { isOverload } from './load.ts';
-export { collectorProblem } from './observe/observer.ts';
-export type { Table } from './report/figure.ts';
-export { renderReport } from './report/page.ts';
-export { renderFigures } from './report/standalone.ts';
-export { metricsTable } from './report/tables.ts';
+} from './run/experiment.ts';
 export { analyse, runWarnings } from './statistics/analyse.ts';
 export { estimate, ratio } from './statistics/bootstrap.ts';
 export { describeChanges } from './statistics/changes.ts';
@@ -20,31 +42,10 @@ export { describeFirstFailure } from './statistics/first-failure.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
 export { comparedGroups } from './statistics/groups.ts';
 export { overviewText } from './statistics/overview.ts';
-export type { StudySummary } from './statistics/summary.ts';
-export { toCsv } from './statistics/table.ts';
-export { coverageOf } from './statistics/values.ts';
-export { inlineScripts } from './study/inline-scripts.ts';
-export { inlineStrategies } from './study/inline-strategies.ts';
-export {
-  type PlannedRun,
-  type PlannedVariant,
-  planStudy,
-  type StudyOptions,
-  type StudyPlan,
-  studyWarnings,
-} from './study/plan.ts';
 export {
   inconclusiveRecord,
   type StudyResults,
-} from './study/results.ts';
-export { type RunSize, runSizeOf } from './study/run-size.ts';
-export {
-  describeMistake,
-  fieldName,
-  MAX_SCENARIO_BYTES,
-  type Mistake,
-  ScenarioError,
-  ScenarioSource,
-} from './study/scenario-source.ts';
-export { shellCommand } from './study/shell-command.ts';
-export { matchesVariant } from './study/variants.ts';
+} from './statistics/results.ts';
+export type { StudySummary } from './statistics/summary.ts';
+export { toCsv } from './statistics/table.ts';
+export { coverageOf } from './statistics/values.ts';

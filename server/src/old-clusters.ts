@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ApiClient, hasEnded } from '@skep/contract';
-import type { StudyService } from '@skep/experiments/node';
+import type { StudyService } from '@skep/experiments/study';
 
 export interface Installation {
   readonly id: string;

@@ -6,7 +6,7 @@ import { mkdir, readdir, rename, rm, stat, utimes, writeFile } from 'node:fs/pro
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { PackStore } from '@skep/control-api';
-import type { Archive } from '@skep/experiments/node';
+import type { Archive } from '@skep/experiments/study';
 import { KeyedQueue } from '@skep/host/timing';
 import { readEntries, sha256Of, withinLimit } from './pack-entries.ts';
 

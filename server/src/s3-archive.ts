@@ -11,7 +11,7 @@ import {
   S3Client,
   type S3ClientConfig,
 } from '@aws-sdk/client-s3';
-import type { Archive } from '@skep/experiments/node';
+import type { Archive } from '@skep/experiments/study';
 
 /** Must match the permissions in infra/lib/control-state.ts. */
 export const PREFIX = 'studies/';

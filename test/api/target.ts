@@ -14,7 +14,7 @@ import {
 import { examples, parameterExamples } from '@skep/contract/openapi/examples';
 import * as the from '@skep/contract/openapi/schema-examples';
 import { HISTORY_FILE } from '@skep/contract/study/history';
-import { StudyService } from '@skep/experiments/node';
+import { StudyService } from '@skep/experiments/study';
 import type { Host } from '@skep/host';
 import { ADMIN_TOKEN, createFixture, type Fixture, remote } from './fixture.ts';
 

@@ -44,7 +44,7 @@ export const directIo = [
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',
-  '^experiments/src/node/',
+  '^experiments/src/(bundle|study)/',
   '^control-api/src/launchers/(process/|aws/freezer|docker/engine|kubernetes/(api|network-test))',
   '^sim/src/host/(real-world|real-world-trap|sim-host|disk/digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',

@@ -7,11 +7,11 @@
 import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { Audit } from '../../experiments/src/observe/audit.ts';
-import { FaultLog } from '../../experiments/src/observe/fault-log.ts';
-import { NodeValues } from '../../experiments/src/observe/node-values.ts';
-import { type Sources, sampleOf } from '../../experiments/src/observe/sampled-metrics.ts';
-import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/verdicts/expectations.ts';
+import { FaultLog } from '../../experiments/src/evidence/fault-log.ts';
+import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/judge/expectations.ts';
+import { Audit } from '../../experiments/src/record/audit.ts';
+import { NodeValues } from '../../experiments/src/record/node-values.ts';
+import { type Sources, sampleOf } from '../../experiments/src/record/sampled-metrics.ts';
 
 const END_MS = 40_000;
 const MAX_AGE_MS = 5_000;
@@ -147,7 +147,7 @@ function skep(given: Case) {
         program: status,
       };
     });
-    nodeValues.observe(views as unknown as NodeView[], nowMs);
+    nodeValues.update(views as unknown as NodeView[], nowMs);
     const faultSpans = nowMs < fault.atMs ? [] : [{ ...fault, nodes: ['store-1'] }];
     expectation!.sample!(
       sampleOf(

@@ -6,12 +6,12 @@
 import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { Audit } from '../../experiments/src/observe/audit.ts';
-import { FaultLog } from '../../experiments/src/observe/fault-log.ts';
-import { NodeValues } from '../../experiments/src/observe/node-values.ts';
-import { type Sources, sampleOf } from '../../experiments/src/observe/sampled-metrics.ts';
-import { watchesOf } from '../../experiments/src/verdicts/crossings.ts';
-import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/verdicts/expectations.ts';
+import { FaultLog } from '../../experiments/src/evidence/fault-log.ts';
+import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/judge/expectations.ts';
+import { watchesOf } from '../../experiments/src/judge/metrics/crossings.ts';
+import { Audit } from '../../experiments/src/record/audit.ts';
+import { NodeValues } from '../../experiments/src/record/node-values.ts';
+import { type Sources, sampleOf } from '../../experiments/src/record/sampled-metrics.ts';
 import { watchMetrics } from '../../node-agent/src/basics/metric-watch.ts';
 
 const END_MS = 20_000;
@@ -218,7 +218,7 @@ function skep(given: Case) {
       };
     });
     if (atMs % 1_000 === 0) {
-      nodeValues.observe(views as unknown as NodeView[], atMs + lagMs);
+      nodeValues.update(views as unknown as NodeView[], atMs + lagMs);
       expectation!.sample!(
         sampleOf({ nodeValues, downloads: [], faults } as unknown as Sources, atMs + lagMs),
       );

@@ -4,7 +4,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { bundleFiles, type RunEvent, type RunSample, studyFiles } from '@skep/contract';
 import { analyse, type StudyResults, toCsv } from '@skep/experiments';
-import { readResults } from '@skep/experiments/node';
+import { readResults } from '@skep/experiments/study';
 import { productImage } from '../../test/containers/image.ts';
 import { type Findings, root } from './data.ts';
 import { markdownTable } from './pages.ts';

@@ -6,7 +6,7 @@ import {
   analyse,
   formatEstimate,
   overviewText,
-  renderFigures,
+  renderCharts,
   type StudyResults,
   type StudySummary,
 } from '@skep/experiments';
@@ -62,7 +62,7 @@ function tableOf(results: StudyResults, { variants, keyMetrics, overview }: Stud
 
 /** Writes the main figure and those that compare groups. Returns their file names. */
 function writeFigures(name: string, results: StudyResults, summary: StudySummary): string[] {
-  const figures = renderFigures(results, summary);
+  const figures = renderCharts(results, summary);
   const metric = summary.keyMetrics[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   const { figure = 'overview' } = studies[name] as ScenarioStudy;
   const main = [`${figure}.svg`, `${metric}.svg`, ...figures.keys()].find((file) => figures.has(file));

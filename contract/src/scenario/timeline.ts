@@ -79,7 +79,7 @@ export const UpgradePlan = z.strictObject({
 });
 export type UpgradePlan = z.infer<typeof UpgradePlan>;
 
-/** To add an action, list it here and in experiments/src/timeline/actions.ts. */
+/** To add an action, list it here and in experiments/src/run/timeline/actions.ts. */
 export const Actions = z.strictObject({
   fault: FaultPlans.optional().describe('A fault to inject.'),
   join: JoinPlan.optional().describe('New peers that join the cluster.'),

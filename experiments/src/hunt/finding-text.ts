@@ -2,10 +2,10 @@
 import { cutsPower, faultWords, type HuntFaultKind, programGroups } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { countOf } from '@skep/contract/words';
-import { shellCommand } from '../study/shell-command.ts';
+import { faultsIn, type HuntPlan, type Targets, type Timed, type TimedFault } from '../plan/hunt/targets.ts';
+import { shellCommand } from '../plan/shell-command.ts';
 import type { Finding } from './hunt.ts';
 import { listed, timelineInWords } from './symptoms.ts';
-import { faultsIn, type HuntPlan, type Targets, type Timed, type TimedFault } from './targets.ts';
 import type { NodeLine } from './unusual-lines.ts';
 
 export interface ReportFacts {

@@ -9,17 +9,17 @@ import {
 import { RandomStream, randomInt } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { planStudy } from '../study/plan.ts';
-import { inconclusiveRecord } from '../study/results.ts';
-import { failedOutcome } from '../verdicts/reasons.ts';
+import { failedOutcome } from '../judge/reasons.ts';
+import { scenarioWith } from '../plan/hunt/scenario-text.ts';
+import { faultsIn, lengthOf, Targets } from '../plan/hunt/targets.ts';
+import { longFaults, timelineOf } from '../plan/hunt/timelines.ts';
+import { planStudy } from '../plan/plan.ts';
+import { inconclusiveRecord } from '../statistics/results.ts';
 import { findingInWords, findingReport } from './finding-text.ts';
 import { Hunt, type HuntOptions, repeatsFor } from './hunt.ts';
 import { Roles } from './roles.ts';
-import { scenarioWith } from './scenario-text.ts';
 import { formsWithoutLuck } from './shrink.ts';
 import { timelineInWords } from './symptoms.ts';
-import { faultsIn, lengthOf, Targets } from './targets.ts';
-import { longFaults, timelineOf } from './timelines.ts';
 import { isSearch, type Trial, type TrialResult } from './trials.ts';
 
 const studyOf = (text: string) => planStudy(text, { seed: '1', runner: 'process', version: '' });

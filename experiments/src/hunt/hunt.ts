@@ -1,8 +1,9 @@
 /** Searches for faults that break a scenario, shrinks them and confirms the result. It performs no I/O itself. */
+
+import { type HuntPlan, Targets } from '../plan/hunt/targets.ts';
+import { baselineTimeline, timelineOf } from '../plan/hunt/timelines.ts';
 import { formsWithoutLuck, type Step, stepsFrom } from './shrink.ts';
 import { type Symptom, symptomsOf } from './symptoms.ts';
-import { type HuntPlan, Targets } from './targets.ts';
-import { baselineTimeline, timelineOf } from './timelines.ts';
 import { BudgetSpent, isSearch, type Trial, type TrialPort, type TrialResult, Trials } from './trials.ts';
 
 /** A failed run that the hunt must look at. */

@@ -1,10 +1,11 @@
 /** The logic of `skep hunt`. */
+
+export { scenarioWith } from '../plan/hunt/scenario-text.ts';
+export { faultsIn, type HuntPlan, Targets } from '../plan/hunt/targets.ts';
+export { kindsOf, longFaults } from '../plan/hunt/timelines.ts';
 export { findingInWords, findingReport, formatNodeLine } from './finding-text.ts';
 export { type Alarm, type Finding, Hunt, type HuntPort, passesIn, repeats, repeatsFor } from './hunt.ts';
 export { Roles } from './roles.ts';
-export { scenarioWith } from './scenario-text.ts';
 export { crashKey, listed, symptomsOf, timelineInWords } from './symptoms.ts';
-export { faultsIn, type HuntPlan, Targets } from './targets.ts';
-export { kindsOf, longFaults } from './timelines.ts';
 export { isSearch, type Trial, type TrialResult } from './trials.ts';
 export { type NodeLine, UsualLines } from './unusual-lines.ts';

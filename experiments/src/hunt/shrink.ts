@@ -3,9 +3,16 @@
  * After those, lists lose large parts before single items, as in delta debugging (Zeller and Hildebrandt, 2002).
  */
 import type { Fault } from '@skep/contract';
+import {
+  faultsIn,
+  lengthOf,
+  type Targets,
+  type Timed,
+  type TimedFault,
+  unitsOf,
+} from '../plan/hunt/targets.ts';
+import { FIRST_FAULT_MS, inTurn, onAllNodes, onOneNode, SHORT_FAULT_MS } from '../plan/hunt/timelines.ts';
 import type { Roles } from './roles.ts';
-import { faultsIn, lengthOf, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
-import { FIRST_FAULT_MS, inTurn, onAllNodes, onOneNode, SHORT_FAULT_MS } from './timelines.ts';
 
 export interface Step {
   /** Names the change. A hunt tries each change only once. */

@@ -9,8 +9,8 @@ import {
   scriptTitle,
 } from '@skep/contract';
 import { firstLineOf } from '@skep/contract/words';
-import { describeFinding, invariantOutcome } from '../verdicts/reasons.ts';
-import { allNodes, type Targets, type Timed, type TimedFault, unitsOf } from './targets.ts';
+import { describeFinding, invariantOutcome } from '../judge/reasons.ts';
+import { allNodes, type Targets, type Timed, type TimedFault, unitsOf } from '../plan/hunt/targets.ts';
 import { patternOf } from './unusual-lines.ts';
 
 export interface Symptom {

@@ -1,8 +1,8 @@
 /** Starts the runs of a hunt, as many at a time as its jobs and its budget allow. */
 import type { RunRecord } from '@skep/contract';
+import type { Timed } from '../plan/hunt/targets.ts';
+import type { Style } from '../plan/hunt/timelines.ts';
 import type { Roles } from './roles.ts';
-import type { Timed } from './targets.ts';
-import type { Style } from './timelines.ts';
 
 export interface Trial {
   /** `control` has no faults, but is as long as a failing run. `alone` repeats a run without other runs beside it. */

@@ -16,7 +16,7 @@ import {
 import { inOrderOfTime } from '@skep/contract/events/story';
 import { Readings } from '@skep/contract/study/readings';
 import { type ComponentChild, h } from 'preact';
-import type { StudyResults } from '../study/results.ts';
+import type { StudyResults } from '../statistics/results.ts';
 import { columnsBySlot, drawOperations, LANES_HEIGHT, operationsLegend } from './operation-marks.ts';
 
 const MAX_TIMELINES = 3;

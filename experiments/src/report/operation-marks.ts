@@ -1,7 +1,7 @@
 /** The operations of a workload, as thin lanes below the row of each node. */
 import type { HistoryEntry } from '@skep/contract/study/history';
 import { type ComponentChild, h } from 'preact';
-import type { Add, Read } from '../workload/checks.ts';
+import type { Add, Read } from '../evidence/workload/checks.ts';
 
 /** Later looks cover earlier ones, so those that can fail a run come last. */
 const looks = {

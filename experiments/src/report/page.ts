@@ -6,10 +6,10 @@ import { renderToString } from 'preact-render-to-string';
 import { analyse } from '../statistics/analyse.ts';
 import { describeFault, faultsBeforeFailure } from '../statistics/first-failure.ts';
 import { formatValue } from '../statistics/format.ts';
+import type { StudyResults } from '../statistics/results.ts';
 import type { StudySummary } from '../statistics/summary.ts';
-import type { StudyResults } from '../study/results.ts';
-import { FigureView, FoldedTable } from './figure-view.ts';
-import { figuresOf } from './figures/index.ts';
+import { ChartView, FoldedTable } from './chart-view.ts';
+import { chartsOf } from './charts/index.ts';
 import { NodeTimelines } from './node-timeline.ts';
 import { PAGE_STYLES } from './styles.ts';
 import { metricsTable, runsTable } from './tables.ts';
@@ -61,16 +61,16 @@ function Report({ results, summary }: ReportProps): ComponentChild {
   const words = failedRun ? failure : `${failure} ${sentence}`;
   const answer = words.trim().replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
   const [firstLine, ...laterLines] = answer.split('\n');
-  const figures = figuresOf(results, summary);
-  const views: ComponentChild[] = figures.map((figure) => h(FigureView, figure));
+  const charts = chartsOf(results, summary);
+  const views: ComponentChild[] = charts.map((chart) => h(ChartView, chart));
   // Only these curves are tall enough to stand beside the facts alone. An overview stands above them.
   const beside =
-    ['completion', 'messages'].includes(figures[0]?.id ?? '') || summary.overview ? 1 : figures.length;
-  // The rows of the nodes explain a failure, so they come early then. Only the figures of messages explain it better.
+    ['completion', 'messages'].includes(charts[0]?.id ?? '') || summary.overview ? 1 : charts.length;
+  // The rows of the nodes explain a failure, so they come early then. Only the charts of messages explain it better.
   const leading =
     runs.passed === runs.planned
-      ? figures.length
-      : figures.findLastIndex(({ id }) => id.startsWith('messages')) + 1;
+      ? charts.length
+      : charts.findLastIndex(({ id }) => id.startsWith('messages')) + 1;
   const timelines = h(NodeTimelines, results);
   if (leading > 0) views.splice(leading, 0, timelines);
   const warningList = h(

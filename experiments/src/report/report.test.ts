@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { historyOf } from '../testing/histories.ts';
 import { madeUpRun, madeUpStudy, programFields, runsAround } from '../testing/made-up-results.ts';
 import { renderReport } from './page.ts';
-import { renderFigures } from './standalone.ts';
+import { renderCharts } from './standalone.ts';
 
 const healing = {
   faults: [{ atMs: 5_000, kind: 'crash' as const, words: 'killed', nodes: ['peer-1'], forMs: 0 }],
@@ -12,7 +12,7 @@ const healing = {
 };
 
 test('curves, bands, faults, limits and dots are at their times', () => {
-  const figures = renderFigures(
+  const figures = renderCharts(
     madeUpStudy({ a: [10, 15, 20, 25, 30].map((time) => madeUpRun(time, healing)) }),
   );
   // The limit of 40 s is the end of the axis.
@@ -28,7 +28,7 @@ test('curves, bands, faults, limits and dots are at their times', () => {
 
 test('a run without downloads shows only its healing', () => {
   const study = madeUpStudy({ a: [madeUpRun(1, { ...healing, downloads: [], metrics: {} })] });
-  expect([...renderFigures(study).keys()]).toEqual(['healing-steps.svg', 'faults.svg']);
+  expect([...renderCharts(study).keys()]).toEqual(['healing-steps.svg', 'faults.svg']);
 });
 
 test('hostile names stay text, and the page loads nothing', () => {
@@ -41,7 +41,7 @@ test('hostile names stay text, and the page loads nothing', () => {
     ...madeUpStudy({ [name]: runs, b: runs }, { question: name, description: name }),
     command: name,
   };
-  for (const text of [renderReport(study), ...renderFigures(study).values()]) {
+  for (const text of [renderReport(study), ...renderCharts(study).values()]) {
     expect(text).toContain('&lt;/title');
     expect(text).not.toMatch(/<script|src=|href="(?!data:)|url\(|@import/);
   }
@@ -54,7 +54,7 @@ test.each([
   ['an unfinished healing', [madeUpRun(1, healing)]],
 ])('a study with %s has no broken numbers', (_, runs) => {
   for (const study of [madeUpStudy({ runs }), madeUpStudy({ runs, same: runs, other: runsAround(5) })]) {
-    expect([renderReport(study), ...renderFigures(study).values()].join()).not.toMatch(
+    expect([renderReport(study), ...renderCharts(study).values()].join()).not.toMatch(
       /NaN|Infinity|undefined/,
     );
   }
@@ -69,7 +69,7 @@ test('16 variants get a plot each, in a small file', () => {
 
 test('a long variant name breaks between its parameters', () => {
   const study = madeUpStudy({ 'seeders=1,leeches=8,seeder=lives': runsAround(5), b: runsAround(6) });
-  expect(renderFigures(study).get('download-median.svg')).toContain('>seeder=lives<');
+  expect(renderCharts(study).get('download-median.svg')).toContain('>seeder=lives<');
 });
 
 test('a long run of a dozen programs gets a small plot that keeps a spike, a gap and the fault', () => {

@@ -1,10 +1,10 @@
-/** Lays out figures as SVG files for documents. SVG cannot wrap text, so this module estimates its width. */
+/** Lays out charts as SVG files for documents. SVG cannot wrap text, so this module estimates its width. */
 import { type ComponentChild, h } from 'preact';
 import { renderToString } from 'preact-render-to-string';
 import { analyse } from '../statistics/analyse.ts';
-import type { StudyResults } from '../study/results.ts';
-import type { Figure, Table } from './figure.ts';
-import { figuresOf } from './figures/index.ts';
+import type { StudyResults } from '../statistics/results.ts';
+import type { Chart, Table } from './chart.ts';
+import { chartsOf } from './charts/index.ts';
 import { Axis } from './plots/axis.ts';
 import { STRIP_HEIGHT } from './plots/strips.ts';
 import { LineSample, TimePlot, timePlotHeight } from './plots/time-plot.ts';
@@ -15,15 +15,15 @@ const MARGIN = 20;
 const LETTER_WIDTH = 7.5;
 const CELL_WIDTH = 136;
 
-/** A part of a figure. Blocks stand below each other. */
+/** A part of a chart. Blocks stand below each other. */
 type Block = readonly [height: number, content: ComponentChild];
 
-/** Renders each figure of a report as an SVG document in the light theme, by file name. */
-export function renderFigures(results: StudyResults, summary = analyse(results)): Map<string, string> {
-  return new Map(figuresOf(results, summary).map((figure) => [`${figure.id}.svg`, renderFigure(figure)]));
+/** Renders each chart of a report as an SVG document in the light theme, by file name. */
+export function renderCharts(results: StudyResults, summary = analyse(results)): Map<string, string> {
+  return new Map(chartsOf(results, summary).map((chart) => [`${chart.id}.svg`, renderChart(chart)]));
 }
 
-function renderFigure({ title, note, legend = [], panels = [], table }: Figure): string {
+function renderChart({ title, note, legend = [], panels = [], table }: Chart): string {
   const blocks: Block[] = [
     [24, h('text', { class: 'heading', y: 14 }, title)],
     ...wrap(note, 145).map((line): Block => [17, h('text', { y: 11 }, line)]),
@@ -52,7 +52,7 @@ function renderFigure({ title, note, legend = [], panels = [], table }: Figure):
   return `${text}\n`;
 }
 
-function legendBlocks(legend: NonNullable<Figure['legend']>): Block[] {
+function legendBlocks(legend: NonNullable<Chart['legend']>): Block[] {
   const step = Math.min(WIDTH, 58 + LETTER_WIDTH * Math.max(0, ...legend.map(({ name }) => name.length)));
   return chunks(legend, Math.floor(WIDTH / step)).map((line) => [
     24,
@@ -63,7 +63,7 @@ function legendBlocks(legend: NonNullable<Figure['legend']>): Block[] {
   ]);
 }
 
-function panelBlocks(panels: NonNullable<Figure['panels']>): Block[] {
+function panelBlocks(panels: NonNullable<Chart['panels']>): Block[] {
   const [columns, top] = panels.length > 1 ? [3, 44] : [1, 18];
   const step = Math.floor(WIDTH / columns);
   return chunks(panels, columns).map((line) => [

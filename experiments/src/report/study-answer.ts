@@ -4,10 +4,10 @@ import { analyse } from '../statistics/analyse.ts';
 import { quantile } from '../statistics/bootstrap.ts';
 import { completionTimes } from '../statistics/completion.ts';
 import { formatEstimate, formatSigned } from '../statistics/format.ts';
+import type { StudyResults, VariantResults } from '../statistics/results.ts';
 import type { VariantSummary } from '../statistics/summary.ts';
 import { countedRuns, countsInStudy } from '../statistics/values.ts';
-import type { StudyResults, VariantResults } from '../study/results.ts';
-import { limitsOf } from './figures/metrics.ts';
+import { limitsOf } from './charts/metrics.ts';
 
 type AnswerVariant = StudyAnswer['variants'][number];
 

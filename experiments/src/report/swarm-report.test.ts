@@ -1,7 +1,7 @@
 import type { MessageSummary, RunEvent, RunRecord } from '@skep/contract';
 import { describe, expect, test } from 'vitest';
+import { describeFinding } from '../judge/reasons.ts';
 import { madeUpRun, madeUpStudy, programFields } from '../testing/made-up-results.ts';
-import { describeFinding } from '../verdicts/reasons.ts';
 import { renderReport } from './page.ts';
 import { distributionScaleOf, position } from './plots/axis.ts';
 

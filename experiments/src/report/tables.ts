@@ -3,10 +3,10 @@ import { metricNamed } from '@skep/contract';
 import { firstLineOf } from '@skep/contract/words';
 import { measuredMetrics } from '../statistics/analyse.ts';
 import { formatSigned } from '../statistics/format.ts';
+import type { StudyResults } from '../statistics/results.ts';
 import type { StudySummary } from '../statistics/summary.ts';
 import { coverageOf, metricOf } from '../statistics/values.ts';
-import type { StudyResults } from '../study/results.ts';
-import { estimateCell, type Table, valueCell } from './figure.ts';
+import { estimateCell, type Table, valueCell } from './chart.ts';
 
 /** Every metric, with the variants side by side and their differences from the first. */
 export function metricsTable({ variants, labels }: StudySummary): Table {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { parseScenario } from '../study/plan.ts';
-import { resultsOfRun } from '../study/results.ts';
+import { parseScenario } from '../plan/plan.ts';
 import { madeUpRun, madeUpStudy, runsAround } from '../testing/made-up-results.ts';
 import { analyse } from './analyse.ts';
+import { resultsOfRun } from './results.ts';
 
 const one = runsAround(30);
 

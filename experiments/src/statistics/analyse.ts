@@ -10,16 +10,16 @@ import {
   windowedName,
   windowOf,
 } from '@skep/contract';
-import { instanceWarnings } from '../instances.ts';
-import { loadWarnings } from '../load.ts';
-import { defaultProgramMetrics, worstNodeMetrics } from '../named-metrics.ts';
-import type { StudyResults, VariantResults } from '../study/results.ts';
+import { defaultProgramMetrics, worstNodeMetrics } from '../plan/named-metrics.ts';
+import { instanceWarnings } from '../record/instances.ts';
+import { loadWarnings } from '../record/load.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
 import { describeChanges } from './changes.ts';
 import { describeStudyFailure, failedMetricsOf } from './first-failure.ts';
 import { groupSentences } from './groups.ts';
 import { overviewOf } from './overview.ts';
+import type { StudyResults, VariantResults } from './results.ts';
 import { lengthWarning } from './run-lengths.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';

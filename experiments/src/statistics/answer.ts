@@ -1,9 +1,9 @@
 /** Puts the numbers of a study into words. */
 import { metricNamed, type RunMetricName } from '@skep/contract';
-import type { StudyResults } from '../study/results.ts';
 import { excludesZero } from './bootstrap.ts';
 import { describeChange, effectsOf } from './effects.ts';
 import { formatInterval, formatName, formatValue, inPoints } from './format.ts';
+import type { StudyResults } from './results.ts';
 import type { StudySummary } from './summary.ts';
 import { countedRuns, lackOf } from './values.ts';
 

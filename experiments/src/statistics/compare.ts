@@ -8,11 +8,11 @@ import {
   splitWindow,
   type Verdict,
 } from '@skep/contract';
-import { defaultProgramMetrics, namedMetrics } from '../named-metrics.ts';
-import type { StudyResults, VariantResults } from '../study/results.ts';
+import { defaultProgramMetrics, namedMetrics } from '../plan/named-metrics.ts';
 import { type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
 import { formatValue } from './format.ts';
 import { pOfExceptions, shiftBetween } from './rank-test.ts';
+import type { StudyResults, VariantResults } from './results.ts';
 import { countedRuns, gapsOf, isHealingMetric, lackOf, valuesOf } from './values.ts';
 
 /** The accepted chance that a comparison of equal systems reports any metric of a variant as changed. */

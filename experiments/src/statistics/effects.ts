@@ -1,8 +1,8 @@
 /** Describes the effect of each parameter in a study that varies several. */
 import { metricNamed, type RunMetricName } from '@skep/contract';
-import type { VariantResults } from '../study/results.ts';
 import { difference, type Estimate, excludesZero } from './bootstrap.ts';
 import { formatInterval, formatName, formatSigned, formatValue, inPoints, type Quantity } from './format.ts';
+import type { VariantResults } from './results.ts';
 import { valuesOf } from './values.ts';
 
 /** With more values, a parameter's first value is compared only with its last. */

@@ -1,6 +1,6 @@
 import type { ExpectationOutcome } from '@skep/contract';
 import { expect, test } from 'vitest';
-import { worstNodeMetrics } from '../named-metrics.ts';
+import { worstNodeMetrics } from '../plan/named-metrics.ts';
 import { renderReport } from '../report/page.ts';
 import { madeUpRun, madeUpStudy, programFields } from '../testing/made-up-results.ts';
 import { analyse } from './analyse.ts';

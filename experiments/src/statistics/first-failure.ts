@@ -2,9 +2,9 @@
 import { type FaultRecord, formatMetric, type RunRecord, type WorkloadMetricName } from '@skep/contract';
 import { failuresOf } from '@skep/contract/events/node-rows';
 import { firstLineOf } from '@skep/contract/words';
-import type { StudyResults } from '../study/results.ts';
-import { invariantOutcome } from '../verdicts/reasons.ts';
+import { invariantOutcome } from '../judge/reasons.ts';
 import { formatName } from './format.ts';
+import type { StudyResults } from './results.ts';
 
 const time = (ms: number) => formatMetric(ms, 'ms');
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { figuresOf } from '../report/figures/index.ts';
-import { planStudy } from '../study/plan.ts';
-import { resultsOfStudy } from '../study/results.ts';
+import { planStudy } from '../plan/plan.ts';
+import { chartsOf } from '../report/charts/index.ts';
 import { madeUpRun } from '../testing/made-up-results.ts';
 import { analyse } from './analyse.ts';
 import { overviewText } from './overview.ts';
+import { resultsOfStudy } from './results.ts';
 
 /** The variants take 1, 2, 3 and 4 s. */
 function resultsWith(stormMeasure: string) {
@@ -39,7 +39,7 @@ test('the overview has a row for each case and each metric that the case measure
 
 test('the report marks a value with the worst outcome of its expectations', () => {
   const results = resultsWith('downloadLast');
-  const [overview, ...plots] = figuresOf(results, analyse(results));
+  const [overview, ...plots] = chartsOf(results, analyse(results));
   expect(overview!.table!.rows.flatMap(({ cells }) => cells.map(({ text }) => text))).toEqual([
     '✓ 1 s',
     '2 s',

@@ -1,8 +1,8 @@
 /** One table for a study that tries the same choices in several cases, and measures each case differently. */
 
 import { labelsOf, measuredNames, metricNamed } from '@skep/contract';
-import type { StudyResults } from '../study/results.ts';
 import { formatEstimate } from './format.ts';
+import type { StudyResults } from './results.ts';
 import type { Overview, VariantSummary } from './summary.ts';
 
 /** Undefined unless the study has two parameters, and the first one changes `measure`. */

@@ -10,9 +10,9 @@ import {
   type RunRecord,
   splitWindow,
 } from '@skep/contract';
-import type { StudyResults } from '../study/results.ts';
 import { quantile } from './bootstrap.ts';
 import { formatName, formatValue } from './format.ts';
+import type { StudyResults } from './results.ts';
 import { countedRuns, isObserved } from './values.ts';
 
 /** A run ends at a sample, so runs of the same scenario also differ a little. */

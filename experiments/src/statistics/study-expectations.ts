@@ -11,11 +11,11 @@ import {
   type VariantExpectation,
   windowedName,
 } from '@skep/contract';
-import type { StudyResults } from '../study/results.ts';
-import { describeEnd, describeExpectation } from '../verdicts/conditions.ts';
-import { invariantOutcome } from '../verdicts/reasons.ts';
+import { describeEnd, describeExpectation } from '../judge/conditions.ts';
+import { invariantOutcome } from '../judge/reasons.ts';
 import { MIN_RUNS, ratio } from './bootstrap.ts';
 import { formatEstimate, formatName } from './format.ts';
+import type { StudyResults } from './results.ts';
 import { lackOf, valuesOf } from './values.ts';
 
 /** Judges `expect.variants`. */

@@ -1,8 +1,8 @@
 /** The table of a study: one row per run, and one column per parameter and metric. */
 import { studyFiles } from '@skep/contract';
-import type { PlannedRun } from '../study/plan.ts';
-import type { FinishedRun } from '../study/results.ts';
-import { describeLateActions } from '../timeline/action-log.ts';
+import type { PlannedRun } from '../plan/plan.ts';
+import { describeLateActions } from '../run/timeline/action-log.ts';
+import type { FinishedRun } from './results.ts';
 import { countsInStudy, coverageOf, metricNamesOf, metricOf } from './values.ts';
 
 type Cell = string | number | boolean | null;

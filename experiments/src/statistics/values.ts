@@ -10,8 +10,8 @@ import {
   runMetricNames,
   splitWindow,
 } from '@skep/contract';
-import { withoutExtreme } from '../named-metrics.ts';
-import type { StudyResults, VariantResults } from '../study/results.ts';
+import { withoutExtreme } from '../plan/named-metrics.ts';
+import type { StudyResults, VariantResults } from './results.ts';
 
 const hasOpenDownload = ({ downloads }: RunRecord) => downloads.some((file) => file.complete < file.leeches);
 const hasOpenRedeployment = (run: RunRecord) => run.redeployments.some(({ joinMs }) => joinMs === undefined);

@@ -1,6 +1,6 @@
 /** Results with chosen numbers, for tests of statistics and reports. */
 import { BUNDLE_FORMAT, type RunRecord, Scenario } from '@skep/contract';
-import type { StudyResults } from '../study/results.ts';
+import type { StudyResults } from '../statistics/results.ts';
 
 /** A run with one download. `Infinity` leaves it unfinished. */
 export function madeUpRun(seconds: number, fields: Partial<RunRecord> = {}): RunRecord {

@@ -7,7 +7,7 @@ import {
   formatSigned,
   formatValue,
 } from '@skep/experiments';
-import { readResults } from '@skep/experiments/node';
+import { readResults } from '@skep/experiments/study';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath, collected } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';

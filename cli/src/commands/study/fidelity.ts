@@ -8,7 +8,7 @@ import {
   shellCommand,
   type Table,
 } from '@skep/experiments';
-import type { StudyFolder } from '@skep/experiments/node';
+import type { StudyFolder } from '@skep/experiments/study';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';

@@ -1,7 +1,7 @@
 import { existsSync, globSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { studyFiles } from '@skep/contract';
-import { StudyFolder } from '@skep/experiments/node';
+import { StudyFolder } from '@skep/experiments/study';
 import { Command, Option } from 'commander';
 import { absolutePath, collected } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';

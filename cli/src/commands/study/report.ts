@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isRunMetric, type MeasureEntry, splitWindow, studyFiles, windowedName } from '@skep/contract';
-import { analyse, renderFigures, renderReport } from '@skep/experiments';
-import { readResults, readResultsFor } from '@skep/experiments/node';
+import { analyse, renderCharts, renderReport } from '@skep/experiments';
+import { readResults, readResultsFor } from '@skep/experiments/study';
 import { Command, InvalidArgumentError } from 'commander';
 import { absolutePath, collected, parseTime } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
@@ -58,7 +58,7 @@ export function reportCommand(perform: Perform): Command {
         const figures =
           folder === undefined
             ? []
-            : [...renderFigures(results, summary)].map(([name, svg]) => save(join(folder, name), svg));
+            : [...renderCharts(results, summary)].map(([name, svg]) => save(join(folder, name), svg));
         for (const line of studySummaryLines(summary)) output.line(line);
         for (const figure of figures) output.line(`  figure        ${figure}`);
         output.line(`  report        ${report}`);

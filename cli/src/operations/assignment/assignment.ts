@@ -17,7 +17,7 @@ import {
   type StudyPlan,
   shellCommand,
 } from '@skep/experiments';
-import { readBundle, StudyFolder } from '@skep/experiments/node';
+import { readBundle, StudyFolder } from '@skep/experiments/study';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { usableCores } from '../../basics/cores.ts';

@@ -1,7 +1,7 @@
 /** The folder with the bundles of a hunt. */
 
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
-import { numbered } from '@skep/experiments/node';
+import { numbered } from '@skep/experiments/study';
 import { saving } from '../run/saving.ts';
 
 export class HuntFolder {

@@ -31,7 +31,7 @@ import {
   timelineInWords,
   type UsualLines,
 } from '@skep/experiments/hunt';
-import { recordFinding } from '@skep/experiments/node';
+import { recordFinding } from '@skep/experiments/study';
 import { problemOf, type TestCase, writeJunit } from '../../basics/junit.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';

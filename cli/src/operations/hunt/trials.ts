@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { isOverload } from '@skep/experiments';
 import { type HuntPort, Roles, type Trial, UsualLines } from '@skep/experiments/hunt';
-import { BundleWriter, ParallelRuns, performRun } from '@skep/experiments/node';
+import { BundleWriter, ParallelRuns, performRun } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';

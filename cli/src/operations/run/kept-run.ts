@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { MAX_REASON_LENGTH, type RunRecord, runsProgram, type ScenarioPlan } from '@skep/contract';
-import { runOnCluster } from '@skep/experiments/node';
+import { runOnCluster } from '@skep/experiments/study';
 import { version } from '@skep/host/version';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { obstacleNotes } from '../../api/refusals.ts';

@@ -1,7 +1,7 @@
 /** Performs a single run in this process, and shows its events as they happen. */
 import { join } from 'node:path';
 import { BUNDLE_CAPTURES, BUNDLE_DATA, MERGED_LOG, type RunRecord, studyFiles } from '@skep/contract';
-import { BundleWriter, LineFile, performRun, type RunListener } from '@skep/experiments/node';
+import { BundleWriter, LineFile, performRun, type RunListener } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';

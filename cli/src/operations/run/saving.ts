@@ -1,6 +1,6 @@
 /** Reports results that could not be saved. */
 
-import { writeFailure } from '@skep/experiments/node';
+import { writeFailure } from '@skep/experiments/study';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 

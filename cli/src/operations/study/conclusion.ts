@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { analyse, type PlannedRun } from '@skep/experiments';
-import type { StudyFolder } from '@skep/experiments/node';
+import type { StudyFolder } from '@skep/experiments/study';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { caseOfRun, problemOf, writeJunit } from '../../basics/junit.ts';
 import { printable } from '../../basics/terminal/format.ts';

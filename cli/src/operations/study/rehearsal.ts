@@ -2,7 +2,7 @@
 import { type RunRecord, runnerLimits, type Verdict } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { type PlannedRun, runSizeOf } from '@skep/experiments';
-import { type SimRequest, SimWorker } from '@skep/experiments/node';
+import { type SimRequest, SimWorker } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import { builtFile } from '../../basics/programs.ts';
 import { printable } from '../../basics/terminal/format.ts';

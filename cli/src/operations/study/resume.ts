@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { imagesOf, withPlannedPeers, workloadCommands } from '@skep/contract';
-import { StudyFolder } from '@skep/experiments/node';
+import { StudyFolder } from '@skep/experiments/study';
 import { usageError } from '../../basics/failure.ts';
 import { PENDING_FILE } from '../../runners/interface/run-options.ts';
 import type { Assignment } from '../assignment/assignment.ts';

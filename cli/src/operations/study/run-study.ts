@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { BUNDLE_DATA } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import type { PlannedRun } from '@skep/experiments';
-import { ParallelRuns, performRun, type SavedRun, StudyFolder } from '@skep/experiments/node';
+import { ParallelRuns, performRun, type SavedRun, StudyFolder } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, bundleFiles } from '@skep/contract';
-import type { SavedRun } from '@skep/experiments/node';
+import type { SavedRun } from '@skep/experiments/study';
 import { type Host, HostError } from '@skep/host';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { watchRoutes } from './routes.ts';

@@ -5,7 +5,7 @@ import { ApiError, bundleFiles, bundleLog, PageQuery, type RunRecord, studyFiles
 import { type CommandSession, commandPaths } from '@skep/contract/study/command-state';
 import { messageOf } from '@skep/contract/unknown-values';
 import { equalSecrets } from '@skep/control-api/credentials';
-import { readPage } from '@skep/experiments/node';
+import { readPage } from '@skep/experiments/study';
 import { type Host, HostError } from '@skep/host';
 import { Hono } from 'hono';
 import type { LiveCluster } from '../../runners/interface/run-options.ts';

@@ -2,7 +2,7 @@
 import type { RunRecord } from '@skep/contract';
 import type { CommandOutcome, CommandRun, CommandState } from '@skep/contract/study/command-state';
 import { describeFirstFailure } from '@skep/experiments';
-import type { SavedRun } from '@skep/experiments/node';
+import type { SavedRun } from '@skep/experiments/study';
 import type { LiveCluster } from '../../runners/interface/run-options.ts';
 
 interface Entry {

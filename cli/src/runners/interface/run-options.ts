@@ -1,6 +1,6 @@
 import type { ApiClient, RunRecord, ScenarioPlan } from '@skep/contract';
 import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
-import type { RunListener, SavedRun } from '@skep/experiments/node';
+import type { RunListener, SavedRun } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import type { RunnerFlags, StackFlags } from './flags.ts';
 

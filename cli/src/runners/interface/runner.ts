@@ -1,6 +1,6 @@
 import type { Abilities, NodeView } from '@skep/contract';
 import type { PlannedRun, RunSize } from '@skep/experiments';
-import type { SimRequest, StudyFolder } from '@skep/experiments/node';
+import type { SimRequest, StudyFolder } from '@skep/experiments/study';
 import type { RunnerChoice } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
 import type { DemoStage, StageOptions } from './demo-stage.ts';

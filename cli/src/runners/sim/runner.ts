@@ -18,7 +18,7 @@ export const simRunner: Runner = {
   runs: {
     estimate,
     async workers(_, __, length) {
-      const { SimWorker } = await import('@skep/experiments/node');
+      const { SimWorker } = await import('@skep/experiments/study');
       return Array.from({ length }, () => {
         const worker = new SimWorker({
           program: builtFile('sim-worker.mjs'),

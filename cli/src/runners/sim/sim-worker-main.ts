@@ -1,5 +1,5 @@
 /** A child process that simulates one run after another for `SimWorker`. */
-import type { SimRequest, SimUpdate } from '@skep/experiments/node';
+import type { SimRequest, SimUpdate } from '@skep/experiments/study';
 import { version } from '@skep/host/version';
 import { runInSim } from '@skep/sim';
 

@@ -3,7 +3,7 @@
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
-import { runOnCluster } from '@skep/experiments/node';
+import { runOnCluster } from '@skep/experiments/study';
 import { version } from '@skep/host/version';
 import { obstacleNotes } from '../../../api/refusals.ts';
 import { sendPacks } from '../../../api/upload.ts';

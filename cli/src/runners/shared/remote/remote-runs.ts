@@ -5,7 +5,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient, RunRecord, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun } from '@skep/experiments';
-import { performRun, type StudyFolder } from '@skep/experiments/node';
+import { performRun, type StudyFolder } from '@skep/experiments/study';
 import { sendPacks } from '../../../api/upload.ts';
 import type { Context } from '../../../basics/context.ts';
 import { exitCodes } from '../../../basics/exit-codes.ts';

@@ -11,7 +11,7 @@ import {
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
-import type { RunListener } from '@skep/experiments/node';
+import type { RunListener } from '@skep/experiments/study';
 import { type Clock, HostError } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 import * as yaml from 'yaml';

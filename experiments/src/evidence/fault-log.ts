@@ -1,0 +1,187 @@
+/**
+ * The one record of a run's faults. Verdicts and reports take each fault's start and end from here. A fault can end
+ * before or after its planned time, and a recovery that counts from the planned end could pass by mistake.
+ */
+import {
+  cutsPower,
+  type Fault,
+  type FaultRecord,
+  faultDurationMs,
+  faultKinds,
+  faultWords,
+  isProcessFault,
+  type JournalEvent,
+  type KernelFacts,
+  type NodeView,
+} from '@skep/contract';
+
+export class LoggedFault {
+  readonly fault: Fault;
+  /** The fault's kind, or the action that it belongs to, such as `upgrade`. */
+  readonly kind: FaultRecord['kind'];
+  /** When the run sent it. That is later than planned if it had to wait, as for a leader. */
+  readonly atMs: number;
+  /** The generation that each of its nodes had at that time. */
+  readonly generations: ReadonlyMap<string, number>;
+  /** The control API's id, once it has accepted the fault. */
+  id: string | undefined;
+  /** How long it lasts on each of its nodes. That is the planned time, until something shows another one. */
+  readonly #lengthsMs: Map<string, number>;
+  readonly #startsMs = new Map<string, number>();
+
+  constructor(fault: Fault, kind: FaultRecord['kind'], atMs: number, nodes: readonly NodeView[]) {
+    this.fault = fault;
+    this.kind = kind;
+    this.atMs = atMs;
+    const plannedMs = ('forMs' in fault && fault.forMs) || 0;
+    this.#lengthsMs = new Map(fault.nodes.map((slot) => [slot, plannedMs]));
+    const hit = nodes.filter(({ slot }) => this.hits(slot));
+    this.generations = new Map(hit.map(({ slot, generation }) => [slot, generation]));
+  }
+
+  hits(slot: string): boolean {
+    return this.#lengthsMs.has(slot);
+  }
+
+  /** Its longest time on any node. It is 0 for a fault without a duration. */
+  get forMs(): number {
+    return Math.max(0, ...this.#lengthsMs.values());
+  }
+
+  /** The time from which the cluster can recover. */
+  get endMs(): number {
+    return this.atMs + faultDurationMs({ kind: this.fault.kind, forMs: this.forMs });
+  }
+
+  /** When it took effect on one of its nodes. That is `atMs`, unless the node's program has reported a later time. */
+  startOn(slot: string): number {
+    return this.#startsMs.get(slot) ?? this.atMs;
+  }
+
+  /** Records that the program of this node is down or frozen. Only the first call for a node counts. */
+  takeEffect(slot: string, atMs: number): void {
+    if (!this.#startsMs.has(slot)) this.#startsMs.set(slot, atMs);
+  }
+
+  /** Its end on one of its nodes. */
+  endOn(slot: string): number {
+    return this.atMs + this.#lengthsMs.get(slot)!;
+  }
+
+  /** Ends it on this node, unless it has ended there before. */
+  shorten(slot: string, endMs: number): void {
+    if (this.hits(slot) && endMs < this.endOn(slot))
+      this.#lengthsMs.set(slot, Math.max(0, Math.round(endMs - this.atMs)));
+  }
+
+  /** Records that it lasted at least until `endMs` on this node. A fault without a duration keeps having none. */
+  extend(slot: string, endMs: number): void {
+    if (faultDurationMs(this.fault) > 0 && endMs > this.endOn(slot))
+      this.#lengthsMs.set(slot, endMs - Math.floor(this.atMs));
+  }
+}
+
+export class FaultLog {
+  readonly #faults: LoggedFault[] = [];
+  /** When the control API accepted each fault, by its id. */
+  readonly #acceptedMs = new Map<string, number>();
+  /** When each node applied a network fault, by the fault's id and the slot. */
+  readonly #appliedMs = new Map<string, number>();
+
+  /** In the order of their start. */
+  get all(): readonly LoggedFault[] {
+    return this.#faults;
+  }
+
+  /** When the last fault ends. Undefined if there was no fault. */
+  get lastEndMs(): number | undefined {
+    return this.#faults.length === 0 ? undefined : Math.max(...this.#faults.map(({ endMs }) => endMs));
+  }
+
+  /** Call this just before the injection. `nodes` is the cluster's state at that time. */
+  begin(
+    fault: Fault,
+    nodes: readonly NodeView[],
+    atMs: number,
+    kind: FaultRecord['kind'] = fault.kind,
+  ): LoggedFault {
+    // The audit makes sure that the later fault really takes effect.
+    for (const earlier of this.#faults.filter((each) =>
+      faultKinds[each.fault.kind].endedBy.includes(fault.kind),
+    ))
+      for (const slot of fault.nodes) earlier.shorten(slot, atMs);
+    const logged = new LoggedFault(fault, kind, atMs, nodes);
+    this.#faults.push(logged);
+    return logged;
+  }
+
+  /** A node takes its faults with it when it leaves. */
+  trackDeparture(slot: string, atMs: number): void {
+    for (const each of this.#faults) each.shorten(slot, atMs);
+  }
+
+  /** Call this for each event of the journal, with the time at which it happened. */
+  takeEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
+    if (kind === 'fault-injected') this.#acceptedMs.set(data.fault, atMs);
+    if (kind === 'fault-ended' && data.cancelled) {
+      const cancelled = this.#faults.find(({ id }) => id === data.fault);
+      for (const node of cancelled?.fault.nodes ?? []) cancelled!.shorten(node, atMs);
+    }
+    if (kind === 'program-stopped' || kind === 'program-paused')
+      this.lastProcessFault(slot, atMs)?.takeEffect(slot, atMs);
+    // A program comes back late if its fault took effect late.
+    if (kind === 'program-started' || kind === 'program-resumed')
+      this.lastProcessFault(slot, atMs)?.extend(slot, atMs);
+  }
+
+  /** Call this with each view of the cluster. */
+  update(nodes: readonly NodeView[], nowMs: number): void {
+    for (const { slot, generation, faultAgesMs = {}, heardAgoMs = 0 } of nodes) {
+      for (const [id, ageMs] of Object.entries(faultAgesMs)) {
+        const key = `${id} ${slot}@${generation}`;
+        // The way of a report makes the time seem later, so the earliest result is the best.
+        this.#appliedMs.set(key, Math.min(this.#appliedMs.get(key) ?? Infinity, nowMs - heardAgoMs - ageMs));
+      }
+    }
+  }
+
+  /** When the fault had reached all of its nodes, as far as the control API and the nodes have told. */
+  effectMsOf(logged: LoggedFault): number {
+    const { id = '', atMs, fault, generations } = logged;
+    // After SIGTERM, a program may take seconds to end. That time is its own.
+    const isImmediate = fault.kind === 'crash' || fault.kind === 'pause';
+    const times = [...generations].map(([slot, generation]) =>
+      isImmediate ? logged.startOn(slot) : (this.#appliedMs.get(`${id} ${slot}@${generation}`) ?? atMs),
+    );
+    return Math.max(atMs, this.#acceptedMs.get(id) ?? atMs, ...times);
+  }
+
+  /** The latest crash, stop, pause or restart of a node that began by this time. */
+  lastProcessFault(slot: string, atMs = Infinity): LoggedFault | undefined {
+    return this.#faults.findLast(
+      (each) => each.atMs <= atMs && each.hits(slot) && isProcessFault(each.fault),
+    );
+  }
+
+  /** The faults as a bundle has them. `kernel` is set if the kernel shapes the network. */
+  records(kernel?: KernelFacts): FaultRecord[] {
+    return this.#faults.map(({ fault, kind, atMs, forMs }) => {
+      const madeWith = kernel && kernelMeans(fault, kernel);
+      const words = kind === 'upgrade' ? 'upgraded' : faultWords(fault);
+      const record: FaultRecord = { atMs: Math.floor(atMs), kind, words, nodes: fault.nodes, forMs };
+      if (cutsPower(fault)) record.cutsPower = true;
+      if ('disk' in fault && fault.disk === 'lose') record.losesDisk = true;
+      if (madeWith) record.madeWith = madeWith;
+      return record;
+    });
+  }
+}
+
+function kernelMeans(fault: Fault, { delay }: KernelFacts): string[] | undefined {
+  if (fault.kind !== 'degrade') return fault.kind === 'partition' ? ['nftables'] : undefined;
+  return [
+    ...(fault.upBytesPerSecond || fault.downBytesPerSecond ? ['tbf'] : []),
+    ...(fault.delayMs || fault.jitterMs || fault.reorderRate ? [delay] : []),
+    ...(fault.lossRate || fault.duplicateRate ? ['nftables'] : []),
+  ];
+}

@@ -1,0 +1,55 @@
+/** The input of a workload's checks, and the facts about its nodes that several of them need. */
+import type { WorkloadPlan } from '@skep/contract';
+import { quantile } from '../../statistics/bootstrap.ts';
+import type { LoggedFault } from '../fault-log.ts';
+import { type Add, acknowledgedIn, addsIn, type History } from './checks.ts';
+
+/** A history, and the facts of the run that the checks need besides it. */
+export interface Evidence {
+  readonly plan: WorkloadPlan;
+  readonly history: History;
+  /** The nodes of the workload before the timeline. */
+  readonly initial: readonly string[];
+  /** The nodes of the workload that must answer a final read, and those that are down or have left. */
+  readonly running: readonly string[];
+  readonly skipped: readonly string[];
+  /** All nodes that are down or have left, also those of other groups. */
+  readonly absent: ReadonlyMap<string, 'is down' | 'has left'>;
+  readonly faults: readonly LoggedFault[];
+  /** The end of the recovery. It is Infinity until then. */
+  readonly recoveredAtMs: number;
+  readonly hasSeparateClients: boolean;
+}
+
+export const slotsOf = (entries: History): Set<string> => new Set(entries.map(({ slot }) => slot));
+
+/** The adds that began after the recovery. */
+export function finalAdds({ history, recoveredAtMs }: Evidence): Add[] {
+  return addsIn(history).filter(({ beganMs, clockErrorMs }) => beganMs + clockErrorMs >= recoveredAtMs);
+}
+
+/**
+ * The running nodes that must acknowledge an add after the recovery. If one node refused before the timeline, the
+ * store has replicas. Any node may then have become a replica, so none must.
+ */
+export function requiredWriters({ history, initial, running }: Evidence): string[] {
+  const writers = slotsOf(acknowledgedIn(history).filter(({ endedMs }) => endedMs <= 0));
+  const haveAllWritten = initial.length > 1 && initial.every((slot) => writers.has(slot));
+  return haveAllWritten ? initial.filter((slot) => running.includes(slot)) : [];
+}
+
+/** Those of `slots` that have not reported the end of their adds. */
+export function unstopped(history: History, slots: Iterable<string>): string[] {
+  return [...new Set(slots).difference(slotsOf(history.filter(({ kind }) => kind === 'stop')))];
+}
+
+/** The time that an add usually takes on the slowest node. The median ignores the adds that a fault has held up. */
+export function usualAddMs(history: History): number {
+  const byNode = Map.groupBy(acknowledgedIn(history), ({ slot }) => slot);
+  const medianOf = (adds: Add[]) =>
+    quantile(
+      adds.map(({ beganMs, endedMs }) => endedMs - beganMs),
+      0.5,
+    );
+  return Math.max(0, ...byNode.values().map(medianOf));
+}

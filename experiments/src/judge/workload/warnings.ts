@@ -1,0 +1,56 @@
+/** Observations of a workload that do not change its verdict, but that the user should know. */
+import { addsIn, findVanished } from '../../evidence/workload/checks.ts';
+import type { Evidence } from '../../evidence/workload/evidence.ts';
+import { pipeAdvice, time } from './findings.ts';
+
+/** A node starts fewer adds while a store keeps them open. After this time, that is the store's doing. */
+const SLOW_ADD_MS = 2_000;
+const MIN_SHARE_OF_RATE = 2 / 3;
+/** The intervals between adds are random, so a few of them say little about the rate. */
+const MIN_INTERVALS = 30;
+
+/** Whole sentences. Call this when the history is complete. */
+export function workloadWarnings(evidence: Evidence): string[] {
+  return [vanishedWarning(evidence), rateWarning(evidence)].filter((each) => each !== undefined);
+}
+
+/** Skep repeats the final reads until they are good, so one lucky read could hide a node that keeps losing values. */
+function vanishedWarning(evidence: Evidence): string | undefined {
+  const { history, running, plan, recoveredAtMs } = evidence;
+  const found = findVanished(history, running, recoveredAtMs - plan.recoveryMs / 2);
+  if (found === undefined) return undefined;
+  const { read, value } = found;
+  const observed =
+    `Late in the recovery, the read of ${read.slot} at ${time(read.beganMs)} lacked ${value}. ` +
+    'That node returned this value both earlier and in its final read.';
+  return [observed, ...pipeAdvice(read, evidence)].join(' ');
+}
+
+function rateWarning(evidence: Evidence): string | undefined {
+  const { plan, running, skipped } = evidence;
+  const nodes = [...running, ...skipped];
+  const intervalsMs = nodes.flatMap((slot) => undisturbedIntervals(slot, evidence));
+  const totalMs = intervalsMs.reduce((sum, each) => sum + each, 0);
+  const rate = (1_000 * nodes.length * intervalsMs.length) / totalMs;
+  if (intervalsMs.length < MIN_INTERVALS || rate >= MIN_SHARE_OF_RATE * plan.rate) return undefined;
+  return (
+    `Skep started only ${Number(rate.toPrecision(2))} adds per second, although rate is ${plan.rate}. A node runs three ` +
+    'adds at a time, and the computer may be too busy. Lower rate, or use more nodes or an idle computer.'
+  );
+}
+
+/** The times between a node's adds, except while a fault or a slow add could have held them up. */
+function undisturbedIntervals(slot: string, { history, faults, recoveredAtMs }: Evidence): number[] {
+  const adds = addsIn(history)
+    .filter((add) => add.slot === slot)
+    .sort((one, other) => one.beganMs - other.beganMs);
+  const intervalsMs: number[] = [];
+  let slowUntilMs = 0;
+  for (const [index, { beganMs, endedMs }] of adds.entries()) {
+    if (endedMs - beganMs > SLOW_ADD_MS) slowUntilMs = Math.max(slowUntilMs, endedMs);
+    const nextMs = adds[index + 1]?.beganMs ?? Infinity;
+    const hasFault = faults.some(({ atMs, endMs }) => atMs <= nextMs && beganMs <= endMs + SLOW_ADD_MS);
+    if (beganMs >= slowUntilMs && nextMs < recoveredAtMs && !hasFault) intervalsMs.push(nextMs - beganMs);
+  }
+  return intervalsMs;
+}

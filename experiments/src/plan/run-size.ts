@@ -1,0 +1,81 @@
+/** Predicts the size of a run from its plan. Each runner turns that size into time, memory and money. */
+import {
+  type ContentPlan,
+  firstTimeMs,
+  isTorrentPeer,
+  peerNames,
+  peersAdded,
+  type ScenarioPlan,
+  withPlannedPeers,
+} from '@skep/contract';
+import { minimumDistributionMs, slotRates } from './bound.ts';
+
+export interface RunSize {
+  readonly plan: ScenarioPlan;
+  /** Includes the peers that the timeline adds. */
+  readonly peers: number;
+  readonly nodes: number;
+  /** How many of the peers run programs. */
+  readonly programs: number;
+  /** The size of all files. */
+  readonly contentBytes: number;
+  /** The bytes that all leeches download together. */
+  readonly transferBytes: number;
+  /** The likely time from when the cluster is ready until the run ends, by the run's own clock. */
+  readonly durationMs: number;
+  /** The size of the bundle. */
+  readonly resultBytes: number;
+}
+
+// These values come from the measurements in docs/reference/study.md.
+const TIMES_BOUND = 1.1;
+const SETTLE_MS = 4_000;
+const UNLIMITED_BYTES_PER_MS = 100_000;
+const bundleBytes = { report: 30_000, perNode: 800, perSample: 110, perTorrentSample: 230 };
+
+/** Assumes that the run meets its expectations, and that each `when` holds at once. */
+export function runSizeOf(plan: ScenarioPlan): RunSize {
+  const { cluster, content, timeline } = plan;
+  const peers = cluster.peers + peersAdded(timeline);
+  const nodes = cluster.bootstrap + cluster.index + peers;
+  const grown = { ...plan, cluster: withPlannedPeers(cluster, timeline) };
+  const downloads = content.map((file) => downloadOf(grown, file));
+  const downloadMs = downloads.reduce((sum, { tookMs }) => sum + tookMs, 0);
+  const ends = timeline.map((entry) => {
+    const { untilMs = firstTimeMs(entry), fault, churn, join, addContent } = entry;
+    if (fault !== undefined) return untilMs + (('forMs' in fault && fault.forMs) || 0);
+    return untilMs + (churn?.forMs ?? 0) + (join || addContent ? downloadMs : 0);
+  });
+  const lastEndMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs));
+  const busyMs = lastEndMs + (plan.workload?.recoveryMs ?? 0) + SETTLE_MS;
+  const durationMs = Math.round(Math.min(plan.limitMs, Math.max(plan.forMs, busyMs)));
+  const { report, perNode, perSample, perTorrentSample } = bundleBytes;
+  const sampleBytes = nodes * perSample + peers * content.length * perTorrentSample;
+  return {
+    plan,
+    peers,
+    nodes,
+    programs: peerNames(grown.cluster).filter((slot) => !isTorrentPeer(slot)).length,
+    durationMs,
+    contentBytes: content.reduce((sum, { bytes }) => sum + bytes, 0),
+    transferBytes: downloads.reduce((sum, { bytes }) => sum + bytes, 0),
+    resultBytes: report + nodes * perNode + Math.ceil(durationMs / plan.sampleIntervalMs) * sampleBytes,
+  };
+}
+
+function downloadOf(plan: ScenarioPlan, file: ContentPlan): { bytes: number; tookMs: number } {
+  const pick = (slots: string[], choice: ContentPlan['leeches']) =>
+    typeof choice === 'object' ? choice : slots.slice(0, choice === 'all' ? undefined : choice);
+  const slots = peerNames(plan.cluster).filter(isTorrentPeer);
+  const seeders = pick(slots, file.seeders);
+  const leeches = pick(
+    slots.filter((slot) => !seeders.includes(slot)),
+    file.leeches,
+  );
+  const boundMs = minimumDistributionMs(file.bytes, {
+    seedUpBytesPerSecond: seeders.reduce((sum, slot) => sum + slotRates(slot, plan).upBytesPerSecond, 0),
+    leeches: leeches.map((slot) => slotRates(slot, plan)),
+  });
+  const bytes = file.bytes * leeches.length;
+  return { bytes, tookMs: boundMs === undefined ? bytes / UNLIMITED_BYTES_PER_MS : boundMs * TIMES_BOUND };
+}

@@ -1,0 +1,309 @@
+/**
+ * Checks that the platform carries out the scenario: nodes report unless a fault explains their silence, and
+ * faults take effect. Otherwise the run measures something that the scenario did not ask for.
+ */
+import {
+  CONTROL_API_NODE,
+  type Fault,
+  faultDurationMs,
+  faultKinds,
+  formatMetric,
+  isPathFault,
+  isProcessFault,
+  isProgramFault,
+  isRunning,
+  isUp,
+  type JournalEvent,
+  kindOf,
+  type NodeView,
+  namesControlApi,
+  nodesHitIn,
+  otherSideOf,
+  type ScenarioPlan,
+  unknownFault,
+} from '@skep/contract';
+import { isProgramBusy } from '../basics/selectors.ts';
+import type { FaultLog } from '../evidence/fault-log.ts';
+
+/** Max time for a machine to start or to be killed. */
+export const MACHINE_TIMEOUT_MS = 300_000;
+/** Extra time for a report or a fault to arrive on a busy computer. */
+const SLACK_MS = 10_000;
+
+interface Watched {
+  readonly sinceMs: number;
+  generation: number;
+  /** Time of the last report. Undefined until the slot serves. */
+  heardAtMs?: number;
+  /** Set while a fault can explain the slot's silence or death. Cleared when it serves and reports after this time. */
+  excusedUntilMs?: number | undefined;
+}
+
+/** A fault that has not yet shown in the state of one of its nodes. */
+interface Effect {
+  readonly slot: string;
+  readonly kind: string;
+  readonly deadlineMs: number;
+  readonly isSeen: (node: NodeView) => boolean;
+}
+
+/** A fault, and the time until which it can explain a node's silence or death. */
+interface Excuse {
+  readonly fault: Fault;
+  readonly untilMs: number;
+}
+
+/** A node did not get a machine. */
+export interface Shortage {
+  readonly reason: string;
+  /** True if waiting cannot help, because the runner has refused. */
+  readonly isFinal: boolean;
+}
+
+/** A full quota looks like any other refusal, so each refusal counts. */
+export function shortageIn({ kind, data, slot }: JournalEvent): Shortage | undefined {
+  if (kind !== 'node-launch-failed' || !(data.isRefused || data.lacksRoom)) return undefined;
+  return { reason: `${slot} cannot start. ${data.reason}`, isFinal: data.isRefused === true };
+}
+
+/** Says why a node could not apply its network conditions. */
+export const shapingProblem = ({ slot, data }: Extract<JournalEvent, { kind: 'shaping-failed' }>): string =>
+  `${slot} could not shape its network. Run \`skep doctor\`. ${data.message}`;
+
+export class Audit {
+  /** The latest shortage after the start. If it is not final, the run may still pass, but a failure says nothing. */
+  shortage: Shortage | undefined;
+  /** The warnings about lines that Skep ignored, each with the first node that gave it. */
+  readonly ignoredOutput = new Map<string, string>();
+  readonly #plan: ScenarioPlan;
+  readonly #slots = new Map<string, Watched>();
+  /** The peers that the scenario told to leave. */
+  readonly departed = new Set<string>();
+  readonly #faults: FaultLog;
+  #observedAtMs = 0;
+  #effects: Effect[] = [];
+  #nodeDoubt: string | undefined;
+  #problem: string | undefined;
+  #cause: string | undefined;
+
+  constructor(plan: ScenarioPlan, faults: FaultLog) {
+    this.#faults = faults;
+    this.#plan = plan;
+  }
+
+  /** The first certain problem. It makes the run inconclusive. */
+  get problem(): string | undefined {
+    return this.#cause ?? this.#problem;
+  }
+
+  /** Records a problem. The run goes on, so that it still measures the other nodes. */
+  flag(problem: string): void {
+    this.#problem ??= problem;
+  }
+
+  /** Records a problem that comes before all others, because it may have caused them. */
+  flagCause(problem: string): void {
+    this.#cause ??= problem;
+    this.flag(problem);
+  }
+
+  /** A problem that may still go away. The run waits for that, and is inconclusive if it reaches its limit first. */
+  get doubt(): string | undefined {
+    if (this.#problem !== undefined) return undefined;
+    const [effect] = this.#effects;
+    return effect === undefined ? this.#nodeDoubt : noEffect(effect);
+  }
+
+  /** Flags the events of the journal that show a problem. */
+  takeEvent(event: JournalEvent, atMs: number): void {
+    const { kind, data, slot } = event;
+    if (atMs > 0) this.shortage = shortageIn(event) ?? this.shortage;
+    if (kind === 'events-lost') this.flag(`${slot} lost ${data.count} events before it could report them.`);
+    if (kind === 'output-ignored' && !this.ignoredOutput.has(data.message))
+      this.ignoredOutput.set(data.message, slot);
+    // A peer can leave or die before a poll shows the failure.
+    if (kind === 'strategy-failed') this.flag(`A strategy failed on ${slot}. ${data.message}`);
+    if (kind === 'shaping-failed') this.flag(shapingProblem(event));
+    if (kind === 'node-dead' && data.isEvicted)
+      this.flagCause(`${slot} was taken away: ${data.evidence}. Repeat the run.`);
+    if (kind === 'fault-delayed') this.flagCause(`A fault was late: ${data.reason}. Repeat the run.`);
+    if (kind === 'power-cut' && data.wasEmpty)
+      this.flagCause(
+        `SKEP_DATA was empty on ${slot} at the power cut, so the cut could lose nothing. Keep the program's data there.`,
+      );
+  }
+
+  expectDeparture(slot: string): void {
+    this.departed.add(slot);
+    this.#slots.delete(slot);
+  }
+
+  /** `nodes` is the state just before the injection. A fault without a target is a problem. */
+  expectFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
+    if (
+      faultKinds[fault.kind].needsRunningNode &&
+      !nodes.some((node) => fault.nodes.includes(node.slot) && isUp(node))
+    ) {
+      const target = nodesHitIn('program', fault.nodes).length > 0 ? 'program' : 'machine';
+      this.flag(
+        `The ${fault.kind} fault found no running ${target} in ${fault.nodes.join(', ')}. Change its time or nodes.`,
+      );
+    }
+    const forMs = faultDurationMs(fault);
+    for (const node of nodes) {
+      const isSeen = this.#signOf(fault, node);
+      const deadlineMs = nowMs + (forMs || MACHINE_TIMEOUT_MS);
+      if (isSeen !== undefined) this.#effects.push({ slot: node.slot, kind: fault.kind, deadlineMs, isSeen });
+    }
+  }
+
+  /** Agents apply network, disk and clock faults and all faults of programs. They confirm each by its `id`. */
+  expectConfirmation(fault: Fault, id: string, nodes: readonly NodeView[], nowMs: number): void {
+    const deadlineMs = nowMs + (('forMs' in fault && fault.forMs) || 0) + MACHINE_TIMEOUT_MS;
+    if (isProgramFault(fault)) {
+      const isSeen = ({ program }: NodeView) => program?.appliedFaults.includes(id) === true;
+      for (const slot of nodesHitIn('program', fault.nodes))
+        this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
+      return;
+    }
+    for (const before of nodes.filter(isRunning)) {
+      const { slot } = before;
+      if (!fault.nodes.includes(slot) && !blocksReports(fault, slot)) continue;
+      // A node that the fault silences or kills cannot confirm it.
+      const isSeen = (node: NodeView) =>
+        node.appliedFaults?.includes(id) ||
+        node.generation > before.generation ||
+        !isRunning(node) ||
+        (this.isSilent(node) && !this.isSilent(before));
+      this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
+    }
+  }
+
+  /** Flags a problem as soon as it is certain. */
+  update(nodes: readonly NodeView[], nowMs: number): void {
+    const present = new Map(
+      nodes.filter(({ slot }) => !this.departed.has(slot)).map((node) => [node.slot, node]),
+    );
+    const missing = [...this.#slots.keys()].find((slot) => !present.has(slot));
+    if (missing !== undefined) this.flag(unplanned(`${missing} left the cluster`));
+    this.#nodeDoubt = undefined;
+    const silenceMs = this.#silenceMs(nodes.find(({ role }) => role === 'peer') ?? {});
+    const excuses = this.#faults.all
+      .map(({ fault, endMs }) => ({ fault, untilMs: endMs + this.#plan.cluster.graceMs + silenceMs }))
+      .filter(({ untilMs }) => untilMs >= this.#observedAtMs);
+    this.#observedAtMs = nowMs;
+    for (const node of present.values()) this.#checkNode(node, excuses, nowMs);
+    this.#effects = this.#effects.filter(
+      ({ slot, isSeen }) => present.has(slot) && !isSeen(present.get(slot)!),
+    );
+    const late = this.#effects.find(({ deadlineMs }) => nowMs > deadlineMs);
+    if (late !== undefined) this.flag(noEffect(late));
+  }
+
+  #checkNode(node: NodeView, excuses: readonly Excuse[], nowMs: number): void {
+    const { slot, generation, state, heardAgoMs } = node;
+    const watched = this.#slots.get(slot) ?? { sinceMs: nowMs, generation };
+    this.#slots.set(slot, watched);
+    if (state === 'serving' && heardAgoMs !== undefined) watched.heardAtMs = nowMs - heardAgoMs;
+    // A program that cannot start after a fault must fail the run, so the run waits for that start.
+    if (isProgramBusy(node))
+      this.#nodeDoubt = `The program of ${slot} is still ${node.program!.state}. Increase limit.`;
+    const isLost = state === 'dead' || generation !== watched.generation;
+    const isExcused = this.#updateExcuse(node, watched, excuses);
+    // Faults hit only the processes of a program, so they never explain the loss of its machine.
+    if (isLost && kindOf(slot).faultTarget === 'program')
+      this.flagCause(unplanned(`The machine of ${slot} died`));
+    if (isExcused) return;
+    if (isLost) this.flag(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
+    if (watched.heardAtMs === undefined) {
+      this.#nodeDoubt = `${slot} never reported that it serves. Check its log.`;
+      if (nowMs - watched.sinceMs > MACHINE_TIMEOUT_MS) this.flag(this.#nodeDoubt);
+    } else if (nowMs - watched.heardAtMs > this.#silenceMs(node)) {
+      this.#nodeDoubt = unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`);
+      const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs(node)) + SLACK_MS;
+      // Packet loss can delay reports for any length of time. The run then waits for the next one.
+      const isLossy = (this.#plan.network?.lossRate ?? 0) > 0;
+      if (nowMs - watched.heardAtMs > patienceMs && !isLossy) this.flag(this.#nodeDoubt);
+    }
+  }
+
+  /** Returns true if a fault can explain the node's state. If the node never recovers, the expectations judge that. */
+  #updateExcuse(node: NodeView, watched: Watched, excuses: readonly Excuse[]): boolean {
+    for (const { fault, untilMs } of excuses) {
+      if (disturbs(fault, node)) watched.excusedUntilMs = Math.max(watched.excusedUntilMs ?? 0, untilMs);
+    }
+    if (watched.excusedUntilMs === undefined) return false;
+    watched.generation = node.generation;
+    const isBack =
+      node.state === 'serving' && !this.isSilent(node) && (watched.heardAtMs ?? 0) > watched.excusedUntilMs;
+    if (isBack && !this.#effects.some(({ slot }) => slot === node.slot)) watched.excusedUntilMs = undefined;
+    return true;
+  }
+
+  /** How the fault shows in a node's state. Undefined if samples cannot show it. */
+  #signOf(fault: Fault, before: NodeView): Effect['isSeen'] | undefined {
+    if (isProcessFault(fault) && kindOf(before.slot).faultTarget === 'program') return undefined;
+    const isNamed = fault.nodes.includes(before.slot);
+    const isReplaced = (node: NodeView) =>
+      node.generation > before.generation || node.attempt > before.attempt;
+    const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.isSilent(node);
+    switch (fault.kind) {
+      case 'restart':
+        return isNamed ? isReplaced : undefined;
+      case 'crash':
+      case 'stop':
+        return isNamed ? isAway : undefined;
+      case 'pause':
+      case 'partition':
+        // A short fault can end before a sample shows that the node is silent.
+        if (fault.forMs < this.#silenceMs(before) + this.#plan.sampleIntervalMs + SLACK_MS) return undefined;
+        return blocksReports(fault, before.slot) ? isAway : undefined;
+      case 'degrade':
+      case 'clock':
+      case 'disk':
+      case 'move':
+        return undefined;
+      default:
+        return unknownFault(fault);
+    }
+  }
+
+  /** True if the node's reports are overdue. */
+  isSilent(node: NodeView): boolean {
+    return (node.heardAgoMs ?? Infinity) > this.#silenceMs(node);
+  }
+
+  /** A node whose last report is older than this is silent. Allows for one lost and one delayed report. */
+  #silenceMs({ reportIntervalMs = this.#plan.cluster.reportIntervalMs }: Partial<NodeView>): number {
+    return 3 * reportIntervalMs + 1_000;
+  }
+}
+
+/** True if the fault can silence the node or cause its replacement. */
+function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
+  if (kindOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
+  if (fault.nodes.includes(slot)) return true;
+  if (!isPathFault(fault)) return false;
+  const others = otherSideOf(fault);
+  // Ring members declare each other dead, so a node on either side of a cut can be replaced.
+  return (others?.includes(slot) ?? true) && (role === 'bootstrap' || fault.nodes.includes(CONTROL_API_NODE));
+}
+
+function blocksReports(fault: Fault, slot: string): boolean {
+  if (kindOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
+  if (fault.kind !== 'partition') return fault.kind === 'pause' && fault.nodes.includes(slot);
+  const separates = (inside: string, outside: string) =>
+    fault.nodes.includes(inside) && !fault.nodes.includes(outside) && (fault.from?.includes(outside) ?? true);
+  return (
+    (fault.way !== 'in' && separates(slot, CONTROL_API_NODE)) ||
+    (fault.way !== 'out' && separates(CONTROL_API_NODE, slot))
+  );
+}
+
+function noEffect({ kind, slot }: Effect): string {
+  return `The ${kind} fault did not take effect on ${slot}. Check the events of the run.`;
+}
+
+function unplanned(what: string): string {
+  return `${what}, and no fault explains it. Check its log and the load of its computer.`;
+}

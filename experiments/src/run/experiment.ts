@@ -1,0 +1,592 @@
+/**
+ * Runs one scenario against a control API: creates the cluster, adds the content, performs the timeline,
+ * samples the nodes, evaluates the expectations and deletes the cluster. All runners share this code. They
+ * differ only in the components that they pass in.
+ */
+
+import {
+  type ApiClient,
+  ApiError,
+  BUNDLE_FORMAT,
+  type Builds,
+  buildFoldersOf,
+  type ClusterView,
+  type ExpectationOutcome,
+  edgeRecord,
+  type Fault,
+  filesOf,
+  hasOwnCommand,
+  hasPrograms,
+  initialEdges,
+  kindOf,
+  labelsOf,
+  leaderSlot,
+  type MachineId,
+  measuredNames,
+  obstacleAmong,
+  type Packs,
+  packWith,
+  peerReportIntervalMs,
+  plannedCluster,
+  type RunnerName,
+  type RunRecord,
+  runnerAbilities,
+  runsProgram,
+  type ScenarioPlan,
+  SelectorError,
+  splitWindow,
+} from '@skep/contract';
+import { formatLogLine } from '@skep/contract/cluster/log-lines';
+import { messageOf } from '@skep/contract/unknown-values';
+import type { Clock, Compute } from '@skep/host';
+import { sleep } from '@skep/host/timing';
+import { drawBySeed, lacksLeader } from '../basics/selectors.ts';
+import { type ContentPort, seedersOf } from '../cluster/content.ts';
+import { LogFollower } from '../cluster/logs.ts';
+import { FailedStart, InconclusiveRun, Subject } from '../cluster/subject.ts';
+import { computeMetric, type ProgramData, withComputedMetrics } from '../figures/program-metrics.ts';
+import { askAll, expectationCheck } from '../judge/checks.ts';
+import {
+  expectationsOf,
+  groupsFinish,
+  type Observations,
+  recoveryTimeOf,
+  verdictOf,
+} from '../judge/expectations.ts';
+import { watchesOf } from '../judge/metrics/crossings.ts';
+import { namedMetrics } from '../plan/named-metrics.ts';
+import { MACHINE_TIMEOUT_MS, type Shortage, shapingProblem, shortageIn } from '../record/audit.ts';
+import { causeOfFailure } from '../record/cause.ts';
+import { DetailRecorder, type ReadDetail } from '../record/details.ts';
+import { measurementsOf, noMeasurements, runMetricsOf } from '../record/measurements.ts';
+import { MessageRun } from '../record/messages.ts';
+import { type Collector, Monitor } from '../record/monitor.ts';
+import { ObservationRun } from '../record/observations.ts';
+import { auditCheck, invariantsCheck, type RunCheck } from '../record/run-checks.ts';
+import { sampleOf } from '../record/sampled-metrics.ts';
+import { Timeline } from './timeline/timeline.ts';
+import { WorkloadRun } from './workload.ts';
+
+export interface Violation {
+  readonly invariant: string;
+  readonly atMs: number;
+  readonly detail: string;
+}
+
+export interface ExperimentComponents {
+  readonly api: ApiClient;
+  readonly clock: Clock;
+  readonly compute: Pick<Compute, 'hash'>;
+  readonly content: ContentPort;
+  readonly listener: ExperimentListener;
+  /** Returns the invariant violations so far. Only the simulator provides this. */
+  readonly violations?: () => readonly Violation[];
+  /** Replaces the control API as the source of pieces and links. The simulator reads them without traffic. */
+  readonly readDetail?: ReadDetail;
+  /** Called just before each fault is injected. */
+  readonly onFault?: (fault: Fault) => void;
+}
+
+export interface ExperimentOptions {
+  readonly seed: string;
+  readonly runner: RunnerName;
+  readonly version: string;
+  /** Name of the cluster, which must not exist. */
+  readonly cluster: string;
+  /** See `ClusterSpec.ephemeral`. */
+  readonly ephemeral: boolean;
+  /** Whether the cluster stays if the run does not pass. */
+  readonly keeps?: boolean;
+  /** Allows more time to create and delete the cluster, for machines such as EC2 instances. */
+  readonly slowMachines?: boolean;
+  /** May be called several times. The caller can then abort the run, and repeat it when there is more room. */
+  readonly onShortage?: (shortage: Shortage) => void;
+  /** Called after a run that has passed or failed, before its cluster is deleted. It must not reject. */
+  readonly onVerdict?: ((verdict: 'passed' | 'failed') => Promise<void>) | undefined;
+  /** Aborts the run, which then rejects with the signal's reason. The cluster is not deleted. */
+  readonly signal: AbortSignal;
+}
+
+/** Data for a progress display. */
+export interface ExperimentProgress {
+  readonly phase: 'starting' | 'running' | 'ending';
+  /** Time since the cluster became ready. During startup, time since the run began. */
+  readonly atMs: number;
+  readonly nodes: number;
+  readonly serving: number;
+  /** The reason why a node has not started yet. */
+  readonly obstacle?: string | undefined;
+  readonly downloads: readonly {
+    readonly content: string;
+    readonly leeches: number;
+    readonly complete: number;
+    /** Combined progress of all leeches, from 0 to 1. */
+    readonly fraction: number;
+  }[];
+}
+
+export interface ExperimentListener extends Collector {
+  onProgress(progress: ExperimentProgress): void;
+}
+
+const POLL_INTERVAL_MS = 200;
+/** The view of a cluster grows with its nodes, and reading it takes time from the programs that are starting. */
+const POLL_MS_PER_PROGRAM = 4;
+/** The limits of the time between two reads of one log, and the number of reads to aim for. */
+const logReading = { minSeconds: 10, maxSeconds: 40, perSecond: 6 };
+/** EC2 launches two instances per second, and a launch that fails takes five minutes. */
+export const SLOW_CLUSTER_MS = 1_200_000;
+
+/** Rejects only if the signal aborts. Any other error produces the verdict `inconclusive`. */
+export async function runExperiment(
+  plan: ScenarioPlan,
+  components: ExperimentComponents,
+  options: ExperimentOptions,
+): Promise<RunRecord> {
+  return new Experiment(plan, components, options).run();
+}
+
+class Experiment {
+  readonly #plan: ScenarioPlan;
+  readonly #parts: ExperimentComponents;
+  readonly #options: ExperimentOptions;
+  readonly #subject: Subject;
+  readonly #logs: LogFollower;
+  /** Everything that judges this run, in the order in which its record lists the outcomes. */
+  readonly #checks: RunCheck[];
+  readonly #hasUserCode: boolean;
+  /** The packs of this variant's files. The plan has those of the whole study. */
+  readonly #packs: [path: string, pack: Packs[string]][];
+  readonly #builds: [folder: string, build: Builds[string]][];
+  /** The Unix time from which the times in the logs count. */
+  #zeroWallMs: number;
+  #startupMs: number | undefined;
+  #images: RunRecord['images'];
+  #startProblem: string | undefined;
+  #cause: string | undefined;
+  #outcomes: ExpectationOutcome[] = [];
+  #measurements = noMeasurements();
+  /** The time of the latest sample, and whether the timeline was done before it. */
+  #sampled = { nowMs: 0, timelineDone: false };
+
+  constructor(plan: ScenarioPlan, components: ExperimentComponents, options: ExperimentOptions) {
+    const { clock } = components;
+    this.#plan = plan;
+    this.#parts = components;
+    this.#options = options;
+    this.#subject = this.#newSubject();
+    this.#checks = this.#initialChecks();
+    this.#logs = new LogFollower(components, options.cluster);
+    this.#hasUserCode = Object.values(plan.cluster.groups ?? {}).some(hasOwnCommand);
+    this.#packs = filesOf(plan.cluster).flatMap((path) => {
+      const pack = packWith(plan.packs ?? {}, path);
+      return pack === undefined ? [] : [[path, pack]];
+    });
+    const folders = buildFoldersOf(plan.cluster);
+    this.#builds = Object.entries(plan.builds ?? {}).filter(([folder]) => folders.includes(folder));
+    this.#zeroWallMs = clock.wallTime();
+  }
+
+  /** Each subject has its own position in the journal. */
+  #newSubject(): Subject {
+    const { api, clock } = this.#parts;
+    return new Subject({ api, clock, signal: this.#options.signal }, this.#options.cluster);
+  }
+
+  async run(): Promise<RunRecord> {
+    try {
+      const view = await this.#start();
+      if (runnerAbilities[this.#options.runner]?.runsImages) this.#images = await this.#subject.images();
+      for (const check of this.#checks) await check.prepare?.(view);
+      await this.#proceed(await this.#prepareContent(view));
+      const verdict = verdictOf(this.#outcomes);
+      const hasPassed = verdict === 'passed';
+      if (!hasPassed || this.#hasUserCode) await this.#saveLogEnds();
+      if (this.#options.onVerdict && verdict !== 'inconclusive') {
+        await this.#stopChecks();
+        await this.#options.onVerdict(verdict);
+      }
+      if (hasPassed || !this.#options.keeps)
+        await this.#subject.remove(this.#options.slowMachines ? SLOW_CLUSTER_MS : undefined);
+      return this.#record(undefined);
+    } catch (error) {
+      // The runner deletes the cluster.
+      const { signal, onShortage } = this.#options;
+      const refusal = error instanceof InconclusiveRun && error.cause;
+      if (refusal instanceof ApiError && refusal.problem?.code === 'no-free-address')
+        onShortage?.({ reason: refusal.message, isFinal: true });
+      if (!signal.aborted || this.#hasUserCode) await this.#saveLogEnds();
+      if (signal.aborted) this.#parts.listener.onInterrupt?.(this.#record('The run was interrupted.'));
+      signal.throwIfAborted();
+      if (error instanceof FailedStart) return { ...this.#record(error.message), failedStart: error.facts };
+      return this.#record(
+        error instanceof InconclusiveRun || error instanceof SelectorError
+          ? error.message
+          : `Unexpected error during the run: ${messageOf(error)}`,
+      );
+    } finally {
+      // A cluster that stays for debugging must not go on changing its data.
+      if (this.#options.keeps && !this.#options.signal.aborted) await this.#stopChecks();
+    }
+  }
+
+  /** Like `saveLogs`, but first waits for the lines that are still on their way. They often explain a crash. */
+  async #saveLogEnds(only?: readonly MachineId[]): Promise<void> {
+    const delayMs = runnerAbilities[this.#options.runner]?.logDelayMs;
+    if (delayMs !== undefined) await sleep(this.#parts.clock, delayMs);
+    await this.#saveLogs(only);
+  }
+
+  /** Passes on the new lines of some nodes, by default of all. Never rejects: a missing log must not hide a verdict. */
+  async #saveLogs(only?: readonly MachineId[]): Promise<void> {
+    const { api, listener, clock } = this.#parts;
+    const { cluster, runner } = this.#options;
+    if (runner === 'sim' || listener.onLog === undefined) return;
+    const nodes = only ?? (await api.listNodes({ params: { cluster } }).catch(() => []));
+    await Promise.all(
+      nodes.map(async (node) => {
+        const lines = await this.#logs.read(node).catch((error) => {
+          const text = `skep: The log could not be read: ${messageOf(error)}`;
+          return [{ atMs: clock.wallTime(), text }];
+        });
+        const texts = lines.map(({ atMs, text }) => formatLogLine({ atMs: atMs - this.#zeroWallMs, text }));
+        listener.onLog!(node.slot, texts.join(''));
+      }),
+    );
+  }
+
+  /** Runners keep only the end of a log, so this reads the logs while they grow. */
+  async #followLogs(monitor: Monitor, signal: AbortSignal): Promise<void> {
+    // Reading hundreds of logs at once would disturb the programs, so each second has its share of the nodes.
+    for (let second = 1; ; second++) {
+      await sleep(this.#parts.clock, 1_000, signal);
+      const { audit, view } = monitor;
+      const peers = view.nodes.filter(({ slot, role }) => role === 'peer' && !audit.departed.has(slot));
+      const { minSeconds, maxSeconds, perSecond } = logReading;
+      const seconds = Math.min(maxSeconds, Math.max(minSeconds, Math.ceil(peers.length / perSecond)));
+      await this.#saveLogs(peers.filter((_, at) => (second + at) % seconds === 0));
+    }
+  }
+
+  /** Creates the cluster, and waits until all nodes serve and its ring, if it has one, has a leader. */
+  async #start(): Promise<ClusterView> {
+    const { cluster, directory } = this.#plan;
+    const { clock } = this.#parts;
+    const watches = watchesOf(this.#plan.expect.metrics ?? []);
+    const startedAtMs = clock.now();
+    const timeoutMs = this.#options.slowMachines ? SLOW_CLUSTER_MS : MACHINE_TIMEOUT_MS;
+    const entryLog = {
+      clock: runnerAbilities[this.#options.runner]?.isLocal ? 'shared' : 'estimated',
+      hasMessages: this.#plan.messages !== undefined,
+    } as const;
+    await this.#subject.create({
+      ...plannedCluster(this.#plan),
+      ephemeral: this.#options.ephemeral,
+      ...(watches.length > 0 && { watches }),
+      ...(directory && { directory }),
+      ...(this.#packs.length > 0 && { packs: Object.fromEntries(this.#packs) }),
+      ...(this.#builds.length > 0 && { builds: Object.fromEntries(this.#builds) }),
+      ...(hasPrograms(cluster) && {
+        seed: this.#options.seed,
+        restart: 'never',
+        start: 'on-request',
+        entryLog,
+      }),
+    });
+    // The monitor must still see all events, so the start has its own position in the journal.
+    const journal = this.#newSubject();
+    for (;;) {
+      const view = await this.#subject.view();
+      if (hasPrograms(cluster) || view.nodes.some(hasHadTrouble)) {
+        await journal.readEvents((event) => {
+          if (event.kind === 'program-failed') throw new FailedStart(event);
+          if (event.kind === 'shaping-failed') throw new InconclusiveRun(shapingProblem(event));
+          this.#reportShortage(shortageIn(event));
+        });
+      }
+      const elapsedMs = clock.now() - startedAtMs;
+      this.#reportProgress('starting', elapsedMs, { view, downloads: [] });
+      const reason = notServing(view);
+      if (reason === undefined) {
+        this.#startupMs = Math.round(elapsedMs);
+        return view;
+      }
+      if (elapsedMs > timeoutMs) {
+        // One node must not keep all others from running. `#proceed` makes such a run inconclusive.
+        const waiting = view.nodes.filter(({ state }) => state !== 'serving');
+        if (waiting.length === 1 && leaderSlot(view) !== undefined) {
+          this.#startProblem = `The run started without one node: ${reason} after ${timeoutMs / 1_000} s.`;
+          return view;
+        }
+        throw new InconclusiveRun(`The cluster did not come up: ${reason} after ${timeoutMs / 1_000} s.`);
+      }
+      const programs = view.nodes.filter(({ slot }) => runsProgram(slot)).length;
+      await this.#sleep(Math.max(POLL_INTERVAL_MS, programs * POLL_MS_PER_PROGRAM));
+    }
+  }
+
+  #reportShortage(shortage: Shortage | undefined): void {
+    if (shortage === undefined || this.#options.signal.aborted) return;
+    this.#options.onShortage?.(shortage);
+    if (shortage.isFinal) throw new InconclusiveRun(shortage.reason);
+  }
+
+  /** Prepares the first files before the run's clock starts, so that they are not late for the timeline. */
+  async #prepareContent(view: ClusterView): Promise<ClusterView> {
+    const { content, timeline } = this.#plan;
+    const { prepare } = this.#parts.content;
+    if (prepare === undefined) return view;
+    for (const file of content) {
+      if (file.atMs > 0 || timeline.some(({ addContent }) => addContent === file.name)) continue;
+      await prepare(file, seedersOf(file, view));
+    }
+    return this.#subject.view();
+  }
+
+  async #proceed(view: ClusterView): Promise<void> {
+    const { clock, compute, content, listener, onFault } = this.#parts;
+    const [plan, subject] = [this.#plan, this.#subject];
+    const details = new DetailRecorder(this.#parts.readDetail ?? ((infoHash) => subject.detail(infoHash)));
+    const monitor = new Monitor(plan, { subject, clock, collector: listener, details }, view);
+    if (this.#startProblem !== undefined) monitor.audit.flag(this.#startProblem);
+    const draw = drawBySeed(compute, this.#options.seed);
+    const saveLog = (slot: string) => {
+      const nodes = monitor.view.nodes.filter((node) => node.slot === slot && this.#hasUserCode);
+      // A program has already stopped here. Any other peer still runs, so a wait would delay its departure.
+      return kindOf(slot).faultTarget === 'machine' ? this.#saveLogs(nodes) : this.#saveLogEnds(nodes);
+    };
+    const timeline = new Timeline({ plan, subject, monitor, content, draw, onFault, saveLog }, clock);
+    const ended = new AbortController();
+    this.#zeroWallMs = monitor.zeroWallMs;
+    this.#checks.push(...this.#timelineChecks(monitor, timeline));
+    for (const check of this.#checks) check.begin?.(monitor);
+    const following = this.#hasUserCode && this.#followLogs(monitor, ended.signal).catch(() => undefined);
+    let isComplete = false;
+    try {
+      await monitor.readEvents();
+      monitor.emit({ kind: 'cluster-serving', data: { nodes: view.nodes.length } });
+      // A simulated run has neither programs nor a live page.
+      if (this.#options.runner !== 'sim') await subject.startTimeline(monitor.zeroWallMs);
+      timeline.start();
+      const ending = await this.#watch(monitor, timeline);
+      for (const check of this.#checks) await check.finish?.();
+      const [problem] = this.#checks.flatMap((check) => check.problem?.(ending === 'complete') ?? []);
+      if (problem !== undefined) throw new InconclusiveRun(problem);
+      isComplete = ending === 'complete';
+    } catch (error) {
+      // An interrupt comes between two samples, and a rule may have been broken since the last one.
+      if (this.#options.signal.aborted) await this.#sample(monitor, timeline).catch(() => undefined);
+      throw error;
+    } finally {
+      this.#outcomes = askAll(this.#checks, this.#observations(monitor, timeline), isComplete);
+      if (isComplete) this.#cause = causeOfFailure(monitor, this.#outcomes);
+      this.#measurements = measurementsOf(monitor);
+      Object.assign(this.#measurements.metrics, this.#metrics());
+      for (const check of this.#checks) check.save?.(listener);
+      ended.abort();
+      await timeline.stop();
+      await following;
+    }
+    const [excuse] = this.#checks.flatMap((check) => check.excuse?.() ?? []);
+    if (excuse !== undefined && verdictOf(this.#outcomes) === 'failed') throw new InconclusiveRun(excuse);
+    this.#reportProgress('ending', monitor.now(), monitor);
+  }
+
+  /** The checks that exist before the cluster does. Only these can `prepare`. */
+  #initialChecks(): RunCheck[] {
+    const { workload } = this.#plan;
+    const { clock, violations } = this.#parts;
+    const parts = { subject: this.#newSubject(), clock, sleep: (ms: number) => this.#sleep(ms) };
+    return [invariantsCheck(violations), ...(workload ? [new WorkloadRun(this.#plan, workload, parts)] : [])];
+  }
+
+  /** The checks that join when the run's clock starts. */
+  #timelineChecks(monitor: Monitor, timeline: Timeline): RunCheck[] {
+    const { expect, cluster, waitFor, messages, failFast = false } = this.#plan;
+    const reportIntervalMs = peerReportIntervalMs(cluster, cluster.bootstrap + cluster.index + cluster.peers);
+    const expectations = expectationsOf(expect, this.#options.runner, reportIntervalMs);
+    if (waitFor !== undefined) expectations.push(groupsFinish);
+    return [
+      auditCheck(monitor.audit, (shortage) => this.#reportShortage(shortage)),
+      ...(messages ? [new MessageRun(messages, monitor)] : []),
+      ...(hasPrograms(cluster) ? [new ObservationRun(monitor, (ms) => this.#sleep(ms))] : []),
+      ...expectations.map((each) => expectationCheck(each, failFast)),
+      timeline,
+      ...(hasPrograms(cluster) ? [monitor.programs] : []),
+    ];
+  }
+
+  async #stopChecks(): Promise<void> {
+    for (const check of this.#checks) await check.stop?.();
+  }
+
+  #metrics(): RunRecord['metrics'] {
+    return Object.assign({}, ...this.#checks.map((check) => check.metrics?.()));
+  }
+
+  #programData(): ProgramData {
+    return Object.assign({}, ...this.#checks.map((check) => check.data?.()));
+  }
+
+  #violations(): Violation[] {
+    return this.#checks.flatMap((check) => check.violations?.() ?? []);
+  }
+
+  /** Takes samples until all checks are decided, the time limit is reached, or a failure ends the run. */
+  async #watch(monitor: Monitor, timeline: Timeline): Promise<'complete' | 'failure'> {
+    const { expect, measure, forMs, limitMs, sampleIntervalMs } = this.#plan;
+    // The report needs the final values of these metrics, even if no expectation of this run does.
+    const mustSettle = (measure ?? this.#plan.recoveryMs) !== undefined || expect.variants !== undefined;
+    let decidedAtMs = Infinity;
+    for (let dueMs = 0; ; ) {
+      await this.#sleep(dueMs - monitor.now());
+      if (!(await this.#sample(monitor, timeline))) {
+        dueMs = monitor.now() + POLL_INTERVAL_MS;
+        continue;
+      }
+      const { nowMs, timelineDone } = this.#sampled;
+      const observations = this.#observations(monitor, timeline);
+      if (this.#checks.some((check) => check.endsRun(observations))) return 'failure';
+      // Skip the samples that were missed during a slow poll.
+      dueMs = Math.min(limitMs, Math.max(dueMs + sampleIntervalMs, nowMs));
+      for (const check of this.#checks) await check.advance?.(timelineDone);
+      this.#reportProgress('running', nowMs, monitor);
+
+      const mayEnd = nowMs >= forMs && timelineDone && (observations.isSettled || !mustSettle);
+      const isDone = mayEnd && this.#checks.every((check) => check.isDecided(observations));
+      decidedAtMs = isDone ? Math.min(decidedAtMs, nowMs) : Infinity;
+      // Wait for one more report from each node, or the totals would lack the last uploads.
+      if (nowMs >= limitMs || (isDone && monitor.hasReportsSince(decidedAtMs))) return 'complete';
+    }
+  }
+
+  /** Takes a sample, and gives it to all checks. Returns false if the control API did not answer. */
+  async #sample(monitor: Monitor, timeline: Timeline): Promise<boolean> {
+    // Only a sample that began after the last action can show its result.
+    const timelineDone = timeline.isDone;
+    const nowMs = await monitor.sample();
+    if (nowMs === undefined) return false;
+    this.#sampled = { nowMs, timelineDone };
+    const sample = sampleOf(monitor, nowMs);
+    await Promise.all(this.#checks.map((check) => check.sample?.(sample)));
+    return true;
+  }
+
+  /** The state of the run at its latest sample. */
+  #observations(monitor: Monitor, timeline: Timeline): Observations {
+    const { nowMs, timelineDone } = this.#sampled;
+    const { downloads, healing, view } = monitor;
+    const isOver = nowMs >= this.#plan.limitMs;
+    const unfinished = (this.#plan.waitFor ?? []).flatMap((group) => monitor.nodeValues.unfinished(group));
+    const { recoveryMs } = this.#plan;
+    const isAtRest =
+      recoveryMs === undefined ? monitor.isAtRest : monitor.recoveringMs(timelineDone) >= recoveryMs;
+    const isStillWorking = unfinished.length > 0 || this.#checks.some((check) => check.isWorking?.());
+    return {
+      nowMs,
+      timelineDone: timelineDone || isOver,
+      isSettled: isOver || (timelineDone && isAtRest && !isStillWorking),
+      unfinished,
+      actions: () => timeline.actions.records(),
+      downloads,
+      healing,
+      unhealthyReason: healing.unhealthyReason(view),
+      violations: this.#violations(),
+      runMetrics: () => ({ ...runMetricsOf(monitor), ...this.#metrics() }),
+      windowed: (name) => computeMetric(name, this.#programData()),
+      doubtAbout: (name) => this.#checks.flatMap((check) => check.doubtAbout?.(name) ?? [])[0],
+    };
+  }
+
+  #record(platformProblem: string | undefined): RunRecord {
+    const { seed, runner, version } = this.#options;
+    const violations = this.#violations();
+    const judged = platformProblem === undefined ? verdictOf(this.#outcomes) : 'inconclusive';
+    const problem = platformProblem ?? 'An expectation could not be judged. See its detail.';
+    const warnings = this.#checks.flatMap((check) => check.warnings?.() ?? []);
+    if (this.#builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));
+    const builds = this.#builds.map(([folder, { sha256 }]) => [folder, sha256]);
+    const files = this.#packs.map(([path, { sha256 }]) => [path, sha256]);
+    const { cluster, network } = this.#plan;
+    const edges = initialEdges({ ...cluster, network }, seed).map((edge) =>
+      edgeRecord(network!, cluster, edge),
+    );
+    const labels = labelsOf(this.#plan);
+    const record: RunRecord = {
+      format: BUNDLE_FORMAT,
+      scenario: this.#plan.name,
+      seed,
+      runner,
+      ...(this.#images && { images: this.#images }),
+      ...(files.length > 0 && { files: Object.fromEntries(files) }),
+      ...(builds.length > 0 && { builds: Object.fromEntries(builds) }),
+      versions: { skep: version },
+      // A violated invariant is a finding, even if it also broke the run.
+      verdict: violations.length > 0 ? 'failed' : judged,
+      ...(judged === 'inconclusive' ? { problem } : {}),
+      ...(this.#cause === undefined ? {} : { cause: this.#cause }),
+      expectations: this.#outcomes,
+      ...(warnings.length > 0 && { warnings }),
+      ...(this.#startupMs === undefined ? {} : { startupMs: this.#startupMs }),
+      ...this.#measurements,
+      ...Object.assign({}, ...this.#checks.map((check) => check.record?.())),
+      metrics: { ...this.#measurements.metrics, ...recoveryTimeOf(this.#outcomes) },
+      ...(Object.keys(labels).length > 0 && { labels }),
+      violations,
+      ...(network?.topology && { edges }),
+    };
+    return this.#startupMs === undefined ? record : this.#withWindows(record);
+  }
+
+  /** An expectation says itself why its window has no value, so only an entry of `measure` needs that warning. */
+  #withWindows(record: RunRecord): RunRecord {
+    const data = this.#programData();
+    const measured = measuredNames(this.#plan);
+    const names = namedMetrics(this.#plan)
+      .filter((name) => splitWindow(name).window !== undefined)
+      .filter((name) => measured.includes(name) || computeMetric(name, data).gap === undefined);
+    return withComputedMetrics(record, names, data);
+  }
+
+  #reportProgress(
+    phase: ExperimentProgress['phase'],
+    atMs: number,
+    { view: { nodes }, downloads }: Pick<Monitor, 'view' | 'downloads'>,
+  ): void {
+    const obstacle = obstacleAmong(nodes);
+    this.#parts.listener.onProgress({
+      ...(obstacle && { obstacle }),
+      phase,
+      atMs,
+      nodes: nodes.length,
+      serving: nodes.filter(({ state }) => state === 'serving').length,
+      downloads: downloads.map((tracker) => tracker.progress()),
+    });
+  }
+
+  #sleep(ms: number): Promise<void> {
+    // Round up, because a tiny floating-point remainder may not advance the clock.
+    return sleep(this.#parts.clock, Math.max(1, Math.ceil(ms)), this.#options.signal);
+  }
+}
+
+function notServing(view: ClusterView): string | undefined {
+  const waiting = view.nodes.filter(({ state }) => state !== 'serving');
+  if (waiting.length > 0) {
+    const shown = waiting
+      .slice(0, 5)
+      .map(({ slot, state, reason }) => `${slot} is ${state}${reason === undefined ? '' : ` (${reason})`}`);
+    return `${shown.join(', ')}${waiting.length > shown.length ? ` and ${waiting.length - shown.length} more` : ''}`;
+  }
+  return lacksLeader(view) ? 'the ring has no leader' : undefined;
+}
+
+/** Whether a launch of this node has failed, or one of its machines has died. */
+const hasHadTrouble = ({ state, generation }: ClusterView['nodes'][number]) =>
+  state === 'failed' || state === 'dead' || generation > 1;
+
+/** The warnings of a run whose runner uses no images. See rule 7 in docs/reference/verdicts.md. */
+const unusedDockerfiles = ({ cluster }: ScenarioPlan): string[] =>
+  Object.entries(cluster.groups ?? {})
+    .filter(([, { build }]) => build !== undefined)
+    .map(([name]) => `The Dockerfile of ${name} was not used. Its nodes ran this computer's own programs.`);

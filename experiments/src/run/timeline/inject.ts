@@ -1,0 +1,49 @@
+/** Injects the faults of a timeline, and tells the monitor about them. */
+import { type Fault, type FaultPlan, resolveFault } from '@skep/contract';
+import { faultEventOf } from '@skep/contract/events/story';
+import { InconclusiveRun } from '../../cluster/subject.ts';
+import type { LoggedFault } from '../../evidence/fault-log.ts';
+import { swarmOf } from '../../record/sampled-metrics.ts';
+import type { ActionContext } from './action-context.ts';
+import { awaitedRestart } from './restarts.ts';
+
+/** Max time that a fault waits for a program after the planned time of its restart. */
+const RESTART_TIMEOUT_MS = 60_000;
+const RESTART_POLL_MS = 100;
+
+/** Later entries wait with the fault. Otherwise a `restart` could overtake the crash that it should end. */
+export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
+  const { monitor } = run;
+  let waitsSinceMs: number | undefined;
+  for (;;) {
+    await monitor.poll();
+    // Each try selects the nodes again, because a role can move during the wait.
+    const fault = resolveFault(plan, swarmOf(monitor), run.draw, run.label);
+    const restart = awaitedRestart(fault, monitor.view.nodes, monitor.faults, monitor.now());
+    if (restart === undefined) {
+      if (waitsSinceMs !== undefined)
+        run.schedule.waits.push({ fromMs: waitsSinceMs, untilMs: monitor.now() });
+      return injectNow(fault, run);
+    }
+    waitsSinceMs ??= monitor.now();
+    if (monitor.now() > restart.dueMs + RESTART_TIMEOUT_MS)
+      throw new InconclusiveRun(
+        `The ${fault.kind} fault waited for ${restart.slot}, whose restart is a minute late. Check its log and the load of its computer.`,
+      );
+    await run.sleep(RESTART_POLL_MS);
+  }
+}
+
+function injectNow(fault: Fault, run: ActionContext): Promise<void> {
+  const logged = run.monitor.trackFault(fault);
+  run.actions.add(run.schedule, fault.kind, logged.atMs, logged);
+  run.monitor.emit(faultEventOf(fault));
+  run.onFault?.(fault);
+  return send(logged, run);
+}
+
+/** Sends a fault that the monitor already tracks. */
+export async function send(logged: LoggedFault, { monitor, subject }: ActionContext): Promise<void> {
+  logged.id = await subject.inject(logged.fault);
+  monitor.audit.expectConfirmation(logged.fault, logged.id, monitor.view.nodes, monitor.now());
+}

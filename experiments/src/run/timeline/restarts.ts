@@ -1,0 +1,41 @@
+/**
+ * Decides whether a crash, stop or pause must wait for a program that is about to start again. A restart can be late on
+ * a busy computer, and the fault would then miss its node.
+ */
+import { type Fault, faultKinds, isRunning, isUp, type NodeView } from '@skep/contract';
+import type { FaultLog } from '../../evidence/fault-log.ts';
+
+export interface Restart {
+  readonly slot: string;
+  /** The planned time of the start. */
+  readonly dueMs: number;
+}
+
+/**
+ * The restart for which the fault must wait, if any. A fault that can hit another of its nodes waits only for late
+ * restarts, because a timeline may let faults overlap on purpose.
+ */
+export function awaitedRestart(
+  fault: Fault,
+  nodes: readonly NodeView[],
+  log: FaultLog,
+  nowMs: number,
+): Restart | undefined {
+  if (!faultKinds[fault.kind].needsRunningNode) return undefined;
+  const targets = nodes.filter((node) => fault.nodes.includes(node.slot) && isRunning(node));
+  const restarts = targets.flatMap((node) => restartOf(node, log) ?? []);
+  const hasOtherTarget = targets.some((node) => isUp(node) && restartOf(node, log) === undefined);
+  return restarts.find(({ dueMs }) => !hasOtherTarget || dueMs <= nowMs);
+}
+
+function restartOf({ slot, program }: NodeView, log: FaultLog): Restart | undefined {
+  if (program === undefined) return undefined;
+  const kills = log.all.filter((each) => each.hits(slot) && faultKinds[each.fault.kind].kills);
+  const last = kills.at(-1);
+  if (last === undefined) return undefined;
+  // Until the node has confirmed that fault, its state may be from the time before it. A node applies its
+  // faults in the order of their ids, and lists only the latest ones.
+  const isConfirmed = program.appliedFaults.some((id) => Number(id) >= Number(last.id));
+  if (isConfirmed && program.state !== 'restarting') return undefined;
+  return { slot, dueMs: Math.max(...kills.map((each) => each.endOn(slot))) };
+}

@@ -1,0 +1,162 @@
+/** Performs a scenario's actions when they are due. It runs beside the sampling, so neither delays the other. */
+import {
+  actionNames,
+  countActions,
+  type ExpectationOutcome,
+  firstTimeMs,
+  type RunRecord,
+  type ScenarioPlan,
+  type TimelineEntry,
+} from '@skep/contract';
+import type { Clock } from '@skep/host';
+import { sleep } from '@skep/host/timing';
+import type { Check } from '../../judge/checks.ts';
+import { describeCondition } from '../../judge/conditions.ts';
+import type { Observations } from '../../judge/expectations.ts';
+import type { RunParts } from './action-context.ts';
+import { ActionLog, describeLateActions, type Schedule } from './action-log.ts';
+import { perform } from './actions.ts';
+
+/** One execution of an entry. */
+interface Step {
+  readonly entry: TimelineEntry;
+  readonly atMs: number;
+  readonly label: string;
+  /** See `Schedule.entry`. */
+  readonly path: string;
+}
+
+/** As a check, it has the outcomes of the scripts, and fails if an entry never happened. */
+export class Timeline implements Check {
+  readonly actions: ActionLog;
+  readonly #parts: RunParts;
+  readonly #clock: Clock;
+  readonly #stop = new AbortController();
+  readonly #tasks = new Set<Promise<void>>();
+  /** Steps whose condition has not held yet. */
+  readonly #waiting = new Set<Step>();
+  readonly #outcomes: ExpectationOutcome[] = [];
+  readonly #errors: unknown[] = [];
+
+  constructor(parts: RunParts, clock: Clock) {
+    this.actions = new ActionLog(parts.monitor.faults);
+    this.#parts = parts;
+    this.#clock = clock;
+  }
+
+  start(): void {
+    const steps = stepsOf(this.#parts.plan);
+    for (const step of steps) if (step.entry.when !== undefined) this.#waiting.add(step);
+    this.#schedule(steps.filter((step) => !this.#waiting.has(step)));
+  }
+
+  /** Starts the entries whose condition holds in the latest sample. Throws the error of a failed action. */
+  advance(): void {
+    if (this.#errors.length > 0) throw this.#errors[0];
+    const { monitor } = this.#parts;
+    const nowMs = monitor.now();
+    const due = [...this.#waiting].filter(
+      ({ entry: { when, atMs = 0 } }) => nowMs >= atMs && monitor.meets(when!),
+    );
+    for (const step of due) {
+      this.#waiting.delete(step);
+      monitor.emit({ kind: 'condition-met', data: { condition: describeCondition(step.entry.when!) } });
+    }
+    this.#schedule(due.map((step) => ({ ...step, atMs: nowMs + (step.entry.afterMs ?? 0) })));
+  }
+
+  endsRun(): boolean {
+    return this.#outcomes.some(({ outcome }) => outcome === 'failed');
+  }
+
+  isDecided({ timelineDone }: Observations): boolean {
+    return timelineDone;
+  }
+
+  /** The outcomes of the actions that have ended. */
+  outcomesSoFar(): ExpectationOutcome[] {
+    return [...this.#outcomes];
+  }
+
+  get isDone(): boolean {
+    return this.#tasks.size === 0 && this.#waiting.size === 0 && this.#errors.length === 0;
+  }
+
+  /** The outcomes that actions added, and a failure for each part of the timeline that did not happen. */
+  outcomes(): ExpectationOutcome[] {
+    const missed = [...this.#waiting].map(
+      ({ entry }) => `the condition never held: ${describeCondition(entry.when!)}`,
+    );
+    if (this.#tasks.size > 0) missed.push('the run ended before all actions had finished: increase limit');
+    return [
+      ...this.#outcomes,
+      ...missed.map((detail) => ({ expectation: 'timeline', outcome: 'failed' as const, detail })),
+    ];
+  }
+
+  record(): Pick<RunRecord, 'actions'> {
+    return { actions: this.actions.records() };
+  }
+
+  warnings(): string[] {
+    const late = describeLateActions(this.record());
+    return late === undefined ? [] : [`Skep was late: ${late}.`];
+  }
+
+  /** Cancels the remaining steps and waits for the actions that are under way. */
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await Promise.all(this.#tasks);
+  }
+
+  /** Performs steps in time order. Steps with the same time keep their order in the file. */
+  #schedule(steps: readonly Step[]): void {
+    if (steps.length === 0) return;
+    this.#background(async () => {
+      const waits: Schedule['waits'] = [];
+      for (const { entry, atMs, label, path } of steps.toSorted((one, other) => one.atMs - other.atMs)) {
+        await this.#sleep(atMs - this.#parts.monitor.now());
+        const name = actionNames.find((each) => entry[each] !== undefined)!;
+        await perform(name, entry[name]!, {
+          ...this.#parts,
+          label,
+          schedule: { entry: path, plannedMs: atMs, waits },
+          actions: this.actions,
+          sleep: (ms) => this.#sleep(ms),
+          background: (work) => this.#background(work),
+          judge: (outcome) => this.#outcomes.push(outcome),
+        });
+      }
+    });
+  }
+
+  #background(work: () => Promise<void>): void {
+    const task = work()
+      .catch((error) => void this.#errors.push(error))
+      .finally(() => this.#tasks.delete(task));
+    this.#tasks.add(task);
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    this.#stop.signal.throwIfAborted();
+    // Round up, because a tiny floating-point remainder may not advance the clock.
+    if (ms > 0) await sleep(this.#clock, Math.ceil(ms), this.#stop.signal);
+  }
+}
+
+function stepsOf({ content, timeline }: ScenarioPlan): Step[] {
+  const additions = content.flatMap(({ name, atMs }, index) =>
+    timeline.some(({ addContent }) => addContent === name)
+      ? []
+      : { entry: { addContent: name }, atMs, label: `content/${name}`, path: `content.${index}` },
+  );
+  const entries = timeline.flatMap((entry, index) =>
+    Array.from({ length: countActions(entry) }, (_, round) => ({
+      entry,
+      atMs: firstTimeMs(entry) + round * (entry.everyMs ?? 0),
+      label: entry.everyMs === undefined ? `timeline/${index}` : `timeline/${index}/${round}`,
+      path: `timeline.${index}`,
+    })),
+  );
+  return [...additions, ...entries];
+}

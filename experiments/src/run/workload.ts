@@ -1,0 +1,317 @@
+/**
+ * Leads a workload through a run, and collects its history from the journal. The phases are:
+ * 1. Before the timeline, each node tries to add a value, and all must read one that was acknowledged.
+ * 2. The nodes add and read during the timeline, and for the time of `recovery` after it.
+ * 3. Each node tries to add one more value.
+ * 4. They end their adds, and read until the final checks hold or the time of `recovery` has passed again.
+ */
+
+import {
+  type ClusterView,
+  type ExpectationOutcome,
+  faultDurationMs,
+  hasSeparateClients,
+  prefixOf,
+  type RunRecord,
+  type ScenarioPlan,
+  type WorkloadMetricName,
+  type WorkloadPlan,
+  type WorkloadState,
+} from '@skep/contract';
+import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
+import { defined } from '@skep/contract/unknown-values';
+import type { Clock } from '@skep/host';
+import { FailedStart, InconclusiveRun, type Subject } from '../cluster/subject.ts';
+import {
+  type Add,
+  acknowledgedIn,
+  addsIn,
+  finalReads,
+  lastReads,
+  missingAdds,
+  staleReads,
+} from '../evidence/workload/checks.ts';
+import { type Evidence, finalAdds, slotsOf, unstopped, usualAddMs } from '../evidence/workload/evidence.ts';
+import { stillUndecided } from '../judge/checks.ts';
+import {
+  areAddsSettled,
+  isSettled,
+  judgeSoFar,
+  judgeWorkload,
+  startProblem,
+} from '../judge/workload/findings.ts';
+import { workloadWarnings } from '../judge/workload/warnings.ts';
+import type { Collector, Monitor } from '../record/monitor.ts';
+import type { RunCheck } from '../record/run-checks.ts';
+import { quantile } from '../statistics/bootstrap.ts';
+
+const START_MS = 60_000;
+const POLL_MS = 250;
+/**
+ * How long the nodes try to get an add acknowledged, besides the store's usual time. The first tries are brief,
+ * because replicas refuse them in every run.
+ */
+const FIRST_TRIES_MS = 2_000;
+const FINAL_TRIES_MS = 5_000;
+/** The final tries allow for this many times the usual time of an add. */
+const USUAL_ADDS = 3;
+/** An operation may stay open for this much longer than the longest fault, because a late answer can be the wrong one. */
+const PATIENCE_MS = 30_000;
+/** Extra time for the last entries of the nodes to arrive. */
+const DELIVERY_MS = 30_000;
+
+const gapIn = (slots: readonly string[]) =>
+  new InconclusiveRun(`The history of ${slots.join(', ')} has a gap. Check the log and repeat the run.`);
+
+export interface WorkloadParts {
+  /** It must have its own position in the journal. */
+  readonly subject: Subject;
+  readonly clock: Clock;
+  /** Rejects when the run is interrupted. */
+  sleep(ms: number): Promise<void>;
+}
+
+export class WorkloadRun implements RunCheck {
+  readonly #scenario: ScenarioPlan;
+  readonly #plan: WorkloadPlan;
+  readonly #parts: WorkloadParts;
+  /** The entries of each node are in their order. Their times are Unix times until `begin`. */
+  #history: HistoryEntry[] = [];
+  /** The last, incomplete line of each node. */
+  readonly #rests = new Map<string, string>();
+  /** Reads are stored as differences, so no check can trust a history that lacks some of them. */
+  #hasGap = false;
+  #phase: WorkloadState['phase'] = 'first-adds';
+  #initial: readonly string[] = [];
+  #recoveredAtMs = Infinity;
+  #retryMs = 0;
+  #warnings: readonly string[] = [];
+  #monitor: Monitor | undefined;
+  /** Since when the nodes only read. */
+  #finalSinceMs = Infinity;
+  /** Since when all nodes are known to have ended their adds. */
+  #completeSinceMs = Infinity;
+  #outcomes: ExpectationOutcome[] | undefined;
+  #lost: readonly Add[] | undefined;
+  #missing: readonly Add[] = [];
+
+  constructor(scenario: ScenarioPlan, plan: WorkloadPlan, parts: WorkloadParts) {
+    this.#scenario = scenario;
+    this.#plan = plan;
+    this.#parts = parts;
+  }
+
+  /** Starts the commands, and waits until they are known to work. Throws `InconclusiveRun` if they do not. */
+  async prepare(view: ClusterView): Promise<void> {
+    const { clock, sleep } = this.#parts;
+    const slots = view.nodes.filter(({ group }) => group === this.#plan.nodes).map(({ slot }) => slot);
+    const giveUpAtMs = clock.now() + START_MS;
+    let triedAtMs = Infinity;
+    this.#initial = slots;
+    await this.#enter('first-adds');
+    for (;;) {
+      await sleep(POLL_MS);
+      await this.#collect();
+      const reads = lastReads(this.#history);
+      const views = new Map(slots.map((slot) => [slot, reads.get(slot)?.values]));
+      const problem = startProblem(this.#plan, this.#history, views);
+      if (problem === undefined) {
+        triedAtMs = Math.min(triedAtMs, clock.now() + FIRST_TRIES_MS + usualAddMs(this.#history));
+        const haveAllAdded = slotsOf(acknowledgedIn(this.#history)).size === slots.length;
+        if (haveAllAdded || clock.now() >= triedAtMs) return this.#enter('faults');
+      } else if (clock.now() > giveUpAtMs)
+        throw new InconclusiveRun(`The test is broken: in ${START_MS / 1_000} s without faults, ${problem}`);
+    }
+  }
+
+  begin(monitor: Monitor): void {
+    this.#monitor = monitor;
+    this.#history = this.#history.map((entry) => this.#inRunTime(entry));
+  }
+
+  /** Throws `InconclusiveRun` if a node has lost a part of the history. */
+  async sample(): Promise<void> {
+    if (this.#outcomes === undefined) await this.#collect();
+  }
+
+  /** Begins the next phase if it is due. Call this after each sample. Throws `InconclusiveRun` if the history has a gap. */
+  async advance(isTimelineDone: boolean): Promise<void> {
+    if (this.#outcomes !== undefined) return;
+    const monitor = this.#monitor!;
+    const { recoveryMs } = this.#plan;
+    const nowMs = monitor.now();
+    const areFaultsOver = isTimelineDone && nowMs >= (monitor.healing.lastEndMs ?? 0);
+    if (this.#phase === 'faults' && areFaultsOver) await this.#enter('recovery');
+    if (this.#phase === 'recovery') {
+      const { forMs, recoveryMs: ofScenario = 0 } = this.#scenario;
+      if (monitor.recoveringMs(isTimelineDone) < Math.max(recoveryMs, ofScenario) || nowMs < forMs) return;
+      this.#recoveredAtMs = nowMs;
+      this.#retryMs = Math.round(FINAL_TRIES_MS + USUAL_ADDS * usualAddMs(this.#history));
+      await this.#enter('final-adds');
+    }
+    if (this.#phase === 'final-adds' && this.#areAddsOver(nowMs)) {
+      this.#finalSinceMs = nowMs;
+      await this.#enter('final-reads');
+    }
+    if (this.#phase === 'final-reads') await this.#finishIfDue(nowMs);
+  }
+
+  /** Ends the commands of a run that has ended early. Never rejects. */
+  async stop(): Promise<void> {
+    if (this.#phase !== 'done') await this.#enter('done').catch(() => undefined);
+  }
+
+  /** The final reads tell lost values from stale reads, so even a broken promise lets the run go on. */
+  endsRun(): boolean {
+    return false;
+  }
+
+  isWorking(): boolean {
+    return !this.isDecided();
+  }
+
+  isDecided(): boolean {
+    return this.#outcomes !== undefined;
+  }
+
+  outcomes(): ExpectationOutcome[] {
+    const detail = 'the run ended before the final reads: increase limit';
+    if (this.#outcomes !== undefined) return this.#outcomes;
+    const broken = this.outcomesSoFar().filter(({ outcome }) => outcome === 'failed');
+    return [...broken, { expectation: 'workload', outcome: 'not-judged', detail }];
+  }
+
+  outcomesSoFar(): ExpectationOutcome[] {
+    if (this.#hasGap) return [stillUndecided('workload')];
+    const outcomes = this.#outcomes ?? judgeSoFar(this.#evidence());
+    return outcomes.map((each) => (each.outcome === 'failed' ? each : stillUndecided(each.expectation)));
+  }
+
+  /** Saves the history, with marks on the operations that went wrong. */
+  save(collector: Collector): void {
+    const stale = new Set<HistoryEntry>(staleReads(this.#history, this.#lost).map(({ read }) => read));
+    const lost = new Set<HistoryEntry>(this.#lost);
+    const missing = new Set<HistoryEntry>(this.#missing);
+    const marked = this.#history.map((entry): HistoryEntry => {
+      if (lost.has(entry)) return { ...entry, mark: 'lost' };
+      if (missing.has(entry)) return { ...entry, mark: 'missing' };
+      return stale.has(entry) ? { ...entry, mark: 'stale' } : entry;
+    });
+    collector.onHistory?.(marked);
+  }
+
+  /** The figures of the workload. Its times count from the start of the timeline. A run that ended early has none. */
+  metrics(): RunRecord['metrics'] {
+    if (this.#outcomes === undefined) return {};
+    const acknowledged = acknowledgedIn(this.#history).filter(({ endedMs }) => endedMs >= 0);
+    // The time for other nodes' tries, and for killing the open commands, is no outage.
+    const stops = this.#history.filter(({ kind }) => kind === 'stop').map(({ beganMs }) => beganMs);
+    const lastMs = acknowledgedIn(finalAdds(this.#evidence()))[0]?.endedMs ?? Math.max(...stops);
+    const ends = [0, ...acknowledged.map(({ endedMs }) => endedMs).filter((endMs) => endMs < lastMs), lastMs];
+    const times = acknowledged.map(({ beganMs, endedMs }) => endedMs - beganMs);
+    const timeAt = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
+    return defined({
+      acknowledged: acknowledgedIn(this.#history).length,
+      lost: this.#lost?.length,
+      missing: this.#lost && this.#missing.length - this.#lost.length,
+      stale: staleReads(this.#history, this.#lost).length,
+      longestOutage: ends.slice(1).reduce((most, endMs, at) => Math.max(most, endMs - ends[at]!), 0),
+      addMedian: timeAt(0.5),
+      addP95: timeAt(0.95),
+      addP99: timeAt(0.99),
+    } satisfies Record<WorkloadMetricName, number | undefined>);
+  }
+
+  /** A run that ended early has none. */
+  warnings(): readonly string[] {
+    return this.#warnings;
+  }
+
+  /** Each node ends its tries by itself. The run ends them earlier only if their results cannot matter. */
+  #areAddsOver(nowMs: number): boolean {
+    const evidence = this.#evidence();
+    const trying = unstopped(this.#history, evidence.running);
+    if (trying.length === 0 || areAddsSettled(evidence)) return true;
+    if (nowMs > this.#recoveredAtMs + this.#retryMs + DELIVERY_MS) throw gapIn(trying);
+    return false;
+  }
+
+  async #finishIfDue(nowMs: number): Promise<void> {
+    const evidence = this.#evidence();
+    const incomplete = unstopped(this.#history, [...evidence.running, ...slotsOf(addsIn(this.#history))]);
+    if (incomplete.length > 0) {
+      if (nowMs < this.#finalSinceMs + DELIVERY_MS) return;
+      throw gapIn(incomplete);
+    }
+    this.#completeSinceMs = Math.min(this.#completeSinceMs, nowMs);
+    if (nowMs < this.#completeSinceMs + this.#plan.recoveryMs && !isSettled(evidence)) return;
+    const { lost, finals, unanswered } = finalReads(this.#history, evidence.running);
+    if (finals.length > 0 && unanswered.length === 0) this.#lost = lost;
+    this.#missing = missingAdds(this.#history, finals);
+    this.#outcomes = judgeWorkload(evidence);
+    this.#warnings = workloadWarnings(evidence);
+    await this.#enter('done');
+  }
+
+  #evidence(): Evidence {
+    const { view, audit, faults } = this.#monitor!;
+    const absent = new Map<string, 'is down' | 'has left'>();
+    for (const { slot, program } of view.nodes) if (program?.state === 'stopped') absent.set(slot, 'is down');
+    for (const slot of audit.departed) absent.set(slot, 'has left');
+    const all = new Set([...view.nodes.map(({ slot }) => slot), ...absent.keys()]);
+    const own = [...all].filter((slot) => prefixOf(slot) === this.#plan.nodes);
+    return {
+      plan: this.#plan,
+      history: this.#history,
+      initial: this.#initial,
+      recoveredAtMs: this.#recoveredAtMs,
+      running: own.filter((slot) => !absent.has(slot)),
+      skipped: own.filter((slot) => absent.has(slot)),
+      absent,
+      faults: faults.all,
+      hasSeparateClients: hasSeparateClients(this.#scenario),
+    };
+  }
+
+  async #enter(phase: WorkloadState['phase']): Promise<void> {
+    const { nodes, add, read, rate, promises, recoveryMs } = this.#plan;
+    const durations = this.#scenario.timeline.map(({ fault }) => (fault ? faultDurationMs(fault) : 0));
+    const timeoutMs = Math.round(Math.max(0, ...durations) + Math.max(PATIENCE_MS, recoveryMs));
+    const keepsOrder = promises.includes('ordered');
+    this.#phase = phase;
+    await this.#parts.subject.setWorkload({
+      nodes,
+      add,
+      read,
+      rate,
+      keepsOrder,
+      timeoutMs,
+      retryMs: this.#retryMs,
+      phase,
+    });
+  }
+
+  async #collect(): Promise<void> {
+    await this.#parts.subject.readEvents((event) => {
+      // Once the timeline has started, the monitor turns this into a failure.
+      if (event.kind === 'program-failed' && !this.#monitor) throw new FailedStart(event);
+      if (event.kind === 'events-lost') {
+        this.#hasGap = true;
+        throw new InconclusiveRun(
+          `${event.slot} lost ${event.data.count} events, so the history may have a gap.`,
+        );
+      }
+      if (event.kind !== 'workload-history') return;
+      const { slot } = event;
+      const lines = `${this.#rests.get(slot) ?? ''}${event.data.text}`.split('\n');
+      this.#rests.set(slot, lines.pop()!);
+      for (const line of lines)
+        this.#history.push(this.#inRunTime({ slot, ...(JSON.parse(line) as NodeEntry) }));
+    });
+  }
+
+  #inRunTime(entry: HistoryEntry): HistoryEntry {
+    const zeroMs = this.#monitor?.zeroWallMs ?? 0;
+    return { ...entry, beganMs: entry.beganMs - zeroMs, endedMs: entry.endedMs - zeroMs };
+  }
+}

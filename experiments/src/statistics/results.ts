@@ -1,0 +1,101 @@
+import {
+  BUNDLE_FORMAT,
+  isOwnMetric,
+  type RunEvent,
+  type RunRecord,
+  type RunSample,
+  type ScenarioPlan,
+  type Variant,
+} from '@skep/contract';
+import type { HistoryEntry } from '@skep/contract/study/history';
+import { commandOf, type PlannedRun, planStudy, type StudyPlan } from '../plan/plan.ts';
+
+export interface FinishedRun {
+  readonly run: PlannedRun;
+  readonly record: RunRecord;
+}
+
+/** The input of statistics and reports. A single run is a study with one variant and one repeat. */
+export interface StudyResults {
+  /** The first variant is the baseline. */
+  readonly variants: readonly VariantResults[];
+  /** Planned runs per variant. An unfinished study has fewer. */
+  readonly repeats: number;
+  /** The command line that runs the study again. */
+  readonly command: string;
+}
+
+export interface VariantResults extends Variant {
+  /** The scenario with this variant's values. */
+  readonly plan: ScenarioPlan;
+  /** The finished runs, ordered by seed. */
+  readonly runs: readonly RunRecord[];
+  /** The run that the report plots over time: the first one that failed, or else that passed. */
+  readonly example?: { readonly run: RunRecord } & RunData;
+}
+
+export interface RunData {
+  /** The path of the run's bundle from the folder of the report, if these differ. */
+  readonly folder?: string;
+  samples(): Iterable<RunSample>;
+  events(): Iterable<RunEvent>;
+  /** The operations of a workload. */
+  history?(): Iterable<HistoryEntry>;
+}
+type DataReader = (run: PlannedRun) => RunData;
+
+/** Groups the finished runs by variant. */
+export function resultsOfStudy(
+  { variants, manifest }: StudyPlan,
+  finished: readonly FinishedRun[],
+  readData?: DataReader,
+): StudyResults {
+  const byVariant = Map.groupBy(finished, ({ run }) => run.variant.name);
+  return {
+    variants: variants.map(({ scenario: _, ...variant }) => {
+      const own = byVariant.get(variant.name) ?? [];
+      const recorded = own.filter(
+        ({ record }) => record.logs || Object.keys(record.metrics).some(isOwnMetric),
+      );
+      const firstThat = (verdict: string) => recorded.find(({ record }) => record.verdict === verdict);
+      const first = firstThat('failed') ?? firstThat('passed') ?? recorded[0];
+      const example = first && readData && { run: first.record, ...readData(first.run) };
+      return { ...variant, runs: own.map(({ record }) => record), ...(example && { example }) };
+    }),
+    repeats: manifest.repeats,
+    command: commandOf(manifest),
+  };
+}
+
+/** The results of one run. `scenario` is the text in its bundle. Throws `ScenarioError`. */
+export function resultsOfRun(scenario: string, record: RunRecord, readData?: DataReader): StudyResults {
+  const { seed, runner, image, versions } = record;
+  const study = planStudy(scenario, { seed, runner, ...(image && { image }), version: versions.skep });
+  return resultsOfStudy(study, [{ run: study.runs[0]!, record }], readData);
+}
+
+/** The record of a run that ended without any result, for example because its process crashed. */
+export function inconclusiveRecord(
+  { name, manifest }: StudyPlan,
+  { seed }: PlannedRun,
+  problem: string,
+): RunRecord {
+  const { runner, image, versions } = manifest;
+  return {
+    format: BUNDLE_FORMAT,
+    scenario: name,
+    seed,
+    runner,
+    versions,
+    ...(image && { image }),
+    verdict: 'inconclusive',
+    problem,
+    metrics: {},
+    expectations: [],
+    downloads: [],
+    peers: [],
+    faults: [],
+    redeployments: [],
+    violations: [],
+  };
+}

@@ -1,0 +1,373 @@
+/**
+ * Performs the runs of a control API in the order of their arrival, as many at a time as each of them allows. It saves
+ * the state `running` before it creates a cluster, and a final state only after the cluster is gone. After a
+ * crash, it therefore knows every cluster that it must delete.
+ */
+import { setMaxListeners } from 'node:events';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  type ApiClient,
+  BUNDLE_LOGS,
+  hasEnded,
+  type RunRecord,
+  type RunView,
+  StudyRefusal,
+} from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
+import type { Host } from '@skep/host';
+import { SerialQueue, sleep } from '@skep/host/timing';
+import { performRun, type RunListener, runOnCluster } from '../bundle/perform-run.ts';
+import { Subject } from '../cluster/subject.ts';
+import type { PlannedRun } from '../plan/plan.ts';
+import type { Shortage } from '../record/audit.ts';
+import type { ExperimentProgress } from '../run/experiment.ts';
+import { analyse } from '../statistics/analyse.ts';
+import { inconclusiveRecord } from '../statistics/results.ts';
+import { ParallelRuns } from './parallel-runs.ts';
+import { type SimRequest, SimWorker } from './sim-worker.ts';
+import type { StudyFolder } from './study-folder.ts';
+import type { Job, StudyStore } from './study-store.ts';
+
+export interface RunQueueComponents {
+  readonly host: Host;
+  readonly api: ApiClient;
+  readonly store: StudyStore;
+}
+
+export interface RunQueueOptions {
+  readonly runner: string;
+  readonly version: string;
+  /** Holds the results and temporary files. */
+  readonly directory: string;
+  /** See `ExperimentOptions.slowMachines`. */
+  readonly slowMachines?: boolean;
+  /** The program that performs simulated runs. Absent if this installation has no simulator. */
+  readonly simWorker?: string;
+  readonly onError: (message: string) => void;
+}
+
+/** The run itself may be what crashes the control API, for example by using all memory. */
+const MAX_ATTEMPTS = 3;
+const RETRY_MS = 5_000;
+
+interface Turn {
+  readonly job: Job;
+  readonly run: RunView;
+  readonly cancel: AbortController;
+  progress?: ExperimentProgress;
+  /** The path of the bundle that the run left when it was cancelled. */
+  cancelledBundle?: string;
+  /** Set if the run has had to wait for room at its start. */
+  awaitsRoom?: boolean;
+  /** See `RunView.postponed`. */
+  postponed?: string;
+  /** Set when the study can get no more results from this run. */
+  isMeasured?: boolean;
+  finished?: Promise<void>;
+}
+
+type Outcome = Pick<RunRecord, 'verdict' | 'problem' | 'warnings'>;
+
+export class RunQueue {
+  /** By id, oldest first. Add jobs only inside `change`. */
+  readonly jobs = new Map<string, Job>();
+  readonly #parts: RunQueueComponents;
+  readonly #options: RunQueueOptions;
+  readonly #stop = new AbortController();
+  readonly #idleSimulators: SimWorker[] = [];
+  readonly #changes = new SerialQueue();
+  /** Keeps an older report from replacing a newer one in the archive. */
+  readonly #publications = new SerialQueue();
+  /** Called after each change. */
+  readonly #watchers = new Set<() => void>();
+  readonly #turns = new ParallelRuns<Turn>();
+  #recovered: Promise<void> | undefined;
+  /** How many runs fit side by side, as far as the queue knows. It forgets that when it is idle. */
+  #room = Infinity;
+
+  constructor(components: RunQueueComponents, options: RunQueueOptions) {
+    this.#parts = components;
+    this.#options = options;
+    setMaxListeners(0, this.#stop.signal);
+  }
+
+  async start(): Promise<void> {
+    for (const job of await this.#parts.store.load(this.#options.onError)) this.jobs.set(job.id, job);
+    this.#recovered = this.#untilStop(this.#recover());
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await Promise.all([this.#recovered, ...this.#turns.all.map(({ finished }) => finished)]);
+    this.#closeSimulators();
+  }
+
+  /** Applies changes to the jobs one at a time, so that an older state never overwrites a newer one. */
+  change<T>(apply: () => Promise<T>): Promise<T> {
+    return this.#changes.run(apply).finally(() => {
+      for (const watcher of this.#watchers) watcher();
+    });
+  }
+
+  /** Resolves when all these runs have ended, or after `waitMs`, or when `signal` aborts or the queue stops. */
+  async awaitEnd(runs: readonly RunView[], waitMs: number, signal: AbortSignal): Promise<void> {
+    const ended = new AbortController();
+    const check = () => runs.every(hasEnded) && ended.abort();
+    check();
+    this.#watchers.add(check);
+    const anyEnd = AbortSignal.any([ended.signal, signal, this.#stop.signal]);
+    await sleep(this.#parts.host.clock, waitMs, anyEnd).catch(() => undefined);
+    this.#watchers.delete(check);
+  }
+
+  /** Removes a job with its results. Rejects with `StudyRefusal` if it has not ended. */
+  async remove(job: Job): Promise<void> {
+    if (!job.runs.every(hasEnded))
+      throw new StudyRefusal(
+        'study-running',
+        `Study ${job.id} has not ended. Wait for its end, or cancel it first.`,
+      );
+    await Promise.all(this.#turns.all.map((turn) => turn.job === job && turn.finished));
+    await this.change(async () => {
+      if (this.jobs.get(job.id) !== job) return;
+      await this.#parts.store.remove(job);
+      this.jobs.delete(job.id);
+    });
+  }
+
+  /** Stops the runs even if it then rejects because the store failed: machines cost money. */
+  cancel(job: Job, runs: readonly RunView[]): Promise<void> {
+    return this.change(async () => {
+      if (this.jobs.get(job.id) !== job) return;
+      for (const run of runs.filter((each) => !hasEnded(each))) {
+        run.state = run.state === 'queued' ? 'cancelled' : 'cancelling';
+        this.#turnOf(run)?.cancel.abort();
+      }
+      return this.#parts.store.save(job);
+    });
+  }
+
+  progressOf(run: RunView): ExperimentProgress | undefined {
+    return hasEnded(run) ? undefined : this.#turnOf(run)?.progress;
+  }
+
+  #turnOf(run: RunView): Turn | undefined {
+    return this.#turns.all.find((turn) => turn.run === run);
+  }
+
+  #openRuns(): Pick<Turn, 'job' | 'run'>[] {
+    return [...this.jobs.values()].flatMap((job) =>
+      job.runs.filter((run) => !hasEnded(run)).map((run) => ({ job, run })),
+    );
+  }
+
+  /** The clusters of all interrupted runs go first, because they cost money and take up room. */
+  async #recover(): Promise<void> {
+    await Promise.all(this.#openRuns().map((each) => this.#removeCluster(each)));
+    this.#watchers.add(() => this.#startRuns());
+    this.#startRuns();
+  }
+
+  /** No run overtakes another. Otherwise one that must be alone could wait for ever. */
+  #startRuns(): void {
+    if (this.#stop.signal.aborted) return;
+    const open = this.#openRuns();
+    if (open.length === 0) this.#room = Infinity;
+    for (const next of open) {
+      if (this.#turnOf(next.run)) continue;
+      const others = this.#turns.all;
+      const limit = Math.min(this.#room, ...[next, ...others].map(({ job }) => job.request.jobs ?? 1));
+      if (others.length >= limit || others.some((each) => each.postponed || isAwaitingRoom(each))) break;
+      const turn: Turn = { ...next, cancel: new AbortController() };
+      this.#turns.add(turn);
+      turn.finished = this.#untilStop(this.#take(turn)).finally(() => {
+        this.#turns.delete(turn);
+        this.#startRuns();
+      });
+    }
+    // An idle simulator would keep the memory of its last run.
+    if (open[0]?.job.runner !== 'sim') this.#closeSimulators();
+  }
+
+  /**
+   * A run that does not fit beside others gives its machines back. One starting run may wait instead, so that an autoscaler
+   * sees the demand. A second one must not, because the two could wait for each other.
+   */
+  #onShortage(turn: Turn, { reason, isFinal }: Shortage): void {
+    const others = this.#turns.all.filter((each) => each !== turn && !each.postponed);
+    if (!isFinal && !hasStarted(turn) && !others.some(isAwaitingRoom)) turn.awaitsRoom = true;
+    else this.#postpone(turn, reason);
+  }
+
+  /** Does nothing for a run that has always been alone, because it would never get more room. */
+  #postpone(turn: Turn, reason: string): void {
+    const peak = this.#turns.peakDuring(turn);
+    if (peak === 1 || turn.cancel.signal.aborted) return;
+    const fitting = this.#turns.all.filter((each) => each !== turn && !each.postponed && hasStarted(each));
+    this.#room = Math.min(this.#room, Math.max(fitting.length, Math.floor(peak / 2)));
+    turn.postponed = reason;
+    turn.cancel.abort();
+  }
+
+  async #take(turn: Turn): Promise<void> {
+    const { job, run } = turn;
+    const { attempts } = run;
+    const { verdict, problem, warnings } = await this.#produceResults(turn).catch((error): Outcome => {
+      this.#stop.signal.throwIfAborted();
+      turn.isMeasured = !turn.postponed;
+      job.verdict = 'inconclusive';
+      return { verdict: 'inconclusive', problem: `The run could not be completed: ${messageOf(error)}` };
+    });
+    await this.#removeCluster(turn);
+    // The cluster goes first, because machines cost money while the archive is unavailable.
+    if (turn.cancelledBundle !== undefined) await this.#archive(run, turn.cancelledBundle);
+    await this.#insist(`save run ${run.id}`, () =>
+      this.#update(turn, () => {
+        if (isCancelled(run)) return { state: 'cancelled' };
+        if (turn.postponed) return { state: 'queued', attempts, postponed: turn.postponed };
+        return { state: 'finished', verdict, problem, warnings };
+      }),
+    );
+  }
+
+  /** Rejects if the run is cancelled or postponed, or if its results cannot be saved. */
+  async #produceResults(turn: Turn): Promise<Outcome> {
+    const { job, run } = turn;
+    const { store } = this.#parts;
+    const folder = await store.folder(job.id);
+    const planned = folder.study.runs[run.number - 1]!;
+    // The bundle already exists if the control API stopped just after the run.
+    const record = folder.recordOf(planned) ?? (await this.#attempt(turn, folder, planned));
+    turn.isMeasured = true;
+    const isLast = job.runs.every((each) => hasEnded(each) || this.#turnOf(each)?.isMeasured);
+    // Publishing a large study blocks the control API. It would disturb other runs, and takes longer than simulating one.
+    const mayBlock = job.runner !== 'sim' && this.#turns.all.length === 1;
+    await this.#publications.run(() => {
+      if (isLast || mayBlock) job.verdict = analyse(folder.publish()).verdict;
+      return this.#archive(run, folder.bundleOf(planned), folder.path);
+    });
+    return record;
+  }
+
+  #archive(run: RunView, bundle: string, ...otherFolders: string[]): Promise<void> {
+    const folders = [join(bundle, BUNDLE_LOGS), bundle, ...otherFolders].filter(existsSync);
+    return this.#insist(`archive run ${run.id}`, async () => {
+      for (const folder of folders) await this.#parts.store.archive(folder);
+    });
+  }
+
+  async #attempt(turn: Turn, folder: StudyFolder, planned: PlannedRun): Promise<RunRecord> {
+    const { job, run } = turn;
+    const { attempts } = run;
+    const signal = AbortSignal.any([this.#stop.signal, turn.cancel.signal]);
+    await this.#update(turn, () => {
+      if (isCancelled(run)) throw new Error('it was cancelled');
+      return { state: 'running', attempts: Math.min(attempts + 1, MAX_ATTEMPTS) };
+    });
+    const { study } = folder;
+    const problem = `The control API stopped during all ${MAX_ATTEMPTS} attempts. Check its log and its memory.`;
+    const { record, path } = await performRun({
+      study,
+      run: planned,
+      bundle: folder.begin(planned),
+      signal,
+      measure: async (listener) =>
+        attempts < MAX_ATTEMPTS
+          ? this.#measure(turn, planned, listener, signal)
+          : inconclusiveRecord(study, planned, problem),
+      watcher: {
+        onProgress: ({ phase, atMs = 0, nodes = 0, serving = 0, downloads = [], obstacle }) => {
+          const wasAwaitingRoom = isAwaitingRoom(turn);
+          if (phase) turn.progress = { phase, atMs, nodes, serving, downloads, obstacle };
+          if (wasAwaitingRoom && hasStarted(turn)) this.#startRuns();
+        },
+      },
+      isShared: () => this.#turns.peakDuring(turn) > 1,
+      // A crash of the simulator makes the run inconclusive, as in `skep run`.
+      tolerates: () => job.runner === 'sim',
+      // A run that was postponed, or whose control API stopped, is repeated.
+      keeps: ({ interrupted }) => !interrupted || isCancelled(run),
+      onInterrupted(bundle) {
+        turn.cancelledBundle = bundle;
+      },
+    });
+    if (path === undefined) throw new Error(record.problem);
+    return record;
+  }
+
+  async #measure(
+    turn: Turn,
+    { variant: { plan }, seed }: PlannedRun,
+    listener: RunListener,
+    signal: AbortSignal,
+  ): Promise<RunRecord> {
+    const { job, run } = turn;
+    if (job.runner === 'sim') return this.#simulate({ plan, seed }, listener, signal);
+    const { host, api } = this.#parts;
+    const { runner, version, directory, slowMachines } = this.#options;
+    const { cluster } = run;
+    const scratch = join(directory, 'content', cluster);
+    const onShortage = (shortage: Shortage) => this.#onShortage(turn, shortage);
+    const record = await runOnCluster(
+      { ...plan, packs: job.request.packs, builds: job.request.builds },
+      { host, api, listener },
+      { seed, runner, version, cluster, ephemeral: true, slowMachines, scratch, signal, onShortage },
+    ).finally(() => host.files.remove(scratch));
+    if (isAwaitingRoom(turn)) this.#postpone(turn, record.problem!);
+    if (turn.postponed) signal.throwIfAborted();
+    return record;
+  }
+
+  #simulate(request: SimRequest, listener: RunListener, signal: AbortSignal): Promise<RunRecord> {
+    const { simWorker: program } = this.#options;
+    if (!program) throw new Error('This control API has no simulator.');
+    const options = { program, memoryAdvice: 'use fewer nodes or jobs', lowPriority: true };
+    const simulator = this.#idleSimulators.pop() ?? new SimWorker(options);
+    return simulator.run(request, listener, signal).finally(() => this.#idleSimulators.push(simulator));
+  }
+
+  #closeSimulators(): void {
+    for (const simulator of this.#idleSimulators.splice(0)) simulator.close();
+  }
+
+  /** Ignores the error with which `work` ends when the queue stops. */
+  #untilStop(work: Promise<void>): Promise<void> {
+    return work.catch((error) => {
+      if (!this.#stop.signal.aborted) throw error;
+    });
+  }
+
+  /** Clients see the new fields only after they are saved. */
+  #update({ job, run }: Turn, decide: () => Partial<RunView>): Promise<void> {
+    return this.change(async () => {
+      const next = { ...run, ...decide() };
+      await this.#parts.store.save({ ...job, runs: job.runs.with(job.runs.indexOf(run), next) });
+      Object.assign(run, next);
+    });
+  }
+
+  async #removeCluster({ job, run: { cluster, attempts } }: Pick<Turn, 'job' | 'run'>): Promise<void> {
+    if (attempts === 0 || job.runner === 'sim') return;
+    const { host, api } = this.#parts;
+    const subject = new Subject({ api, clock: host.clock, signal: this.#stop.signal }, cluster);
+    return this.#insist(`delete cluster ${cluster}`, () => subject.remove());
+  }
+
+  /** Retries until the step succeeds. Rejects only when the queue stops. */
+  async #insist(what: string, step: () => Promise<void>): Promise<void> {
+    for (;;) {
+      try {
+        return await step();
+      } catch (error) {
+        this.#stop.signal.throwIfAborted();
+        this.#options.onError(`could not ${what} (${messageOf(error)}); will retry`);
+        await sleep(this.#parts.host.clock, RETRY_MS, this.#stop.signal);
+      }
+    }
+  }
+}
+
+const hasStarted = ({ progress }: Turn) => progress !== undefined && progress.phase !== 'starting';
+const isAwaitingRoom = (turn: Turn) => turn.awaitsRoom === true && !hasStarted(turn);
+const isCancelled = ({ state }: RunView) => state === 'cancelling' || state === 'cancelled';
