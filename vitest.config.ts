@@ -10,12 +10,17 @@ const notSources = ['**/node_modules/**', '**/dist/**'];
 const projects = {
   smoke: ['test/smoke/*.test.ts'],
   system: [
-    testsIn('test/api,test/aws,test/chaos,test/conformance,test/cli,test/containers'),
-    testsIn('test/dashboard,test/engine,test/fuzz,test/kernel,test/packages,test/server'),
+    testsIn('test/api,test/aws,test/conformance,test/cli,test/containers'),
+    testsIn('test/dashboard,test/engine,test/kernel,test/packages,test/server'),
+    testsIn('test/bug-search/decoder-fuzzing,test/bug-search/process-faults'),
   ],
   interop: ['test/interop/**/*.test.ts'],
   kubernetes: ['test/kubernetes/*.test.ts'],
-  simulation: [testsIn('sim,test/index,test/model,test/safety,test/simulation'), '**/*.properties.test.ts'],
+  simulation: [
+    testsIn('sim,test/simulation,test/verdicts,test/bug-search/control-api-model'),
+    testsIn('test/bug-search/index-replication,test/bug-search/simulated-faults'),
+    '**/*.properties.test.ts',
+  ],
 };
 
 /** The time of a simulation is virtual, so this timeout only ends a test that hangs. Do not set shorter ones. */

@@ -1,6 +1,6 @@
 /**
  * Derives all of a node's memory limits from one number. Peers can fill every limit at the same time, so the
- * limits must add up to less than that number. `npm run soak -- memory` checks this on a real process.
+ * limits must add up to less than that number. `npm run soak -- memory-attacks` checks this on a real process.
  */
 
 const KiB = 2 ** 10;

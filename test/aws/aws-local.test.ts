@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import Docker from 'dockerode';
 import { expect, it, onTestFinished } from 'vitest';
 import { processesWith } from '../../tools/aws-local/processes.ts';
-import { until } from '../chaos/waiting.ts';
 import { productImage } from '../containers/image.ts';
+import { until } from '../setup/waiting.ts';
 
 const root = join(import.meta.dirname, '../..');
 const WAIT_MS = 600_000;

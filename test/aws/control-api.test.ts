@@ -27,7 +27,7 @@ import { DynamoDbStore } from '@skep/control-api/stores';
 import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { currentBuild } from '../../tools/current-build.ts';
-import { until } from '../chaos/waiting.ts';
+import { until } from '../setup/waiting.ts';
 import { type Emulator, freePort } from './emulator.ts';
 import type { Instance } from './front/instances.ts';
 import { Metadata } from './front/metadata.ts';

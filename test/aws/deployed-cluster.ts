@@ -32,7 +32,7 @@ import {
 import type { NodeHost } from '@skep/host/node';
 import Docker from 'dockerode';
 import type * as z from 'zod';
-import { until } from '../chaos/waiting.ts';
+import { until } from '../setup/waiting.ts';
 import type { EmulatedUser } from './emulated-user.ts';
 import { clientOf } from './emulated-user.ts';
 import type { Instance } from './front/instances.ts';

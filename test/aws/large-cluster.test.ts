@@ -6,7 +6,7 @@ import { DynamoDbStore } from '@skep/control-api/stores';
 import { MemoryLauncher } from '@skep/control-api/testing';
 import { createNodeHost } from '@skep/host/node';
 import { expect, it } from 'vitest';
-import { until } from '../chaos/waiting.ts';
+import { until } from '../setup/waiting.ts';
 import { startMiniStack } from './ministack.ts';
 import { createTable } from './table.ts';
 

@@ -10,7 +10,7 @@ import { createApiClient } from '@skep/contract';
 import { signalProcess } from '@skep/host/process-identity';
 import { runCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { processesWith } from '../chaos/processes.ts';
+import { processesWith } from '../bug-search/process-faults/processes.ts';
 
 const TIMEOUT = 240_000;
 /** The interfaces of Docker and of other tests come and go, and Docker rewrites the source of their packets. */

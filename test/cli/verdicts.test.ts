@@ -1,4 +1,4 @@
-/** The verdicts of real programs. test/model has many more histories. Needs bindings/python/scripts/install-tools. */
+/** The verdicts of real programs. test/verdicts has many more histories. Needs bindings/python/scripts/install-tools. */
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -9,7 +9,7 @@ import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '../aws/emulator.ts';
-import { until } from '../chaos/waiting.ts';
+import { until } from '../setup/waiting.ts';
 import { freeSubnet, productImage } from './image.ts';
 import { dockerSocket } from './socket.ts';
 

@@ -8,9 +8,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { type ApiClient, createApiClient, type NodeView } from '@skep/contract';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { until } from '../chaos/waiting.ts';
 import { freePort } from '../interop/clients/client.ts';
 import { fetchOnNewConnection } from '../setup/fetch.ts';
+import { until } from '../setup/waiting.ts';
 import { freeSubnet, productImage } from './image.ts';
 import { dockerSocket } from './socket.ts';
 

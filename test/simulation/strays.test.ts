@@ -4,7 +4,7 @@
  */
 import { type ClusterWorld, type FleetMachine, type Simulation, simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
-import { Operator } from '../safety/operator.ts';
+import { Operator } from '../bug-search/simulated-faults/operator.ts';
 
 const served = (): Promise<Simulation> =>
   simulate({ seed: 3, cluster: { bootstrap: 3, peers: 1 }, fleet: { bootMs: [8_000, 9_000] } });

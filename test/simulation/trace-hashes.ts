@@ -5,7 +5,7 @@
 import { createNode, type Node } from '@skep/p2p-core';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { type SimHost, SimWorld } from '@skep/sim';
-import { runSafety } from '../safety/search.ts';
+import { runSafety } from '../bug-search/simulated-faults/search.ts';
 
 const PORT = 6881;
 const addressOf = (number: number) => `10.0.0.${number}`;

@@ -9,7 +9,7 @@ import {
   simulate,
 } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
-import { plants } from '../safety/planted.ts';
+import { plants } from '../bug-search/simulated-faults/planted.ts';
 
 /** `SKEP_SEED=17 npx vitest run test/simulation/worlds.test.ts -t NAME` runs only that seed. */
 const only = process.env.SKEP_SEED === undefined ? undefined : Number(process.env.SKEP_SEED);

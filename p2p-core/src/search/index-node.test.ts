@@ -1,4 +1,4 @@
-/** Index nodes on real sockets and files. The tests in test/index/ cover time and faults in the simulator. */
+/** Index nodes on real sockets and files. test/bug-search/index-replication simulates time and faults. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';

@@ -29,8 +29,8 @@ import { GetSecretValueCommand, SecretsManagerClient } from '@aws-sdk/client-sec
 import { ReceiveMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { until } from '../../chaos/waiting.ts';
 import { productImage } from '../../containers/image.ts';
+import { until } from '../../setup/waiting.ts';
 import { type Account, startAccount } from '../account.ts';
 import { buildInstanceImage } from '../instance/image.ts';
 import { openSession } from '../session.ts';

@@ -1,4 +1,4 @@
-/** Extracts healing times from the journal and formats them for `npm run soak -- chaos`. */
+/** Extracts healing times from the journal and formats them for `npm run soak -- process-faults`. */
 import type { ClusterEvent, RedeploymentView } from '@skep/contract';
 import { inOrderOfTime, type Life, storyOf } from '@skep/contract/events/story';
 import { percentile } from './percentiles.ts';

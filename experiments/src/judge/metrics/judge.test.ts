@@ -1,4 +1,4 @@
-/** Single cases of the judge. test/model compares it with a model of the rules, on many histories. */
+/** Single cases of the judge. test/verdicts compares it with a model of the rules, on many histories. */
 import { ExpectationOutcome, type MetricExpectation } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { partsOf, type Reading, type Sample } from '../../evidence/readings.ts';
