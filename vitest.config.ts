@@ -12,7 +12,7 @@ const projects = {
   system: [
     testsIn('test/api,test/aws,test/conformance,test/cli,test/containers'),
     testsIn('test/dashboard,test/engine,test/kernel,test/packages,test/server'),
-    testsIn('test/bug-search/decoder-fuzzing,test/bug-search/process-faults'),
+    testsIn('test/bug-search/decoder-fuzzing,test/bug-search/process-faults,tools/aws-local'),
   ],
   interop: ['test/interop/**/*.test.ts'],
   kubernetes: ['test/kubernetes/*.test.ts'],

@@ -18,7 +18,7 @@ updates:
     directory: /site
     schedule: { interval: monthly }
   - package-ecosystem: pip
-    directories: [/bindings/python, /test/aws, /test/api]
+    directories: [/bindings/python, /test/api, /tools/aws-local]
     schedule: { interval: monthly }
   - package-ecosystem: github-actions
     directory: /

@@ -12,10 +12,10 @@ import { PutParameterCommand, SSMClient } from '@aws-sdk/client-ssm';
 import { tagKeys } from '@skep/contract';
 import { runCli } from 'skep/testing';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import type { Emulator } from './emulator.ts';
+import type { Emulator } from '../../tools/aws-local/account/emulator.ts';
+import { installFakeTunnel } from '../../tools/aws-local/account/tunnel-programs.ts';
 import { startMoto } from './moto.ts';
 import { clientOf, createOutputsStack } from './outputs-stack.ts';
-import { installFakeTunnel } from './tunnel-programs.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 

@@ -6,10 +6,10 @@ import { CreateRepositoryCommand, DescribeRepositoriesCommand, ECRClient } from 
 import { createNodeHost } from '@skep/host/node';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
-import { clientOf, type EmulatedUser, emulatedUser } from './emulated-user.ts';
 
 const STEP_MS = 600_000;
 const ownArchitecture = process.arch === 'arm64' ? 'arm64' : 'amd64';

@@ -9,10 +9,10 @@ import { join } from 'node:path';
 import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-sdk/client-ecr';
 import { readBuildSpec } from '@skep/infra/build-project';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Emulator } from '../../tools/aws-local/account/emulator.ts';
+import { startMiniStack } from '../../tools/aws-local/account/ministack.ts';
 import { BASE_IMAGE, productImage } from '../containers/image.ts';
 import { dockerSocket } from '../containers/socket.ts';
-import type { Emulator } from './emulator.ts';
-import { startMiniStack } from './ministack.ts';
 
 const root = join(import.meta.dirname, '../..');
 const BUILD_MS = 900_000;
@@ -34,7 +34,7 @@ const { authorizationData } = await answer.json();
 console.log(Buffer.from(authorizationData[0].authorizationToken, 'base64').toString().split(':')[1]);
 `;
 
-describe('the buildspec (needs a Docker engine, and test/aws/install-emulators)', () => {
+describe('the buildspec (needs a Docker engine, and tools/aws-local/install-emulators)', () => {
   let ministack: Emulator;
   let pushed: string;
   /** Local image references to remove afterwards. */

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { stackOutputs } from 'skep/runners/aws/stack-outputs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { pathOf } from './emulator.ts';
+import { pathOf } from '../../tools/aws-local/account/emulator.ts';
 
 const program = join(import.meta.dirname, '../../infra/bin/skep.ts');
 const TIMEOUT_MS = 180_000;
@@ -91,7 +91,7 @@ describe('the app', () => {
     }
   });
 
-  it('produces templates that pass cfn-lint (from test/aws/install-emulators)', {
+  it('produces templates that pass cfn-lint (from tools/aws-local/install-emulators)', {
     timeout: TIMEOUT_MS,
   }, () => {
     const subnet = (name: string, zone: string) => ({ subnetId: `subnet-0123456789abcdef${name}`, zone });

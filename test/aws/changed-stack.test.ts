@@ -7,9 +7,9 @@ import { StandUpAnswer, TeardownAnswer } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { runCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { root } from '../../tools/current-build.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
-import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
 
 const STEP_MS = 600_000;
 const oneNode = { bootstrap: 1, peers: 0 };

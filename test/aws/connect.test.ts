@@ -8,7 +8,7 @@ import { isRunning, STACK, TunnelledDeployment, token, vpc } from './tunnelled-d
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 
-describe('skep aws connect (moto, from test/aws/install-emulators)', () => {
+describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () => {
   let deployment: TunnelledDeployment;
   let state: string;
   let directory: string;

@@ -9,12 +9,12 @@ import { CreateSecretCommand, SecretsManagerClient } from '@aws-sdk/client-secre
 import { renderControlApiUserData } from '@skep/infra/control-api-boot';
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { EMULATOR_REGION, type Emulator } from '../../tools/aws-local/account/emulator.ts';
+import { startMiniStack } from '../../tools/aws-local/account/ministack.ts';
+import { createVpcNetwork, type VpcNetwork } from '../../tools/aws-local/account/vpc-network.ts';
 import { productImage } from '../containers/image.ts';
-import { EMULATOR_REGION, type Emulator } from './emulator.ts';
 import { Machine, until } from './machine/machines.ts';
 import { Registry } from './machine/registry.ts';
-import { startMiniStack } from './ministack.ts';
-import { createVpcNetwork, type VpcNetwork } from './vpc-network.ts';
 
 const TIMEOUT_MS = 600_000;
 const CONTROL_NAME = 'control.bees.internal';

@@ -32,10 +32,10 @@ import {
 import type { NodeHost } from '@skep/host/node';
 import Docker from 'dockerode';
 import type * as z from 'zod';
+import type { EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { clientOf } from '../../tools/aws-local/account/emulated-user.ts';
+import type { Instance } from '../../tools/aws-local/account/front/instances.ts';
 import { until } from '../setup/waiting.ts';
-import type { EmulatedUser } from './emulated-user.ts';
-import { clientOf } from './emulated-user.ts';
-import type { Instance } from './front/instances.ts';
 
 const CALL_TIMEOUT_MS = 10_000;
 const HEALED_WITHIN_MS = 180_000;

@@ -5,8 +5,8 @@ import { describeStore, event } from '@skep/control-api/store-compliance';
 import { DynamoDbStore } from '@skep/control-api/stores';
 import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { Emulator } from './emulator.ts';
-import { startMiniStack } from './ministack.ts';
+import type { Emulator } from '../../tools/aws-local/account/emulator.ts';
+import { startMiniStack } from '../../tools/aws-local/account/ministack.ts';
 import { startMoto } from './moto.ts';
 import { createTable } from './table.ts';
 

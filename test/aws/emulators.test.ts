@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { startMiniStack } from './ministack.ts';
+import { startMiniStack } from '../../tools/aws-local/account/ministack.ts';
 import { startMoto } from './moto.ts';
 
 const dynamoCall = {

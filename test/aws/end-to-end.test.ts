@@ -14,10 +14,10 @@ import { createNodeHost } from '@skep/host/node';
 import { createDht } from '@skep/p2p-core/discovery/dht';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { runRumours } from '../cli/rumours.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
-import { type EmulatedUser, emulatedUser } from './emulated-user.ts';
 
 const STACK = 'Bees';
 const ACCEPTANCE = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
@@ -30,7 +30,7 @@ content: [{ name: a.bin, bytes: 2 MiB, seeders: 1 }]
 expect: { downloads: { within: 2m } }
 `;
 
-describe('a deployment (needs a Docker engine and test/aws/install-emulators)', () => {
+describe('a deployment (needs a Docker engine and tools/aws-local/install-emulators)', () => {
   const host = createNodeHost();
   let user: EmulatedUser;
   let cluster: DeployedCluster;

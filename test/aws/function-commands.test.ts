@@ -12,8 +12,8 @@ import type { BuildAnswer } from '@skep/contract';
 import { runCli } from 'skep/testing';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type * as z from 'zod';
-import type { Emulator } from './emulator.ts';
-import { startMiniStack } from './ministack.ts';
+import type { Emulator } from '../../tools/aws-local/account/emulator.ts';
+import { startMiniStack } from '../../tools/aws-local/account/ministack.ts';
 import { clientOf, createOutputsStack } from './outputs-stack.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
@@ -22,7 +22,7 @@ const logPlace = { logGroup: '/skep/build', logStream: 'b1' };
 const IMAGE = `bees@sha256:${'0'.repeat(64)}`;
 const building: z.input<typeof BuildAnswer> = { state: 'building', buildId: 'bees:1', ...logPlace };
 
-describe('skep aws build, skep nodes test --stack (MiniStack, from test/aws/install-emulators)', () => {
+describe('skep aws build, skep nodes test --stack (MiniStack, from tools/aws-local/install-emulators)', () => {
   let directory: string;
   let ministack: Emulator;
 

@@ -6,8 +6,8 @@ import { DynamoDbStore } from '@skep/control-api/stores';
 import { MemoryLauncher } from '@skep/control-api/testing';
 import { createNodeHost } from '@skep/host/node';
 import { expect, it } from 'vitest';
+import { startMiniStack } from '../../tools/aws-local/account/ministack.ts';
 import { until } from '../setup/waiting.ts';
-import { startMiniStack } from './ministack.ts';
 import { createTable } from './table.ts';
 
 const ADMIN_TOKEN = 'admin-token-of-the-tests';

@@ -10,7 +10,7 @@ import { tagKeys } from '@skep/contract';
 import { AwsAccount } from 'skep/runners/aws/account';
 import { findLeftovers } from 'skep/runners/aws/leftovers';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { Emulator } from './emulator.ts';
+import type { Emulator } from '../../tools/aws-local/account/emulator.ts';
 import { startMoto } from './moto.ts';
 import { clientOf } from './outputs-stack.ts';
 
@@ -19,7 +19,7 @@ vi.setConfig({ testTimeout: 60_000, hookTimeout: 180_000 });
 const STACK_ID = 'arn:aws:cloudformation:eu-central-1:123456789012:stack/Bees/1';
 const Tags = [{ Key: tagKeys.stack, Value: STACK_ID }];
 
-describe('findLeftovers (moto, from test/aws/install-emulators)', () => {
+describe('findLeftovers (moto, from tools/aws-local/install-emulators)', () => {
   let moto: Emulator;
   beforeEach(async () => {
     moto = await startMoto();

@@ -1,14 +1,14 @@
 /** Connects to the control API's server with s2n-tls, the TLS library of AWS's load balancers. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { serverIdentity } from '@skep/control-api/certificate';
 import { createNodeHost } from '@skep/host/node';
 import { afterAll, expect, it } from 'vitest';
+import { pathOf } from '../../tools/aws-local/account/emulator.ts';
 
-const python = join(import.meta.dirname, '.emulators/bin/python');
+const python = pathOf('python');
 /** The idle timeout in infra/lib/control-load-balancer.ts. */
 const IDLE_TIMEOUT_SECONDS = 300;
 

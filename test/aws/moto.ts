@@ -1,5 +1,5 @@
 /** Starts moto, a second AWS emulator. It is stricter than MiniStack in places, but runs no instances. */
-import { type Emulator, startEmulator } from './emulator.ts';
+import { type Emulator, startEmulator } from '../../tools/aws-local/account/emulator.ts';
 
 const COMMAND = 'moto_server';
 

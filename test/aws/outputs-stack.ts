@@ -6,7 +6,7 @@ import {
 } from '@aws-sdk/client-cloudformation';
 import { tagKeys } from '@skep/contract';
 import type { StackOutputs } from 'skep/runners/aws/stack-outputs';
-import { EMULATOR_REGION, type Emulator } from './emulator.ts';
+import { EMULATOR_REGION, type Emulator } from '../../tools/aws-local/account/emulator.ts';
 
 /** A CloudFormation value: text, or an intrinsic function. */
 export type Value = string | object;

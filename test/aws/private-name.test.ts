@@ -8,7 +8,7 @@ import {
 } from '@aws-sdk/client-route-53';
 import { PrivateNames } from '@skep/lambdas/private-names';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Emulator } from './emulator.ts';
+import type { Emulator } from '../../tools/aws-local/account/emulator.ts';
 import { startMoto } from './moto.ts';
 
 const NAME = 'control.bees.internal';

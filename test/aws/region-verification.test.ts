@@ -8,8 +8,8 @@ import { createVirtualHost } from '@skep/control-api/testing';
 import { AwsAccount } from 'skep/runners/aws/account';
 import { waitForVerification, watchVerification } from 'skep/runners/aws/region-verification';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Ec2 } from './front/ec2.ts';
-import { Instances } from './front/instances.ts';
+import { Ec2 } from '../../tools/aws-local/account/front/ec2.ts';
+import { Instances } from '../../tools/aws-local/account/front/instances.ts';
 
 async function newRegion(isPending: boolean) {
   // Dry runs need neither records nor guests.

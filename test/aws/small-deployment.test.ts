@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { createNodeHost } from '@skep/host/node';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
+import { emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
-import { emulatedUser } from './emulated-user.ts';
 
 /** In lower case, this is also the name of the cluster. */
 const STACK = 'Hive';

@@ -10,11 +10,11 @@ import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { CreateSecretCommand, SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
 import { type ControlApiProcess, startControlApi } from 'skep/api/control-api-process';
 import type { StackOutputs } from 'skep/runners/aws/stack-outputs';
+import { EMULATOR_REGION, type Emulator } from '../../tools/aws-local/account/emulator.ts';
+import { installFakeTunnel } from '../../tools/aws-local/account/tunnel-programs.ts';
 import { currentBuild } from '../../tools/current-build.ts';
-import { EMULATOR_REGION, type Emulator } from './emulator.ts';
 import { startMoto } from './moto.ts';
 import { clientOf, createOutputsStack, ownTags, type Value } from './outputs-stack.ts';
-import { installFakeTunnel } from './tunnel-programs.ts';
 
 /** The control API's admin token. */
 export const token = 'f'.repeat(64);

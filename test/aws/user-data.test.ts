@@ -16,11 +16,11 @@ import { renderNodeUserData } from '@skep/lambdas/user-data';
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { askFreezer } from '../../control-api/src/launchers/aws/freezer.ts';
+import { createVpcNetwork, type VpcNetwork } from '../../tools/aws-local/account/vpc-network.ts';
 import { productImage } from '../containers/image.ts';
 import { fetchOnNewConnection } from '../setup/fetch.ts';
 import { Machine, until } from './machine/machines.ts';
 import { Registry } from './machine/registry.ts';
-import { createVpcNetwork, type VpcNetwork } from './vpc-network.ts';
 
 const TIMEOUT_MS = 600_000;
 const CLUSTER = 'bees';

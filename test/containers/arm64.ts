@@ -8,7 +8,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '../aws/emulator.ts';
+import { freePort } from '../../tools/aws-local/account/emulator.ts';
 import { until } from '../setup/waiting.ts';
 import { freeSubnet, productImage } from './image.ts';
 import { dockerSocket } from './socket.ts';

@@ -131,7 +131,7 @@ beforeAll(async () => {
   for (const name of [...workspaces, 'tools', 'scenarios', 'charts', ...rootFiles]) {
     cpSync(join(root, name), join(clone, name), {
       recursive: true,
-      filter: (path) => !/\/(dist|node_modules)$/.test(path),
+      filter: (path) => !/\/(dist|node_modules|\.emulators)$/.test(path),
     });
   }
   symlinkSync(join(root, 'node_modules'), join(clone, 'node_modules'));

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { EmulatedUser } from '../../test/aws/emulated-user.ts';
+import type { EmulatedUser } from './account/emulated-user.ts';
 import type { AwsCli } from './requirements.ts';
 
 /** These variables can name a real account or deployment, or a folder with their settings. */

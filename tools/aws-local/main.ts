@@ -1,10 +1,10 @@
-/** `npm run aws:local`: runs a shell or a command in the emulated AWS account of test/aws. */
+/** `npm run aws:local`: runs a shell or a command in an emulated AWS account. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type EmulatedUser, emulatedUser } from '../../test/aws/emulated-user.ts';
+import { type EmulatedUser, emulatedUser } from './account/emulated-user.ts';
 import { bypassProxy, forgetRealAccounts, prepareShell } from './environment.ts';
 import { endProcesses, SESSION_VARIABLE } from './processes.ts';
 import { buildImage, checkRequirements, findOrInstallAwsCli, installEmulator } from './requirements.ts';
@@ -17,7 +17,7 @@ With a command, it runs that instead, and exits with the command's status.
 It ignores your AWS credentials and profiles. At the end, it removes the account and its containers,
 and ends all programs that were started in it.
 
-It needs Linux, Docker Engine and Python. It installs the emulator into test/aws/.emulators,
+It needs Linux, Docker Engine and Python. It installs the emulator into tools/aws-local/.emulators,
 and also the AWS CLI if that is missing. With SKEP_OFFLINE=1, it pulls no image.`;
 
 const WELCOME = `

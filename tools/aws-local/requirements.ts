@@ -10,7 +10,6 @@ export interface AwsCli {
 }
 
 const AWS_CLI_PACKAGE = 'awscli==1.45.11';
-const emulatorFolder = join(import.meta.dirname, '../../test/aws');
 
 /** Throws an error that says what to install. Points DOCKER_HOST to the engine that it has checked. */
 export function checkRequirements(): void {
@@ -45,17 +44,17 @@ export function checkRequirements(): void {
 }
 
 export function installEmulator(): void {
-  if (!runVisibly(join(emulatorFolder, 'install-emulators'), 'ministack'))
+  if (!runVisibly(join(import.meta.dirname, 'install-emulators'), 'ministack'))
     throw new Error('The emulator could not be installed. Check that pip can reach PyPI, and try again.');
 }
 
 export function findOrInstallAwsCli(): AwsCli {
   // The AWS CLI needs another version of botocore than the emulators, so it has its own virtual environment.
-  const folder = join(emulatorFolder, '.emulators/aws-cli');
+  const folder = join(import.meta.dirname, '.emulators/aws-cli');
   const path = join(folder, 'bin/aws');
   const found = awsCliAt(findProgram('aws')) ?? awsCliAt(path);
   if (found !== undefined) return found;
-  console.error('Installing the AWS CLI into test/aws/.emulators.');
+  console.error('Installing the AWS CLI into tools/aws-local/.emulators.');
   runVisibly('python3', '-m', 'venv', '--clear', folder);
   runVisibly(
     join(folder, 'bin/pip'),

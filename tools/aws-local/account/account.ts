@@ -65,7 +65,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
         // the runtime.
         AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
         PATH: `${dirname(process.execPath)}:${process.env.PATH}`,
-        NODE_PATH: join(import.meta.dirname, '../../node_modules'),
+        NODE_PATH: join(import.meta.dirname, '../../../node_modules'),
         PYTHONPATH: join(import.meta.dirname, 'cloudformation'),
       },
     });

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Docker from 'dockerode';
 import { expect, it, onTestFinished } from 'vitest';
-import { processesWith } from '../../tools/aws-local/processes.ts';
-import { productImage } from '../containers/image.ts';
-import { until } from '../setup/waiting.ts';
+import { productImage } from '../../test/containers/image.ts';
+import { until } from '../../test/setup/waiting.ts';
+import { processesWith } from './processes.ts';
 
 const root = join(import.meta.dirname, '../..');
 const WAIT_MS = 600_000;

@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto';
 import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-sdk/client-ecr';
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { BASE_IMAGE, productImage } from '../../containers/image.ts';
-import { until } from '../../setup/waiting.ts';
+import { BASE_IMAGE, productImage } from '../../../../test/containers/image.ts';
+import { until } from '../../../../test/setup/waiting.ts';
 import type { Emulator } from '../emulator.ts';
 import { startMiniStack } from '../ministack.ts';
 import { buildInstanceImage } from './image.ts';
@@ -13,7 +13,7 @@ import { buildInstanceImage } from './image.ts';
 const START_MS = 900_000;
 const TEST_MS = 120_000;
 
-describe('an emulated instance (needs a Docker engine and test/aws/install-emulators)', () => {
+describe('an emulated instance (needs a Docker engine and tools/aws-local/install-emulators)', () => {
   const name = `skep-instance-${randomBytes(4).toString('hex')}`;
   const pushed: string[] = [];
   let ministack: Emulator;

@@ -29,8 +29,8 @@ import { GetSecretValueCommand, SecretsManagerClient } from '@aws-sdk/client-sec
 import { ReceiveMessageCommand, SQSClient } from '@aws-sdk/client-sqs';
 import Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { productImage } from '../../containers/image.ts';
-import { until } from '../../setup/waiting.ts';
+import { productImage } from '../../../../test/containers/image.ts';
+import { until } from '../../../../test/setup/waiting.ts';
 import { type Account, startAccount } from '../account.ts';
 import { buildInstanceImage } from '../instance/image.ts';
 import { openSession } from '../session.ts';
@@ -42,7 +42,7 @@ const STACK_NAME = 'Front';
 const START_MS = 900_000;
 const TEST_MS = 120_000;
 
-describe('the front proxy (needs a Docker engine and test/aws/install-emulators)', () => {
+describe('the front proxy (needs a Docker engine and tools/aws-local/install-emulators)', () => {
   let account: Account;
   let outputs: Record<string, string>;
   let client: {

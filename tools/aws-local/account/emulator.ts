@@ -27,6 +27,8 @@ export interface Program {
 
 export const EMULATOR_REGION = 'eu-central-1';
 
+/** The virtual environment that `install-emulators` creates. */
+const installFolder = join(import.meta.dirname, '../.emulators');
 const TIMEOUT_MS = 120_000;
 const POLL_MS = 50;
 /** Amount of recent output to include in a startup error. */
@@ -35,12 +37,12 @@ const LOOPBACK = '127.0.0.1';
 
 /** The path of a command that `install-emulators` installs. */
 export function pathOf(command: string): string {
-  return join(import.meta.dirname, '.emulators', 'bin', command);
+  return join(installFolder, 'bin', command);
 }
 
 /** Whether `install-emulators` was run. */
 function isInstalled(command: string): boolean {
-  return existsSync(join(import.meta.dirname, '.emulators', 'installed.txt')) && existsSync(pathOf(command));
+  return existsSync(join(installFolder, 'installed.txt')) && existsSync(pathOf(command));
 }
 
 /**
@@ -52,7 +54,7 @@ export async function startEmulator(
   extraEnvironment: Readonly<Record<string, string>> = {},
 ): Promise<Emulator> {
   if (!isInstalled(program.command)) {
-    throw new Error(`${program.command} is missing; run test/aws/install-emulators`);
+    throw new Error(`${program.command} is missing; run tools/aws-local/install-emulators`);
   }
   const port = await freePort();
   const environment = {

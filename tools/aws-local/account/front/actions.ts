@@ -6,7 +6,7 @@
  * fails the test until it gets a translation.
  */
 import { type AutoScalingClient, DescribeAutoScalingGroupsCommand } from '@aws-sdk/client-auto-scaling';
-import type { Request } from '../../../infra/testing/policies.ts';
+import type { Request } from '../../../../infra/testing/policies.ts';
 import type { Instances } from './instances.ts';
 import { launchOf } from './launch.ts';
 import { readForm } from './query-protocol.ts';

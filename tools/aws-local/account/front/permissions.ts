@@ -1,6 +1,6 @@
 /**
  * Judges each call of a Lambda function or an instance against the policies that CloudFormation gave its role.
- * The README lists the calls that this cannot judge.
+ * tools/aws-local/README.md lists the calls that this cannot judge.
  */
 import type { IncomingMessage } from 'node:http';
 import {
@@ -10,7 +10,7 @@ import {
   ListAttachedRolePoliciesCommand,
   ListRolePoliciesCommand,
 } from '@aws-sdk/client-iam';
-import { isAllowed, type Request } from '../../../infra/testing/policies.ts';
+import { isAllowed, type Request } from '../../../../infra/testing/policies.ts';
 import { type ActionSources, Actions, type Call } from './actions.ts';
 import type { Instances } from './instances.ts';
 

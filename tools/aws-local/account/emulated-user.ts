@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { IAMClient, ListRolesCommand } from '@aws-sdk/client-iam';
 import { tagKeys } from '@skep/contract';
-import { productImage } from '../containers/image.ts';
+import { productImage } from '../../../test/containers/image.ts';
 import { type Account, startAccount } from './account.ts';
 import { localRepository, runBuildspec } from './buildspec-runner.ts';
 import type { BuildJob } from './front/builds.ts';
@@ -41,7 +41,7 @@ export interface EmulatedUser {
 }
 
 const execute = promisify(execFile);
-const root = join(import.meta.dirname, '../..');
+const root = join(import.meta.dirname, '../../..');
 /** The control API's loopback port on its instance. */
 const CONTROL_PORT = 7701;
 
