@@ -1,7 +1,7 @@
 /** Compares the lists that we keep by hand with the code, so that an outdated list cannot spoil a long run. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { currentBuild, root } from '../../tools/current-build.ts';
 import { builtFiles } from './built-files.ts';
@@ -40,4 +40,12 @@ it('the tests that the gate names exist', () => {
   const missing = lines.filter(([, path, name]) => !readFileSync(join(root, path!), 'utf8').includes(name!));
   expect(lines).not.toEqual([]);
   expect(missing.map(([line]) => line)).toEqual([]);
+});
+
+it('test/README.md has a row for each folder', () => {
+  const cwd = join(root, 'test');
+  const listed = readFileSync(join(cwd, 'README.md'), 'utf8').match(/(?<=^\| `)[^`]+(?=\/`)/gm)!;
+  // Look for sources, because a folder that Git has removed can stay behind with ignored files.
+  const folders = globSync('{*,bug-search/*}/*.ts', { cwd }).map((path) => dirname(path));
+  expect(new Set(listed)).toEqual(new Set(folders));
 });
