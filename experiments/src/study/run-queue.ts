@@ -51,20 +51,34 @@ export interface RunQueueOptions {
 const MAX_ATTEMPTS = 3;
 const RETRY_MS = 5_000;
 
-interface Turn {
+/** `waiting` means that the runner has no room for the run's machines yet. */
+type Stage = 'starting' | 'waiting' | 'running';
+
+/**
+ * The transitions:
+ * - starting → waiting: the runner lacks room, and no other run is waiting.
+ * - starting or waiting → running: the cluster is up.
+ * - any stage → postponed: the run does not fit beside the others. It is aborted, and then queued again.
+ * - any stage → measured: the study can get no more results from the run, because it ended, failed or was cancelled.
+ *
+ * `postponed` and `measured` are final. A measured run keeps its last stage, because its cluster still holds or awaits
+ * machines until the queue deletes it.
+ */
+type RunState =
+  | { readonly name: Stage }
+  | { readonly name: 'postponed'; readonly reason: string }
+  | { readonly name: 'measured'; readonly lastStage: Stage };
+
+/** A run that has left the queue. It stays active until its cluster is gone and its outcome is saved. */
+interface ActiveRun {
   readonly job: Job;
   readonly run: RunView;
   readonly cancel: AbortController;
-  progress?: ExperimentProgress;
-  /** The path of the bundle that the run left when it was cancelled. */
-  cancelledBundle?: string;
-  /** Set if the run has had to wait for room at its start. */
-  awaitsRoom?: boolean;
-  /** See `RunView.postponed`. */
-  postponed?: string;
-  /** Set when the study can get no more results from this run. */
-  isMeasured?: boolean;
-  finished?: Promise<void>;
+  /** Settles when the run is no longer active. */
+  readonly finished: Promise<void>;
+  state: RunState;
+  /** Only for clients. The queue's decisions depend on `state`. */
+  progress: ExperimentProgress | undefined;
 }
 
 type Outcome = Pick<RunRecord, 'verdict' | 'problem' | 'warnings'>;
@@ -81,7 +95,7 @@ export class RunQueue {
   readonly #publications = new SerialQueue();
   /** Called after each change. */
   readonly #watchers = new Set<() => void>();
-  readonly #turns = new ParallelRuns<Turn>();
+  readonly #activeRuns = new ParallelRuns<ActiveRun>();
   #recovered: Promise<void> | undefined;
   /** How many runs fit side by side, as far as the queue knows. It forgets that when it is idle. */
   #room = Infinity;
@@ -99,7 +113,7 @@ export class RunQueue {
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    await Promise.all([this.#recovered, ...this.#turns.all.map(({ finished }) => finished)]);
+    await Promise.all([this.#recovered, ...this.#activeRuns.all.map(({ finished }) => finished)]);
     this.#closeSimulators();
   }
 
@@ -128,7 +142,7 @@ export class RunQueue {
         'study-running',
         `Study ${job.id} has not ended. Wait for its end, or cancel it first.`,
       );
-    await Promise.all(this.#turns.all.map((turn) => turn.job === job && turn.finished));
+    await Promise.all(this.#activeRuns.all.map((active) => active.job === job && active.finished));
     await this.change(async () => {
       if (this.jobs.get(job.id) !== job) return;
       await this.#parts.store.remove(job);
@@ -142,21 +156,21 @@ export class RunQueue {
       if (this.jobs.get(job.id) !== job) return;
       for (const run of runs.filter((each) => !hasEnded(each))) {
         run.state = run.state === 'queued' ? 'cancelled' : 'cancelling';
-        this.#turnOf(run)?.cancel.abort();
+        this.#findActive(run)?.cancel.abort();
       }
       return this.#parts.store.save(job);
     });
   }
 
   progressOf(run: RunView): ExperimentProgress | undefined {
-    return hasEnded(run) ? undefined : this.#turnOf(run)?.progress;
+    return hasEnded(run) ? undefined : this.#findActive(run)?.progress;
   }
 
-  #turnOf(run: RunView): Turn | undefined {
-    return this.#turns.all.find((turn) => turn.run === run);
+  #findActive(run: RunView): ActiveRun | undefined {
+    return this.#activeRuns.all.find((active) => active.run === run);
   }
 
-  #openRuns(): Pick<Turn, 'job' | 'run'>[] {
+  #openRuns(): Pick<ActiveRun, 'job' | 'run'>[] {
     return [...this.jobs.values()].flatMap((job) =>
       job.runs.filter((run) => !hasEnded(run)).map((run) => ({ job, run })),
     );
@@ -175,74 +189,97 @@ export class RunQueue {
     const open = this.#openRuns();
     if (open.length === 0) this.#room = Infinity;
     for (const next of open) {
-      if (this.#turnOf(next.run)) continue;
-      const others = this.#turns.all;
+      if (this.#findActive(next.run)) continue;
+      const others = this.#activeRuns.all;
       const limit = Math.min(this.#room, ...[next, ...others].map(({ job }) => job.request.jobs ?? 1));
-      if (others.length >= limit || others.some((each) => each.postponed || isAwaitingRoom(each))) break;
-      const turn: Turn = { ...next, cancel: new AbortController() };
-      this.#turns.add(turn);
-      turn.finished = this.#untilStop(this.#take(turn)).finally(() => {
-        this.#turns.delete(turn);
-        this.#startRuns();
-      });
+      if (others.length >= limit || others.some((each) => isPostponed(each) || isWaiting(each))) break;
+      this.#activate(next);
     }
     // An idle simulator would keep the memory of its last run.
     if (open[0]?.job.runner !== 'sim') this.#closeSimulators();
+  }
+
+  #activate(next: Pick<ActiveRun, 'job' | 'run'>): void {
+    const { promise: finished, resolve } = Promise.withResolvers<void>();
+    const cancel = new AbortController();
+    const active: ActiveRun = { ...next, cancel, finished, state: { name: 'starting' }, progress: undefined };
+    this.#activeRuns.add(active);
+    const work = this.#untilStop(this.#perform(active)).finally(() => {
+      this.#activeRuns.delete(active);
+      this.#startRuns();
+    });
+    resolve(work);
+  }
+
+  #onProgress(active: ActiveRun, progress: ExperimentProgress): void {
+    active.progress = progress;
+    if (progress.phase === 'starting') return;
+    const { name } = active.state;
+    if (name === 'starting' || name === 'waiting') active.state = { name: 'running' };
+    if (name === 'waiting') this.#startRuns();
   }
 
   /**
    * A run that does not fit beside others gives its machines back. One starting run may wait instead, so that an autoscaler
    * sees the demand. A second one must not, because the two could wait for each other.
    */
-  #onShortage(turn: Turn, { reason, isFinal }: Shortage): void {
-    const others = this.#turns.all.filter((each) => each !== turn && !each.postponed);
-    if (!isFinal && !hasStarted(turn) && !others.some(isAwaitingRoom)) turn.awaitsRoom = true;
-    else this.#postpone(turn, reason);
+  #onShortage(active: ActiveRun, { reason, isFinal }: Shortage): void {
+    const isStarting = active.state.name === 'starting' || active.state.name === 'waiting';
+    const isOtherWaiting = this.#activeRuns.all.some((each) => each !== active && isWaiting(each));
+    if (!isFinal && isStarting && !isOtherWaiting) active.state = { name: 'waiting' };
+    else this.#postpone(active, reason);
   }
 
   /** Does nothing for a run that has always been alone, because it would never get more room. */
-  #postpone(turn: Turn, reason: string): void {
-    const peak = this.#turns.peakDuring(turn);
-    if (peak === 1 || turn.cancel.signal.aborted) return;
-    const fitting = this.#turns.all.filter((each) => each !== turn && !each.postponed && hasStarted(each));
+  #postpone(active: ActiveRun, reason: string): void {
+    const peak = this.#activeRuns.peakDuring(active);
+    if (peak === 1 || active.cancel.signal.aborted) return;
+    const fitting = this.#activeRuns.all.filter((each) => each !== active && stageOf(each) === 'running');
     this.#room = Math.min(this.#room, Math.max(fitting.length, Math.floor(peak / 2)));
-    turn.postponed = reason;
-    turn.cancel.abort();
+    active.state = { name: 'postponed', reason };
+    active.cancel.abort();
   }
 
-  async #take(turn: Turn): Promise<void> {
-    const { job, run } = turn;
+  async #perform(active: ActiveRun): Promise<void> {
+    const { job, run } = active;
     const { attempts } = run;
-    const { verdict, problem, warnings } = await this.#produceResults(turn).catch((error): Outcome => {
+    let cancelledBundle: string | undefined;
+    const results = this.#produceResults(active, (bundle) => {
+      cancelledBundle = bundle;
+    });
+    const { verdict, problem, warnings } = await results.catch((error): Outcome => {
       this.#stop.signal.throwIfAborted();
-      turn.isMeasured = !turn.postponed;
+      markMeasured(active);
       job.verdict = 'inconclusive';
       return { verdict: 'inconclusive', problem: `The run could not be completed: ${messageOf(error)}` };
     });
-    await this.#removeCluster(turn);
+    await this.#removeCluster(active);
     // The cluster goes first, because machines cost money while the archive is unavailable.
-    if (turn.cancelledBundle !== undefined) await this.#archive(run, turn.cancelledBundle);
+    if (cancelledBundle !== undefined) await this.#archive(run, cancelledBundle);
     await this.#insist(`save run ${run.id}`, () =>
-      this.#update(turn, () => {
+      this.#update(active, () => {
         if (isCancelled(run)) return { state: 'cancelled' };
-        if (turn.postponed) return { state: 'queued', attempts, postponed: turn.postponed };
+        if (active.state.name === 'postponed')
+          return { state: 'queued', attempts, postponed: active.state.reason };
         return { state: 'finished', verdict, problem, warnings };
       }),
     );
   }
 
   /** Rejects if the run is cancelled or postponed, or if its results cannot be saved. */
-  async #produceResults(turn: Turn): Promise<Outcome> {
-    const { job, run } = turn;
+  async #produceResults(active: ActiveRun, onInterrupted: (bundle: string) => void): Promise<Outcome> {
+    const { job, run } = active;
     const { store } = this.#parts;
     const folder = await store.folder(job.id);
     const planned = folder.study.runs[run.number - 1]!;
     // The bundle already exists if the control API stopped just after the run.
-    const record = folder.recordOf(planned) ?? (await this.#attempt(turn, folder, planned));
-    turn.isMeasured = true;
-    const isLast = job.runs.every((each) => hasEnded(each) || this.#turnOf(each)?.isMeasured);
+    const record = folder.recordOf(planned) ?? (await this.#attempt(active, folder, planned, onInterrupted));
+    markMeasured(active);
+    const isLast = job.runs.every(
+      (each) => hasEnded(each) || this.#findActive(each)?.state.name === 'measured',
+    );
     // Publishing a large study blocks the control API. It would disturb other runs, and takes longer than simulating one.
-    const mayBlock = job.runner !== 'sim' && this.#turns.all.length === 1;
+    const mayBlock = job.runner !== 'sim' && this.#activeRuns.all.length === 1;
     await this.#publications.run(() => {
       if (isLast || mayBlock) job.verdict = analyse(folder.publish()).verdict;
       return this.#archive(run, folder.bundleOf(planned), folder.path);
@@ -257,11 +294,16 @@ export class RunQueue {
     });
   }
 
-  async #attempt(turn: Turn, folder: StudyFolder, planned: PlannedRun): Promise<RunRecord> {
-    const { job, run } = turn;
+  async #attempt(
+    active: ActiveRun,
+    folder: StudyFolder,
+    planned: PlannedRun,
+    onInterrupted: (bundle: string) => void,
+  ): Promise<RunRecord> {
+    const { job, run } = active;
     const { attempts } = run;
-    const signal = AbortSignal.any([this.#stop.signal, turn.cancel.signal]);
-    await this.#update(turn, () => {
+    const signal = AbortSignal.any([this.#stop.signal, active.cancel.signal]);
+    await this.#update(active, () => {
       if (isCancelled(run)) throw new Error('it was cancelled');
       return { state: 'running', attempts: Math.min(attempts + 1, MAX_ATTEMPTS) };
     });
@@ -274,48 +316,44 @@ export class RunQueue {
       signal,
       measure: async (listener) =>
         attempts < MAX_ATTEMPTS
-          ? this.#measure(turn, planned, listener, signal)
+          ? this.#measure(active, planned, listener, signal)
           : inconclusiveRecord(study, planned, problem),
       watcher: {
         onProgress: ({ phase, atMs = 0, nodes = 0, serving = 0, downloads = [], obstacle }) => {
-          const wasAwaitingRoom = isAwaitingRoom(turn);
-          if (phase) turn.progress = { phase, atMs, nodes, serving, downloads, obstacle };
-          if (wasAwaitingRoom && hasStarted(turn)) this.#startRuns();
+          if (phase) this.#onProgress(active, { phase, atMs, nodes, serving, downloads, obstacle });
         },
       },
-      isShared: () => this.#turns.peakDuring(turn) > 1,
+      isShared: () => this.#activeRuns.peakDuring(active) > 1,
       // A crash of the simulator makes the run inconclusive, as in `skep run`.
       tolerates: () => job.runner === 'sim',
       // A run that was postponed, or whose control API stopped, is repeated.
       keeps: ({ interrupted }) => !interrupted || isCancelled(run),
-      onInterrupted(bundle) {
-        turn.cancelledBundle = bundle;
-      },
+      onInterrupted,
     });
     if (path === undefined) throw new Error(record.problem);
     return record;
   }
 
   async #measure(
-    turn: Turn,
+    active: ActiveRun,
     { variant: { plan }, seed }: PlannedRun,
     listener: RunListener,
     signal: AbortSignal,
   ): Promise<RunRecord> {
-    const { job, run } = turn;
+    const { job, run } = active;
     if (job.runner === 'sim') return this.#simulate({ plan, seed }, listener, signal);
     const { host, api } = this.#parts;
     const { runner, version, directory, slowMachines } = this.#options;
     const { cluster } = run;
     const scratch = join(directory, 'content', cluster);
-    const onShortage = (shortage: Shortage) => this.#onShortage(turn, shortage);
+    const onShortage = (shortage: Shortage) => this.#onShortage(active, shortage);
     const record = await runOnCluster(
       { ...plan, packs: job.request.packs, builds: job.request.builds },
       { host, api, listener },
       { seed, runner, version, cluster, ephemeral: true, slowMachines, scratch, signal, onShortage },
     ).finally(() => host.files.remove(scratch));
-    if (isAwaitingRoom(turn)) this.#postpone(turn, record.problem!);
-    if (turn.postponed) signal.throwIfAborted();
+    if (isWaiting(active)) this.#postpone(active, record.problem!);
+    if (isPostponed(active)) signal.throwIfAborted();
     return record;
   }
 
@@ -339,7 +377,7 @@ export class RunQueue {
   }
 
   /** Clients see the new fields only after they are saved. */
-  #update({ job, run }: Turn, decide: () => Partial<RunView>): Promise<void> {
+  #update({ job, run }: ActiveRun, decide: () => Partial<RunView>): Promise<void> {
     return this.change(async () => {
       const next = { ...run, ...decide() };
       await this.#parts.store.save({ ...job, runs: job.runs.with(job.runs.indexOf(run), next) });
@@ -347,7 +385,7 @@ export class RunQueue {
     });
   }
 
-  async #removeCluster({ job, run: { cluster, attempts } }: Pick<Turn, 'job' | 'run'>): Promise<void> {
+  async #removeCluster({ job, run: { cluster, attempts } }: Pick<ActiveRun, 'job' | 'run'>): Promise<void> {
     if (attempts === 0 || job.runner === 'sim') return;
     const { host, api } = this.#parts;
     const subject = new Subject({ api, clock: host.clock, signal: this.#stop.signal }, cluster);
@@ -368,6 +406,12 @@ export class RunQueue {
   }
 }
 
-const hasStarted = ({ progress }: Turn) => progress !== undefined && progress.phase !== 'starting';
-const isAwaitingRoom = (turn: Turn) => turn.awaitsRoom === true && !hasStarted(turn);
+function markMeasured(active: ActiveRun): void {
+  const { name } = active.state;
+  if (name !== 'postponed' && name !== 'measured') active.state = { name: 'measured', lastStage: name };
+}
+
+const stageOf = ({ state }: ActiveRun) => (state.name === 'measured' ? state.lastStage : state.name);
+const isWaiting = (active: ActiveRun) => stageOf(active) === 'waiting';
+const isPostponed = ({ state }: ActiveRun) => state.name === 'postponed';
 const isCancelled = ({ state }: RunView) => state === 'cancelling' || state === 'cancelled';
