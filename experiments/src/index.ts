@@ -1,5 +1,6 @@
 /** Runs scenarios against a control API that a runner provides. */
 
+export { toCsv } from './basics/csv.ts';
 export { type ContentPort, describeContent, type ExperimentContent } from './cluster/content.ts';
 export { minimumDistributionMs } from './plan/bound.ts';
 export { inlineScripts } from './plan/inline-scripts.ts';
@@ -23,7 +24,6 @@ export {
 } from './plan/scenario-source.ts';
 export { shellCommand } from './plan/shell-command.ts';
 export { matchesVariant } from './plan/variants.ts';
-export { isOverload } from './record/load.ts';
 export { collectorProblem } from './record/monitor.ts';
 export type { Table } from './report/chart.ts';
 export { renderReport } from './report/page.ts';
@@ -41,11 +41,11 @@ export { type Change, comparableMetrics, compare } from './statistics/compare.ts
 export { describeFirstFailure } from './statistics/first-failure.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
 export { comparedGroups } from './statistics/groups.ts';
+export { isOverload } from './statistics/load-warnings.ts';
 export { overviewText } from './statistics/overview.ts';
 export {
   inconclusiveRecord,
   type StudyResults,
 } from './statistics/results.ts';
 export type { StudySummary } from './statistics/summary.ts';
-export { toCsv } from './statistics/table.ts';
 export { coverageOf } from './statistics/values.ts';

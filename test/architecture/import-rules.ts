@@ -97,6 +97,19 @@ const agentLayers = [
   ['basics'],
 ];
 
+const experimentLayers = [
+  ['study', 'hunt'],
+  ['bundle'],
+  ['report'],
+  ['statistics', 'run'],
+  ['record'],
+  ['judge'],
+  ['figures'],
+  ['evidence'],
+  ['plan', 'cluster'],
+  ['basics'],
+];
+
 const cliLayers = [
   ['commands'],
   ['study', 'hunt', 'demo', 'service', 'container', 'playground'].map((name) => `operations/${name}`),
@@ -137,6 +150,7 @@ const forbidden: IForbiddenRuleType[] = [
   ...layerRules('linux', linuxLayers),
   ...layerRules('node-agent', agentLayers),
   ...layerRules('control-api', controlApiLayers),
+  ...layerRules('experiments', experimentLayers),
   ...cliRules,
   { name: 'import-workspaces-by-name', from: product, to: { dependencyTypes: ['local'], pathNot: '^$1/' } },
   { name: 'unresolved', from: product, to: { couldNotResolve: true } },
@@ -152,14 +166,11 @@ const forbidden: IForbiddenRuleType[] = [
   },
   {
     name: 'programs-need-no-protocols',
-    from: { ...product, path: '^(node-agent/src/programs|experiments/src/(hunt|workload))/' },
+    from: {
+      ...product,
+      path: '^(node-agent/src/programs|experiments/src/(hunt|plan/hunt|judge|figures|evidence))/',
+    },
     to: { path: '^p2p-core/' },
-  },
-  {
-    // The rest of experiments imports the verdicts, so an import in the other direction would close a cycle.
-    name: 'verdicts-stand-alone',
-    from: { ...product, path: '^experiments/src/verdicts/' },
-    to: { path: '^experiments/', pathNot: '^experiments/src/verdicts/' },
   },
   // This includes imports of types. Move a type that two files share to the lower one.
   { name: 'no-cycles', from: {}, to: { circular: true } },

@@ -38,8 +38,8 @@ it('each rule finds a violation', () => {
   const files = {
     'p2p-core/src/a.ts': "import 'node:fs'; import './missing.ts'; await import('../../sim/src/a.ts');",
     'sim/src/a.ts': "import type { A } from '../../p2p-core/src/a.ts';",
-    'experiments/src/a.ts': 'export type A = 1;',
-    'experiments/src/verdicts/a.ts': "import type { A } from '../a.ts';",
+    'experiments/src/run/a.ts': 'export type A = 1;',
+    'experiments/src/judge/a.ts': "import type { A } from '../run/a.ts';",
     'sim/src/b.ts': "export * from './c.ts';",
     'sim/src/c.ts': "export * from './b.ts';",
   };
@@ -53,7 +53,7 @@ it('each rule finds a violation', () => {
       'unresolved',
       'node-modules-only-in-hosts',
       'layer-sim',
-      'verdicts-stand-alone',
+      'experiments-layers',
       'no-cycles',
     ]),
   );

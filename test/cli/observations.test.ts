@@ -71,7 +71,7 @@ it('saves each observation, and answers a new question without a new run', async
   const refusals = {
     'app.height.mean --from 1s': "a node's current value",
     'app.okShare.max': 'is an observation',
-    'app.okay.p50': 'have only app.okShare',
+    'app.okay.p50': 'have only app.height, app.okShare.p50',
     'app.cpuMs.sum': 'only if the scenario names it',
     'app.okShare.p50 --until 50s': 'observations only until',
     reach: 'no messages',
@@ -96,7 +96,7 @@ it('judges windows, and notices a node that observes nothing in one', async () =
   expect(records[0]!.expectations.map(({ outcome, detail }) => `${outcome}: ${detail}`)).toEqual([
     expect.stringMatching(/^failed: 0 % from \d+ observations, expected .* from 3500ms until 5500ms$/),
     expect.stringMatching(/^passed: 100 %/),
-    expect.stringMatching(/^failed: app-2 observed nothing in the window/),
+    expect.stringMatching(/^failed: no observation on app-2 until 5.5 s/),
     expect.stringMatching(/^passed: 1 from/),
     expect.stringMatching(/^passed: 0.5/),
     'passed: no program failed',
@@ -104,10 +104,11 @@ it('judges windows, and notices a node that observes nothing in one', async () =
 }, 60_000);
 
 it('keeps the figures of the whole run if observations come too fast for the table', async () => {
-  const step = 'for _ in range(300): say(observe={"hops": 2})';
+  // Each line has four observations, so the two nodes print about 24,000 per second.
+  const step = 'for _ in range(300): say(observe={"hops": 2, "a": 1, "b": 1, "c": 1})';
   const metrics = [
     { metric: 'app.hops.p99', atMost: 2 },
-    { metric: 'app.hops.p99', from: '3s', until: '5s', atMost: 2 },
+    { metric: 'app.hops.p99', from: '3s', until: '15s', atMost: 2 },
   ];
   const { code, stdout, records } = await run('fast', step, {
     expect: { metrics },

@@ -61,7 +61,7 @@ export function describeMachine(title: string, runner: MachineRunner): void {
       const run = startRun({ name: 'probes', cluster: { groups: { app } }, waitFor: ['app'] });
       const { code, stdout, stderr } = await run.finished;
       expect(code, stdout + stderr).toBe(0);
-      const [one, other] = recordOf('probes').lastValues!.map(({ values }) => values);
+      const [one, other] = recordOf('probes').nodes!.histories.map(({ values }) => values);
       expect(other).toMatchObject({
         opens_output: 'yes',
         sees_own_devices: 'yes',

@@ -8,10 +8,10 @@ import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../../experiments/src/evidence/fault-log.ts';
-import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/judge/expectations.ts';
 import { Audit } from '../../experiments/src/record/audit.ts';
 import { NodeValues } from '../../experiments/src/record/node-values.ts';
 import { type Sources, sampleOf } from '../../experiments/src/record/sampled-metrics.ts';
+import { judgedMetric } from '../../experiments/src/testing/judged-metric.ts';
 
 const END_MS = 40_000;
 const MAX_AGE_MS = 5_000;
@@ -123,7 +123,7 @@ function skep(given: Case) {
     timeline: [{ at: '1s', fault: { kind: 'crash', nodes: 'app-1' } }],
     expect: { metrics: [{ metric: 'app.x', ...fields, ...(isIgnoring && { missing: 'ignore' }) }] },
   });
-  const [expectation] = expectationsOf(plan.expect, 'process', 1_000);
+  const judged = judgedMetric(plan.expect.metrics![0]!);
   const faults = new FaultLog();
   const nodeValues = new NodeValues(plan, new Audit(plan, faults), faults);
   for (let nowMs = 0; nowMs <= END_MS; nowMs += 1_000) {
@@ -149,20 +149,14 @@ function skep(given: Case) {
     });
     nodeValues.update(views as unknown as NodeView[], nowMs);
     const faultSpans = nowMs < fault.atMs ? [] : [{ ...fault, nodes: ['store-1'] }];
-    expectation!.sample!(
+    judged.sample(
       sampleOf(
         { nodeValues, downloads: [], faults: { records: () => faultSpans } } as unknown as Sources,
         nowMs,
       ),
     );
   }
-  const healing = { lastEndMs: faultEndMs, settleMs: 6_000 };
-  return outcomeOf(expectation!, {
-    nowMs: END_MS,
-    timelineDone: true,
-    isSettled: true,
-    healing,
-  } as Observations);
+  return judged.outcome({ lastEndMs: faultEndMs, settleMs: 6_000 });
 }
 
 it('passes only on current values, and never fails a program that prints once per second', () => {

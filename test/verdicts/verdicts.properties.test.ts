@@ -7,11 +7,11 @@ import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../../experiments/src/evidence/fault-log.ts';
-import { expectationsOf, type Observations, outcomeOf } from '../../experiments/src/judge/expectations.ts';
 import { watchesOf } from '../../experiments/src/judge/metrics/crossings.ts';
 import { Audit } from '../../experiments/src/record/audit.ts';
 import { NodeValues } from '../../experiments/src/record/node-values.ts';
 import { type Sources, sampleOf } from '../../experiments/src/record/sampled-metrics.ts';
+import { judgedMetric } from '../../experiments/src/testing/judged-metric.ts';
 import { watchMetrics } from '../../node-agent/src/basics/metric-watch.ts';
 
 const END_MS = 20_000;
@@ -191,7 +191,7 @@ function skep(given: Case) {
       ],
     },
   });
-  const [expectation] = expectationsOf(plan.expect, 'process', 1_000);
+  const judged = judgedMetric(plan.expect.metrics![0]!);
   const faults = new FaultLog();
   const nodeValues = new NodeValues(plan, new Audit(plan, faults), faults);
   let atMs = 0;
@@ -219,13 +219,11 @@ function skep(given: Case) {
     });
     if (atMs % 1_000 === 0) {
       nodeValues.update(views as unknown as NodeView[], atMs + lagMs);
-      expectation!.sample!(
-        sampleOf({ nodeValues, downloads: [], faults } as unknown as Sources, atMs + lagMs),
-      );
+      judged.sample(sampleOf({ nodeValues, downloads: [], faults } as unknown as Sources, atMs + lagMs));
     }
     atMs += TICK_MS;
   }
-  return outcomeOf(expectation!, { nowMs: END_MS + lagMs, isSettled: true } as Observations);
+  return judged.outcome();
 }
 
 it('judges histories of values, gaps, crashes and restarts as the rules say', () => {
@@ -244,7 +242,7 @@ it('judges histories of values, gaps, crashes and restarts as the rules say', ()
       hasFinished &&
       given.combination === 'sum'
     ) {
-      // Only the last value of a finished program keeps the sum up. That is no pass, and judge.test.ts has the case.
+      // Only the last value of a finished program keeps the sum up. That is no pass, and metrics.test.ts has the case.
       if (passes) return;
     }
     const needsReports = given.combination === 'sum' || given.combination === 'distinct';

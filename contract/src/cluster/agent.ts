@@ -70,7 +70,7 @@ export const AgentConfig = z
     strategy: StrategyConfig.optional(),
     baseStrategy: z.literal('textbook').optional(),
     watches: Watches.optional(),
-    entryLog: EntryLogSettings.optional(),
+    entryLog: EntryLogSettings.extend({ observationsPerSecond: z.number().positive() }).optional(),
     /** The pcap file to which the node's packets are appended. */
     captureFile: z.string().min(1).optional(),
     /** The NAT in front of this peer. */

@@ -14,6 +14,7 @@ import {
   withPlannedPeers,
   withProgramDefaults,
 } from '../index.ts';
+import { observationShare } from './groups.ts';
 
 const specOf = (fields: object) => ClusterSpec.parse({ name: 'bees', peers: 10, ...fields });
 const groupsOf = (spec: ClusterSpec, peers: number) =>
@@ -168,4 +169,17 @@ it.each([
   const spec = specOf(fields);
   const refusal = clusterRefusal(spec, runnerAbilities[runner]);
   expect(refusal ?? 'accepted').toContain(message);
+});
+
+it.each([
+  [{ load: 1 }, 'load-1', 5_000],
+  [{ load: 1, store: 99 }, 'load-1', 2_500],
+  [{ load: 1, store: 99 }, 'store-7', 50],
+  [{ load: 0, store: 10 }, 'load-1', 500],
+])('shares the limit for observations in %j, so that %s gets %i', (counts, slot, share) => {
+  const groups = Object.fromEntries(
+    Object.entries(counts).map(([name, count]) => [name, { count, command: 'app' }]),
+  );
+  const peers = Object.values(counts).reduce((sum, count) => sum + count);
+  expect(observationShare({ peers, groups }, slot)).toBe(share);
 });

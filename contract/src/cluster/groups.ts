@@ -411,3 +411,17 @@ export function describeMissingImage(image: string): string {
     `Run \`docker pull ${image}\`. To build it from a Dockerfile, replace \`image\` with \`build: FOLDER\`.`
   );
 }
+
+/** More would fill the journal, and would load the computer that the run measures. */
+const OBSERVATIONS_PER_SECOND = 5_000;
+
+/**
+ * The number of single observations that a program may report per second. All nodes have an equal share. A small group, such
+ * as one load generator beside many servers, gets the equal share of a group instead.
+ */
+export function observationShare(spec: Grouping, slot: string): number {
+  const groups = programGroups(spec);
+  const { count = 0 } = groups.find(({ name }) => name === prefixOf(slot)) ?? {};
+  const shares = Math.min(peerNames(spec).length, count > 0 ? groups.length * count : Infinity);
+  return OBSERVATIONS_PER_SECOND / Math.max(1, shares);
+}

@@ -3,6 +3,7 @@
 import { cutsPower } from '../faults/fault.ts';
 import { isNetworkFault } from '../faults/kinds.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
+import { type ParsedMetric, parseMetric } from '../study/metric-names.ts';
 import type { Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
 import { hasGroupWith, hasOnlyPrograms, sizedGroups } from './groups.ts';
@@ -145,27 +146,27 @@ type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powe
 /** Whether some peers run code that the agent's ShapedHost cannot reach. */
 export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || hasPrograms(spec);
 
-/** The metrics that a scenario names, each split at its dots. */
-function namedMetrics({ measure = [], expect, timeline }: ScenarioPlan): string[][] {
+/** The metrics that a scenario names anywhere. */
+function namedMetrics({ measure = [], expect, timeline }: ScenarioPlan): ParsedMetric[] {
   const uses = [
     ...measure,
     ...(expect.metrics ?? []),
     ...(expect.variants ?? []),
     ...timeline.flatMap(({ when }) => when ?? []),
   ];
-  return uses.map((use) => (typeof use === 'string' ? use : use.metric).split('.'));
+  return uses.map((use) => parseMetric(typeof use === 'string' ? use : use.metric));
 }
 
 /** Whether a scenario names a metric that only the kernel counts. */
 export function countsTraffic(plan: ScenarioPlan): boolean {
-  return namedMetrics(plan).some(([, name = '']) => isTrafficMetric(name));
+  return namedMetrics(plan).some(({ name }) => isTrafficMetric(name));
 }
 
 /** The usage metrics that a scenario names. A percentile and a count are about a program's own observations. */
 function usageMetricsOf(plan: ScenarioPlan): string[] {
   const named = namedMetrics(plan)
-    .filter(([, name = '', summary = '']) => isUsageMetric(name) && !/^(p\d|count)/.test(summary))
-    .map(([group, name]) => `${group}.${name}`);
+    .filter(({ source, name }) => source === 'nodes' && isUsageMetric(name))
+    .map(({ group, name }) => `${group}.${name}`);
   return [...new Set([...(plan.cluster.usageMetrics ?? []), ...named])];
 }
 

@@ -1,21 +1,24 @@
 /** The scenario fields that apply to a whole study. Single runs ignore them. */
 import * as z from 'zod';
-import { windowedName } from '../study/metric-format.ts';
-import { metricNamed, type RunMetricName, runMetricNames } from '../study/metrics.ts';
-import { Bound, boundSchemas, metricNameAmong, TimeMs } from './conditions.ts';
+import { metricNamed, nameOfEntry, type RunMetricName } from '../study/metric-names.ts';
+import { runMetricNames } from '../study/metrics.ts';
+import { Bound, boundSchemas, Missing, metricNameAmong, TimeMs } from './conditions.ts';
 
 const RunMetric = metricNameAmong(runMetricNames);
 const VariantName = z.string().min(1).max(200);
 const Factor = z.number({ error: 'With times, write a factor without a unit.' }).positive();
 
-const windowFields = {
+const figureFields = {
   fromMs: TimeMs.optional().describe('For observations and messages: only those from this time on count.'),
   untilMs: TimeMs.optional().describe('For observations and messages: only those before this time count.'),
+  missing: Missing.describe(
+    'Lets a study compare a variant although some of its nodes have no value, or an old one.',
+  ),
 };
 
 const MeasureEntry = z.strictObject({
   metric: RunMetric.describe('The metric of a whole run.'),
-  ...windowFields,
+  ...figureFields,
   label: z.string().min(1).max(80).optional().describe('Its name in summaries and plots.'),
 });
 export type MeasureEntry = z.infer<typeof MeasureEntry>;
@@ -40,12 +43,12 @@ export function measureEntries({ measure = [] }: WithMeasure): MeasureEntry[] {
 }
 
 /** The names under which records have the metrics of `measure`. */
-export const measuredNames = (plan: WithMeasure): RunMetricName[] => measureEntries(plan).map(windowedName);
+export const measuredNames = (plan: WithMeasure): RunMetricName[] => measureEntries(plan).map(nameOfEntry);
 
 /** The labels in `measure`, by the names of their metrics. */
 export function labelsOf(plan: WithMeasure): Record<string, string> {
   const entries = measureEntries(plan).filter(({ label }) => label !== undefined);
-  return Object.fromEntries(entries.map((entry) => [windowedName(entry), entry.label!]));
+  return Object.fromEntries(entries.map((entry) => [nameOfEntry(entry), entry.label!]));
 }
 
 /** Parses `atLeast` or `atMost` of an entry in `expect.variants`. */
@@ -58,7 +61,7 @@ export const VariantExpectation = z
     metric: RunMetric.describe(
       'The metric of a whole run to compare. Each variant counts with the median of its runs.',
     ),
-    ...windowFields,
+    ...figureFields,
     of: VariantName.describe('Name of the variant to judge, such as `seeders=4`.'),
     atLeast: Bound.optional().describe(
       'Min value: a factor with `times`, or else in the unit of the metric.',

@@ -16,13 +16,12 @@ import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isPathFault } from '../faults/kinds.ts';
 import { graphJoinRefusal } from '../faults/topology.ts';
-import { isOwnMetric } from '../study/metric-format.ts';
-import { messageMetrics, metricNamed, parseGroupMetric, workloadMetrics } from '../study/metrics.ts';
+import { isOwnMetric, metricNamed, parseMetric } from '../study/metric-names.ts';
 import { type MeasureEntry, measureEntries } from './answers.ts';
 import { boundSchemas, type MetricExpectation } from './conditions.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
 import {
-  eventWindowProblems,
+  figureProblems,
   growthProblems,
   samplingProblems,
   waitProblems,
@@ -153,7 +152,7 @@ function expectationProblems({
     messages?.reach ??
     waitFor ??
     recoveryMs ??
-    measureEntries({ measure }).find(({ untilMs }) => untilMs) ??
+    measureEntries({ measure }).find(({ fromMs, untilMs }) => untilMs ?? fromMs) ??
     expect.metrics?.some(({ withinMs, fromMs, untilMs }) => withinMs ?? fromMs ?? untilMs);
   if (hasPrograms(cluster) && forMs === 0 && timeline.length + content.length === 0 && !waits && !hunt)
     problem(['for'], 'the run would end as soon as the programs are ready: set a duration, such as for: 30s');
@@ -179,16 +178,17 @@ function messageProblems({ messages, cluster, limitMs }: ScenarioPlan): Contradi
 
 function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradiction[] {
   const { cluster, expect, timeline } = plan;
-  const metricProblem = (path: Contradiction['path'], metric: string) => {
-    if (Object.hasOwn(messageMetrics, metric))
+  const metricProblem = (path: Contradiction['path'], text: string) => {
+    const metric = parseMetric(text);
+    const { source, group, name } = metric;
+    if (source === 'messages')
       return plan.messages
         ? []
         : { path, message: 'this is a figure of messages: add the field messages, or use another metric' };
-    if (Object.hasOwn(workloadMetrics, metric))
+    if (source === 'workload')
       return plan.workload
         ? []
         : { path, message: 'this is a figure of a workload: add one, or use another metric' };
-    const group = parseGroupMetric(metric)?.group;
     const groups = proposedGroups(cluster);
     if (group !== undefined && !groupNames(cluster).includes(group)) {
       const advice = groups.length > 0 ? groups.join(', ') : 'another metric';
@@ -196,12 +196,12 @@ function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradi
     }
     const settings = cluster.groups?.[group ?? ''];
     const hasOwnValues = settings !== undefined && (isProgram(settings) || settings.strategy !== undefined);
-    if (isUsageMetric(metric.split('.')[1] ?? '') && !hasOwnValues)
+    if (isUsageMetric(name) && !hasOwnValues)
       return { path, message: 'Skep measures this only for programs: use another group or metric' };
     if (
       clusterKindOf(cluster).hasEngine ||
       isClusterRefused ||
-      ['serving', 'recoveryTime'].includes(metric) ||
+      ['serving', 'recoveryTime'].includes(text) ||
       isOwnMetric(metric)
     )
       return [];
@@ -209,7 +209,7 @@ function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradi
     return { path, message: `this measures Skep’s own nodes, which a cluster of programs lacks: ${advice}` };
   };
   const windowProblemsAt = (path: Contradiction['path'], entry: MeasureEntry) =>
-    eventWindowProblems(plan, entry).map((problem) => ({ ...problem, path: [...path, ...problem.path] }));
+    figureProblems(plan, entry).map((problem) => ({ ...problem, path: [...path, ...problem.path] }));
   return [
     ...timeline.flatMap(({ when }, index) =>
       when ? metricProblem(['timeline', index, 'when', 'metric'], when.metric) : [],

@@ -1,17 +1,18 @@
 /** Conditions compare a metric with bounds. Timeline entries wait for them, and expectations require them. */
 import * as z from 'zod';
+import type { MetricUnit } from '../study/metric-format.ts';
 import {
-  GROUP_METRIC_HINT,
   type GroupMetricName,
   groupMetricPattern,
-  isOwnMetric,
-  type MetricUnit,
+  mayHaveWindow,
+  metricAdvice,
+  metricOfEntry,
   type OwnMetric,
   ownMetricPattern,
-  type WindowedMetric,
-  windowedName,
-} from '../study/metric-format.ts';
-import { isRunMetric, mayHaveWindow, runMetricNames, sampledMetricNames } from '../study/metrics.ts';
+  type ParsedMetric,
+  parseMetric,
+} from '../study/metric-names.ts';
+import { runMetricNames, sampledMetricNames } from '../study/metrics.ts';
 import { Duration, Rate, Share, Size } from './quantities.ts';
 import { NodeSelector } from './selectors.ts';
 
@@ -41,14 +42,14 @@ const matching = (pattern: RegExp) => z.string().regex(pattern, { abort: true })
 export function metricNameAmong<const Name extends string>(names: readonly Name[]) {
   const ofGroup = matching(groupMetricPattern) as z.ZodType<GroupMetricName>;
   return z.union([z.enum(names), ofGroup], {
-    error: `Use one of ${names.join(', ')}, or ${GROUP_METRIC_HINT}.`,
+    error: ({ input }) => metricAdvice(input, names),
   });
 }
 
 export const Condition = z.strictObject({
   metric: z
     .union([z.enum(sampledMetricNames), matching(ownMetricPattern) as z.ZodType<OwnMetric>], {
-      error: `Use one of ${sampledMetricNames.join(', ')}, or ${GROUP_METRIC_HINT}.`,
+      error: ({ input }) => metricAdvice(input, sampledMetricNames),
     })
     .describe('The metric to watch.'),
   of: NodeSelector.optional().describe(
@@ -58,6 +59,8 @@ export const Condition = z.strictObject({
   atMost: Bound.optional().describe('Upper bound in the unit of the metric.'),
 });
 export type Condition = z.infer<typeof Condition>;
+
+export const Missing = z.literal('ignore', { error: 'Write ignore, or remove this field.' }).optional();
 
 export const MetricExpectation = Condition.extend({
   metric: metricNameAmong([...sampledMetricNames, ...runMetricNames]).describe(
@@ -80,30 +83,30 @@ export const MetricExpectation = Condition.extend({
         'the end of the last fault, and the metric must then stay inside the bounds.',
     ),
   untilMs: TimeMs.optional().describe('End of the time window. By default, the end of the run.'),
-  missing: z
-    .literal('ignore', { error: 'Write ignore, or remove this field.' })
-    .optional()
-    .describe(
-      'Skips the nodes of a group that have no value, and accepts old values. By default, both fail.',
-    ),
+  missing: Missing.describe(
+    'Skips the nodes of a group that have no value, and accepts old values. By default, both fail.',
+  ),
 });
 export type MetricExpectation = z.infer<typeof MetricExpectation>;
 
-/** The fields of an expectation that need samples. */
-export const windowFields = ['of', 'grows', 'holds', 'withinMs', 'fromMs', 'untilMs'] as const;
-
-/** If an expectation judges the observations or the messages between `from` and `until`, the name of that value. */
-export function windowOf(expectation: MetricExpectation): WindowedMetric | undefined {
-  const { metric, fromMs, untilMs, of, grows, withinMs, holds = 'atEnd' } = expectation;
-  const needsSamples = (of ?? grows ?? withinMs) !== undefined || holds !== 'atEnd' || fromMs === 'lastFault';
-  if (needsSamples || (fromMs ?? untilMs) === undefined || !mayHaveWindow(metric)) return undefined;
-  return windowedName({ metric, fromMs, untilMs }) as WindowedMetric;
+/** Whether an expectation is about the course of a value. Any other one judges a single figure at the end of its window. */
+export function followsSamples({ grows, withinMs, holds = 'atEnd', fromMs }: MetricExpectation): boolean {
+  return grows !== undefined || withinMs !== undefined || holds !== 'atEnd' || fromMs === 'lastFault';
 }
 
-/** Whether one value of the whole run decides. A program's metric has both such a value and samples. */
-export function judgesWholeRun(expectation: MetricExpectation): boolean {
-  const { metric } = expectation;
-  return isOwnMetric(metric)
-    ? windowFields.every((key) => expectation[key] === undefined)
-    : isRunMetric(metric);
+/** The metric of an expectation. It has a window if `from` and `until` select the events behind it. */
+export function metricOfExpectation(expectation: MetricExpectation): ParsedMetric {
+  const { metric, fromMs, untilMs } = expectation;
+  const parsed = parseMetric(metric);
+  if (fromMs === 'lastFault' || followsSamples(expectation) || !mayHaveWindow(parsed)) return parsed;
+  return metricOfEntry({ metric, fromMs, untilMs });
+}
+
+/** The figure that an expectation judges, if a run's record can have the same one. */
+export function recordedMetricOf(expectation: MetricExpectation): ParsedMetric | undefined {
+  const metric = metricOfExpectation(expectation);
+  if (metric.source === 'cluster' || followsSamples(expectation) || expectation.of !== undefined)
+    return undefined;
+  const hasDeadline = expectation.untilMs !== undefined && metric.window === undefined;
+  return hasDeadline ? undefined : metric;
 }

@@ -1,11 +1,15 @@
 /** Refuses the expectations that Skep could not judge as docs/reference/verdicts.md promises. */
 import { isProgram } from '../cluster/kinds.ts';
-import { isOwnMetric, parseOwnMetric } from '../study/metric-format.ts';
-import { isMessageMetric, isRunMetric, mayHaveWindow, mayUseObservations } from '../study/metrics.ts';
+import {
+  isOwnMetric,
+  mayHaveWindow,
+  metricOfEntry,
+  type ParsedMetric,
+  parseMetric,
+} from '../study/metric-names.ts';
 import type { MeasureEntry } from './answers.ts';
-import { type MetricExpectation, windowFields, windowOf } from './conditions.ts';
+import { type MetricExpectation, metricOfExpectation } from './conditions.ts';
 import { broken, type Contradiction } from './contradiction.ts';
-import { fileField } from './file-form.ts';
 import type { ScenarioPlan } from './scenario.ts';
 
 /** The nodes' reports about the end of a window arrive up to this long after it. */
@@ -13,13 +17,13 @@ const REPORT_DELAY_MS = 3_000;
 
 /** `always` and `never` promise to see every value. The agents can report that only for some combinations. */
 export function samplingProblems({ metric, holds }: MetricExpectation): Contradiction[] {
-  if (!isOwnMetric(metric) || (holds !== 'always' && holds !== 'never')) return [];
-  const { group, name, combination = 'max' } = parseOwnMetric(metric);
+  if (holds !== 'always' && holds !== 'never') return [];
+  const { source, group, name, statistic = 'max' } = parseMetric(metric);
   return broken([
-    !['min', 'max', 'sum'].includes(combination),
+    source === 'nodes' && !['min', 'max', 'sum'].includes(statistic),
     'holds',
-    `Skep only samples .${combination}, so it could miss a violation: remove this field to judge the end, or ` +
-      `print ${name} as a metric and put the bound on each node, as in metric: ${group}.${name}`,
+    `Skep only samples .${statistic}, so it could miss a violation: remove this field to judge the end, or ` +
+      `put the bound on each node, as in metric: ${group}.${name}`,
   ]);
 }
 
@@ -27,7 +31,8 @@ export function samplingProblems({ metric, holds }: MetricExpectation): Contradi
 export function growthProblems({ sampleIntervalMs }: ScenarioPlan, plan: MetricExpectation): Contradiction[] {
   const { metric, grows, atLeast, atMost, holds = 'atEnd', withinMs = Infinity } = plan;
   if (!grows) return [];
-  const isCounter = isOwnMetric(metric) && (parseOwnMetric(metric).combination ?? 'sum') === 'sum';
+  const { source, statistic = 'sum' } = parseMetric(metric);
+  const isCounter = source === 'nodes' && statistic === 'sum';
   return broken(
     [!isCounter, 'metric', 'grows needs a counter of a group, such as client.writes or client.writes.sum'],
     [
@@ -56,76 +61,79 @@ export function waitProblems({ waitFor = [], cluster }: ScenarioPlan): Contradic
   });
 }
 
-/** The problems of `from` and `until` for a value that Skep computes from observations or messages. */
-export function eventWindowProblems(
-  { limitMs, messages }: ScenarioPlan,
-  { metric, fromMs, untilMs }: MeasureEntry,
-): Contradiction[] {
-  if ((fromMs ?? untilMs) === undefined) return [];
-  const waitMs = isMessageMetric(metric) ? (messages?.withinMs ?? 0) : 0;
+/** The problems of an entry that asks for one figure, as those of `measure` do. */
+export function figureProblems({ limitMs, messages }: ScenarioPlan, entry: MeasureEntry): Contradiction[] {
+  const metric = metricOfEntry(entry);
+  if (metric.window === undefined) return missingProblems(entry);
+  const { fromMs, untilMs } = metric.window;
+  const lastMs = untilMs === Infinity ? fromMs : untilMs;
+  const waitMs = metric.source === 'messages' ? (messages?.withinMs ?? 0) : 0;
+  return [
+    ...missingProblems(entry),
+    ...broken(
+      [
+        !mayHaveWindow(metric),
+        entry.fromMs === undefined ? 'until' : 'from',
+        'only messages and observations have windows: use a metric such as reach, app.hops.p95, .mean or .count',
+      ],
+      [untilMs <= fromMs, 'until', 'the time window is empty: increase until'],
+      [
+        lastMs + waitMs + REPORT_DELAY_MS > limitMs,
+        '',
+        'the run ends before it can judge this time window: increase limit',
+      ],
+    ),
+  ];
+}
+
+function missingProblems({
+  metric,
+  missing,
+}: Pick<MetricExpectation, 'metric' | 'missing'>): Contradiction[] {
+  return broken([
+    missing !== undefined && !isOwnMetric(parseMetric(metric)),
+    'missing',
+    'only the metric of a program or a strategy has this: remove it',
+  ]);
+}
+
+/** The fields that an expectation cannot have, because its metric has no value at each sample. */
+function sampleProblems(expectation: MetricExpectation, metric: ParsedMetric): Contradiction[] {
+  const { source, text } = metric;
+  const { of, grows, holds = 'atEnd', withinMs, fromMs, untilMs } = expectation;
+  if (source === 'nodes' || source === 'cluster') return [];
+  const hasWindows = mayHaveWindow(metric);
+  const message = hasWindows
+    ? `${text} has one value for a window: remove this field, and give the window with the times from and until`
+    : `the metric ${text} has one value for the whole run: remove this field`;
   return broken(
-    [
-      !mayHaveWindow(metric),
-      fromMs === undefined ? 'until' : 'from',
-      'only messages and observations have windows: use a metric such as reach, app.hops.p95, .mean or .count',
-    ],
-    [untilMs !== undefined && untilMs <= (fromMs ?? 0), 'until', 'the time window is empty: increase until'],
-    [
-      (untilMs ?? fromMs!) + waitMs + REPORT_DELAY_MS > limitMs,
-      '',
-      'the run ends before it can judge this time window: increase limit',
-    ],
+    [of !== undefined && source !== 'observations', 'of', `${text} covers all nodes: remove this field`],
+    [grows !== undefined, 'grows', message],
+    [holds !== 'atEnd', 'holds', message],
+    [withinMs !== undefined, 'within', message],
+    [fromMs === 'lastFault' || (fromMs !== undefined && !hasWindows), 'from', message],
+    [untilMs !== undefined && !hasWindows, 'until', message],
   );
 }
 
 export function windowProblems(plan: ScenarioPlan, expectation: MetricExpectation): Contradiction[] {
   const { limitMs, timeline, hunt } = plan;
-  const { metric, holds, withinMs, untilMs, missing } = expectation;
+  const { holds, withinMs, untilMs } = expectation;
+  const metric = metricOfExpectation(expectation);
   const isRecovery = expectation.fromMs === 'lastFault';
   const fromMs = typeof expectation.fromMs === 'number' ? expectation.fromMs : 0;
-  const hasEventWindow = windowOf(expectation) !== undefined;
-  const isObserved = mayUseObservations(metric) && !metric.endsWith('.mean');
-  const [unusable] = broken(
-    [
-      missing !== undefined && !isOwnMetric(metric),
-      'missing',
-      'only the metric of a program or a strategy has this: remove it',
-    ],
-    [
-      (isRecovery || fromMs > 0) && isObserved && !hasEventWindow,
-      'from',
-      'for observations, this must be a time, and the entry can have no within, holds or of: remove one of them',
-    ],
-    [
-      metric === 'recoveryTime',
-      'metric',
-      'to limit this time, give another metric within and from: lastFault',
-    ],
-    [
-      isRecovery && withinMs === undefined,
-      'from',
-      'add the time that the recovery may take, such as within: 20s',
-    ],
-    [
-      isRecovery &&
-        !hunt &&
-        !timeline.some(({ fault, upgrade, churn }) => fault ?? upgrade ?? churn?.returnAfterMs),
-      'from',
-      'there is no fault: add one to the timeline',
-    ],
-  );
-  if (unusable !== undefined) return [unusable];
-  if (hasEventWindow) return eventWindowProblems(plan, expectation as MeasureEntry);
-  if (isRunMetric(metric) && !isOwnMetric(metric)) {
-    const isAllowed = (key: string) =>
-      isMessageMetric(metric) && (key === 'untilMs' || (key === 'fromMs' && !isRecovery));
-    return windowFields
-      .filter((key) => expectation[key] !== undefined && !isAllowed(key))
-      .map((key) => ({
-        path: [fileField(key).name],
-        message: `the metric ${metric} has one value for the whole run: remove this field`,
-      }));
-  }
+  if (metric.text === 'recoveryTime')
+    return [
+      { path: ['metric'], message: 'to limit this time, give another metric within and from: lastFault' },
+    ];
+  const unusable = [...missingProblems(expectation), ...sampleProblems(expectation, metric)];
+  if (unusable.length > 0) return unusable;
+  if (metric.window !== undefined) return figureProblems(plan, expectation as MeasureEntry);
+  if (isRecovery && withinMs === undefined)
+    return [{ path: ['from'], message: 'add the time that the recovery may take, such as within: 20s' }];
+  const hasFault = timeline.some(({ fault, upgrade, churn }) => fault ?? upgrade ?? churn?.returnAfterMs);
+  if (isRecovery && !hunt && !hasFault)
+    return [{ path: ['from'], message: 'there is no fault: add one to the timeline' }];
   const endMs = untilMs ?? fromMs + (withinMs ?? 0);
   const judgedAtMs = endMs > 0 && isOwnMetric(metric) ? endMs + REPORT_DELAY_MS : endMs;
   return broken(

@@ -143,8 +143,8 @@ describe('a scenario', () => {
         content: [],
         expect: { metrics: [{ metric: 'app.delayMs.p99', atMost: '1s', from: '5s', within: '5s' }] },
       },
-      'expect.metrics[0].from',
-      /can have no within/,
+      'expect.metrics[0].within',
+      /has one value for a window/,
     ],
     [
       'a window for a metric without single events',
@@ -154,9 +154,9 @@ describe('a scenario', () => {
     ],
     [
       'an unknown percentile',
-      metric({ metric: 'app.delayMs.p99.9', atMost: 1 }),
+      metric({ metric: 'app.delayMs.p999', atMost: 1 }),
       'expect.metrics[0].metric',
-      /such as \.p95 may follow/,
+      /^Write GROUP.NAME.* a percentile from \.p0 to \.p100/,
     ],
     ['a missing bound', metric({ metric: 'leaders' }), 'expect.metrics[0]', /bound is missing/],
     ['a wrong unit', metric({ metric: 'downloadP99', atMost: '1 MB' }), 'expect.metrics[0].atMost', /a time/],

@@ -45,7 +45,7 @@ export const ContentPlan = z.strictObject({
 });
 export type ContentPlan = z.infer<typeof ContentPlan>;
 
-export const Expectations = z.strictObject({
+const Expectations = z.strictObject({
   downloads: z
     .strictObject({
       withinMs: TimeMs.describe(
@@ -93,7 +93,6 @@ export const Expectations = z.strictObject({
         'this field. Other runners cannot check them and report `not-judged`.',
     ),
 });
-export type Expectations = z.infer<typeof Expectations>;
 
 const SimulationPlan = z.strictObject({
   boot: z

@@ -19,8 +19,8 @@ import {
   type RunAction,
 } from '../events/events.ts';
 import { faultKindNames } from '../faults/fault.ts';
+import { Coverage, NodeSummary, ObservationSummary } from './evidence.ts';
 import { MessageSummary } from './messages.ts';
-import { ObservationSummary } from './observations.ts';
 import { reasonFields } from './outcome-reason.ts';
 import { RunnerName } from './runner-name.ts';
 
@@ -225,16 +225,6 @@ export type ExpectationOutcome = z.infer<typeof ExpectationOutcome>;
 export const Verdict = z.enum(['passed', 'failed', 'inconclusive']);
 export type Verdict = z.infer<typeof Verdict>;
 
-/** `skipped` counts the nodes whose value does not count, for example because a fault has taken them down. */
-const Coverage = z.strictObject({ withValue: z.int(), nodes: z.int(), skipped: z.int().optional() });
-
-const LastValues = z.strictObject({
-  slot: SlotName,
-  /** A node is `down` while a fault has crashed, stopped or paused it. */
-  life: z.enum(['running', 'down', 'finished', 'left']),
-  values: z.record(z.string(), OwnValue),
-});
-
 /** The load of the computer during a run's timeline, including that of other work. */
 const RunLoad = z.strictObject({
   /** The share of the time for which the cores that Skep may use were busy, or that of a CPU quota if it is higher. */
@@ -286,9 +276,9 @@ export const RunRecord = z
     metrics: z.record(z.string(), z.number()),
     /** The labels that `measure` gives to metrics, by their names. */
     labels: z.record(z.string(), z.string()).optional(),
-    /** The last values of each program. */
-    lastValues: z.array(LastValues).optional(),
-    /** The metrics of programs and strategies for which some nodes of the group had no value at the end. */
+    /** The last values and the states of the programs and the strategies. */
+    nodes: NodeSummary.optional(),
+    /** The figures that lack some evidence, by their names. */
     coverage: z.record(z.string(), Coverage).optional(),
     /** The observations of each `GROUP.NAME`: their number, and the percentiles from 0 to 100. */
     distributions: z

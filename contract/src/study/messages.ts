@@ -34,6 +34,8 @@ export const MessageSummary = z.strictObject({
   withinMs: z.number(),
   /** The run knows the fate of each message whose time had run out by then. */
   endMs: z.number(),
+  /** Set if the run ended before the last messages that it should measure had their time. */
+  isCutShort: z.literal(true).optional(),
   /** The number of messages behind the figures. */
   measured: z.int(),
   /** The other messages, by the reason. The time of an `open` message had not run out at the end. */

@@ -1,16 +1,5 @@
 /** The catalogue of metrics. Scenarios, run records, reports and the reference docs all use these names. */
-import {
-  describeWindow,
-  type GroupMetricName,
-  groupFigure,
-  groupMetricPattern,
-  isOwnMetric,
-  type Metric,
-  metric,
-  parseOwnMetric,
-  splitWindow,
-  type WindowedMetric,
-} from './metric-format.ts';
+import { type Metric, metric } from './metric-format.ts';
 
 /** The figures of a run that has a workload. */
 export const workloadMetrics = {
@@ -296,58 +285,6 @@ export const runMetrics = {
   ...messageMetrics,
 } as const;
 
-export type RunMetricName = keyof typeof runMetrics | GroupMetricName | WindowedMetric;
-export type MetricName = SampledMetricName | RunMetricName;
-const catalogue: Readonly<Record<string, Metric>> = { ...sampledMetrics, ...runMetrics };
-
 export const sampledMetricNames = Object.keys(sampledMetrics) as SampledMetricName[];
 /** Without the metrics of groups, whose names depend on the scenario. */
 export const runMetricNames = Object.keys(runMetrics) as (keyof typeof runMetrics)[];
-
-export function isRunMetric(name: string): name is RunMetricName {
-  const { metric, window } = splitWindow(name);
-  if (window !== undefined) return mayHaveWindow(metric);
-  return Object.hasOwn(runMetrics, name) || groupMetricPattern.test(name);
-}
-
-export const isMessageMetric = (name: string): name is MessageMetricName =>
-  Object.hasOwn(messageMetrics, name);
-
-/** True for a percentile, `.count` and `.mean`. Only a run shows whether a `.mean` is one of observations. */
-export function mayUseObservations(name: string): boolean {
-  if (!isOwnMetric(name)) return false;
-  const { combination, percent } = parseOwnMetric(name);
-  return percent !== undefined || combination === 'count' || combination === 'mean';
-}
-
-/** Whether Skep keeps each event behind this metric with its time. */
-export const mayHaveWindow = (name: string): boolean => isMessageMetric(name) || mayUseObservations(name);
-
-/** Splits the name of a group's metric. `figure` is `Download`, `Upload`, `Clustering` or `.NAME`. Undefined for other names. */
-export function parseGroupMetric(name: string): { group: string; figure: string } | undefined {
-  const match = Object.hasOwn(catalogue, name) ? null : groupMetricPattern.exec(name);
-  return match ? { group: match[1]!, figure: match[2]! } : undefined;
-}
-
-/** The label, unit and description of any metric. `labels` are those of a scenario's `measure`. */
-export function metricNamed(name: MetricName, labels: Readonly<Record<string, string>> = {}): Metric {
-  if (Object.hasOwn(labels, name)) return { ...metricNamed(name), label: labels[name]! };
-  const { metric: plainName, window } = splitWindow(name);
-  if (window !== undefined) {
-    const plain = metricNamed(plainName as MetricName);
-    const times = describeWindow(window);
-    const events = isMessageMetric(plainName) ? 'messages that were sent' : 'observations that were printed';
-    const whole = plainName.endsWith('.mean')
-      ? 'The mean of the observations of all nodes.'
-      : plain.description;
-    const description = `${whole} It covers the ${events} ${times}.`;
-    return { ...plain, label: `${plain.label} ${times}`, description };
-  }
-  const ofGroup = parseGroupMetric(name);
-  if (ofGroup === undefined) return catalogue[name]!;
-  const figure = groupFigure(ofGroup.figure);
-  return {
-    ...figure,
-    label: isOwnMetric(name) ? `${ofGroup.group}.${figure.label}` : `${figure.label} of ${ofGroup.group}`,
-  };
-}

@@ -4,7 +4,7 @@ import { SlotName } from '../cluster/identity.ts';
 import { OwnValue } from '../cluster/strategy.ts';
 import { programFailure } from '../events/events.ts';
 
-/** For a percentile: the number of observations behind it. */
+/** For a figure of observations: the number of observations behind it. */
 const observations = z.int().optional();
 
 /** The lowest and the highest of the values that were judged, and their number. */
@@ -35,6 +35,8 @@ const Reason = z
       slots,
       atMs,
       forMs: z.number().optional(),
+      /** Set if the nodes lack observations, and not a current value. */
+      isObserved: z.literal(true).optional(),
       otherMetrics: z.array(z.string()).optional(),
     }),
     reason('old-value', {

@@ -11,14 +11,16 @@ import { machineKey } from '../decisions/rows.ts';
 /** A bucket can go negative, but by no more than it refills in this time. */
 const MAX_DEBT_SECONDS = 30;
 
+type RateOf = (record: ClusterRecord, machine: MachineId) => Rate;
+
 export class Allowance {
   readonly #clock: Clock;
-  readonly #rate: Rate;
+  readonly #rateOf: RateOf;
   readonly #buckets = new WeakMap<ClusterRecord, Map<string, TokenBucket>>();
 
-  constructor(clock: Clock, rate: Rate) {
+  constructor(clock: Clock, rate: Rate | RateOf) {
     this.#clock = clock;
-    this.#rate = rate;
+    this.#rateOf = typeof rate === 'function' ? rate : () => rate;
   }
 
   /** Returns the machine's balance, which is negative if it has overspent. */
@@ -27,14 +29,14 @@ export class Allowance {
   }
 
   spend(record: ClusterRecord, machine: MachineId, amount: number): void {
-    const maxAmount = this.left(record, machine) + MAX_DEBT_SECONDS * this.#rate.perSecond;
+    const maxAmount = this.left(record, machine) + MAX_DEBT_SECONDS * this.#rateOf(record, machine).perSecond;
     this.#bucketOf(record, machine).spend(Math.min(amount, maxAmount), this.#clock.now());
   }
 
-  #bucketOf(record: ClusterRecord, { slot, generation }: MachineId): TokenBucket {
+  #bucketOf(record: ClusterRecord, machine: MachineId): TokenBucket {
     const buckets = this.#buckets.get(record) ?? new Map<string, TokenBucket>();
-    const key = machineKey(slot, generation);
-    const bucket = buckets.get(key) ?? new TokenBucket(this.#rate, this.#clock.now());
+    const key = machineKey(machine.slot, machine.generation);
+    const bucket = buckets.get(key) ?? new TokenBucket(this.#rateOf(record, machine), this.#clock.now());
     this.#buckets.set(record, buckets.set(key, bucket));
     return bucket;
   }

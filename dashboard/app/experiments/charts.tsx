@@ -2,7 +2,7 @@
 
 import type { RunMetricName, StudyAnswer } from '@skep/contract';
 import { formatMetric } from '@skep/contract/study/metric-format';
-import { metricNamed } from '@skep/contract/study/metrics';
+import { metricNamed } from '@skep/contract/study/metric-names';
 import { roundStep } from '@skep/contract/study/readings';
 import { formatDuration } from '../model/format.ts';
 import { useSize } from '../shell/hooks.ts';

@@ -1,13 +1,12 @@
 /** Formats numbers for people. A no-break space keeps each number with its unit. */
-import { formatMetric, groupFigure } from '@skep/contract/study/metric-format';
+import { formatMetric, unitOf } from '@skep/contract/study/metric-format';
 
 const unbroken = (text: string) => text.replaceAll(' ', '\u00a0');
 
 export const formatBytes = (bytes: number) => unbroken(formatMetric(Math.round(bytes), 'bytes'));
 export const formatRate = (bytesPerSecond: number) => `${formatBytes(bytesPerSecond)}/s`;
 /** Formats a metric of a program or a strategy. Its name gives the unit. */
-export const formatReading = (name: string, value: number) =>
-  unbroken(formatMetric(value, groupFigure(`.${name}`).unit));
+export const formatReading = (name: string, value: number) => unbroken(formatMetric(value, unitOf(name)));
 /** Rounds down, so that 100 % means complete. */
 export const formatShare = (share: number) => unbroken(`${Math.floor(100 * share)} %`);
 

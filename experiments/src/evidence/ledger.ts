@@ -1,5 +1,5 @@
 /** Who sent and received which message, and who was up. All times count from the start of the timeline. It does no I/O. */
-import { formatMetric, type MessagesPlan, prefixOf } from '@skep/contract';
+import { formatMetric, type MessageSummary, type MessagesPlan, prefixOf } from '@skep/contract';
 import type { MessageEntry } from '@skep/contract/study/entry-log';
 
 /** Skep may read a line this much later than the program printed it, on a busy computer. */
@@ -24,6 +24,27 @@ export interface Message {
   /** By node, also outside the audience. */
   readonly arrivals: ReadonlyMap<string, Arrival>;
 }
+
+/** The messages of a run. A bundle has the same data. */
+export interface MessageEvidence extends Pick<MessageSummary, 'withinMs' | 'endMs' | 'isCutShort'> {
+  /** In the order of sending. This takes some time during a run. */
+  all(): readonly Message[];
+}
+
+/** What the check of `messages.reach` needs besides the messages. */
+export interface DeliveryEvidence extends MessageEvidence {
+  /** The end of the warm-up or of the recovery. Infinity while the timeline or its faults last. */
+  readonly judgedFromMs: number;
+  /** True if every node that has sent a message has ended. */
+  readonly haveSendersFinished: boolean;
+  /** See `Ledger.lastReceivedMs`. */
+  readonly lastReceivedMs: ReadonlyMap<string, number>;
+  /** False if lines contradict each other, or the platform has had a problem. */
+  readonly isTrusted: boolean;
+}
+
+/** A run with `messages.reach` goes on until it has this many messages to judge, unless the senders finish first. */
+export const WANTED_MESSAGES = 10;
 
 const REMEDY =
   'A sender must flush each line, and must not repeat its ids after a restart: put $SKEP_SLOT and $SKEP_GENERATION into them.';

@@ -1,8 +1,10 @@
 /** Computes the figures of a run's messages. A missing delivery has an infinite delay, so it never improves a figure. */
-import { formatMetric, type MessageMetricName, type MessageSummary, type RunRecord } from '@skep/contract';
+import { formatMetric, type MessageMetricName, type MessageSummary, type ParsedMetric } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import type { Arrival, Message } from '../evidence/ledger.ts';
-import { toCsv } from '../statistics/table.ts';
+import { toCsv } from '../basics/csv.ts';
+import { countOfShare, percentile } from '../basics/quantiles.ts';
+import type { Arrival, Message, MessageEvidence } from '../evidence/ledger.ts';
+import { isInside, type Measurement } from './measurement.ts';
 
 const MAX_POINTS = 100;
 /** The curve also has these shares of the deliveries, which show its tail. */
@@ -15,13 +17,6 @@ const sorted = (values: Iterable<number>) => Float64Array.from(values).sort();
 const delaysOf = (messages: readonly Message[]) =>
   sorted(messages.values().flatMap(({ delays }) => delays.values()));
 const countFinite = (delays: Float64Array) => delays.findLastIndex(Number.isFinite) + 1;
-
-/** The number of items that make up at least this share. */
-export const countOfShare = (share: number, all: number): number => Math.ceil(share * all - 1e-9);
-
-/** The nearest rank. Interpolation could give a time at which nothing has arrived. */
-export const percentile = (sortedValues: Float64Array, share: number): number =>
-  sortedValues[countOfShare(share, sortedValues.length) - 1]!;
 
 export const isMeasured = ({ status }: Message): boolean => status === 'measured';
 
@@ -61,29 +56,57 @@ function spreadOf(delays: Float64Array) {
   };
 }
 
-/** A time that was not reached has no value. Without a measured message, no metric has one. */
-export function messageMetricsOf(all: readonly Message[]): RunRecord['metrics'] {
-  const messages = all.filter(isMeasured);
-  if (messages.length === 0) return {};
-  const delays = delaysOf(messages);
-  const delivered = countFinite(delays);
-  const byMessage = messages.map((message) => delaysOf([message]));
-  const timeTo = (share: number) =>
-    finite(percentile(sorted(byMessage.map((each) => percentile(each, share))), 0.5));
+const delayAt = (share: number) => (messages: readonly Message[]) =>
+  rounded(percentile(delaysOf(messages), share));
+
+function timeToReach(share: number) {
+  return (messages: readonly Message[]) =>
+    rounded(percentile(sorted(messages.map((message) => percentile(delaysOf([message]), share))), 0.5));
+}
+
+function duplicatesPerDelivery(messages: readonly Message[]): number | undefined {
+  let deliveries = 0;
   let duplicates = 0;
   for (const message of messages)
-    for (const [slot, { copies }] of message.arrivals)
-      if (Number.isFinite(message.delays.get(slot))) duplicates += copies - 1;
-  return defined({
-    reach: delivered / delays.length,
-    delayMedian: finite(percentile(delays, 0.5)),
-    delayP90: finite(percentile(delays, 0.9)),
-    delayP99: finite(percentile(delays, 0.99)),
-    timeToHalf: timeTo(0.5),
-    timeTo90: timeTo(0.9),
-    timeToAll: timeTo(1),
-    duplicates: delivered === 0 ? undefined : duplicates / delivered,
-  } satisfies Record<MessageMetricName, number | undefined>);
+    for (const [slot, { copies }] of message.arrivals) {
+      if (!Number.isFinite(message.delays.get(slot))) continue;
+      deliveries += 1;
+      duplicates += copies - 1;
+    }
+  return deliveries === 0 ? undefined : duplicates / deliveries;
+}
+
+/** Each formula takes at least one measured message. A time that was not reached is Infinity. */
+const formulas: Record<MessageMetricName, (messages: readonly Message[]) => number | undefined> = {
+  reach: (messages) => spreadOf(delaysOf(messages)).reach,
+  delayMedian: delayAt(0.5),
+  delayP90: delayAt(0.9),
+  delayP99: delayAt(0.99),
+  timeToHalf: timeToReach(0.5),
+  timeTo90: timeToReach(0.9),
+  timeToAll: timeToReach(1),
+  duplicates: duplicatesPerDelivery,
+};
+
+export const CUT_SHORT = 'the run ended before the last messages had their time (increase limit)';
+
+/** A message belongs to a window by the time of its sending. */
+export function measureMessages({ name, window }: ParsedMetric, evidence: MessageEvidence): Measurement {
+  const { endMs, withinMs, isCutShort } = evidence;
+  const { fromMs = 0, untilMs = Infinity } = window ?? {};
+  const inside = evidence.all().filter(({ sentMs }) => isInside(sentMs, window));
+  const isOpen = endMs < untilMs || inside.some(({ status }) => status === 'open');
+  if (untilMs === Infinity ? endMs < fromMs : isOpen) {
+    const knownMs = formatMetric(Math.max(0, endMs - withinMs), 'ms');
+    return {
+      values: [],
+      gap: `the run ended too early, so only the messages until ${knownMs} had their time`,
+    };
+  }
+  const measured = inside.filter(isMeasured);
+  const value = measured.length === 0 ? undefined : formulas[name as MessageMetricName](measured);
+  const gap = untilMs === Infinity && isCutShort ? CUT_SHORT : undefined;
+  return { values: value === undefined ? [] : [{ value }], gap };
 }
 
 /** The counts and the curves for the record. Their size does not grow with the run. */

@@ -7,6 +7,7 @@ import {
   type Reason,
   type ValueRange,
 } from '@skep/contract';
+import { named } from '../basics/node-names.ts';
 
 /** An outcome before it has a name and a sentence. `undecided` keeps the run going. */
 export interface Judgement extends Pick<ExpectationOutcome, 'violation' | 'recovery' | 'notes'> {
@@ -26,16 +27,9 @@ export function undecided(why: Unknown['why']): Judgement {
   return { ...doubt(why), outcome: 'undecided' };
 }
 
-const MAX_NAMED = 5;
 const time = (ms = 0) => formatMetric(ms, 'ms');
 const at = (atMs: number | undefined) => (atMs === undefined ? '' : ` at ${time(atMs)}`);
 const basedOn = (count?: number) => (count ? ` from ${count} observation${count === 1 ? '' : 's'}` : '');
-
-/** Lists the first few nodes, and counts the others. */
-export function named(slots: readonly string[] = []): string {
-  const more = slots.length > MAX_NAMED ? ` and ${slots.length - MAX_NAMED} more` : '';
-  return slots.slice(0, MAX_NAMED).join(', ') + more;
-}
 
 /** Says what was found, for example `3 on store-1 at 11 s (skipped store-2)`. `name` is that of the expectation. */
 export function describeFinding(
@@ -76,10 +70,11 @@ function describeReason(name: string, reason: Reason): string {
     case 'no-value': {
       const { slots, forMs, otherMetrics, atMs } = reason;
       if (slots === undefined) return metricNamed(name as MetricName).whenInfinite ?? 'no value';
-      const lack = slots.length === 0 ? 'no node left to judge' : `no value on ${named(slots)}`;
+      const ofNodes = reason.isObserved ? `no observation on ${named(slots)}` : `no value on ${named(slots)}`;
+      const lack = slots.length === 0 ? 'no node left to judge' : ofNodes;
       const duration = forMs === undefined ? '' : ` for over ${time(forMs)}`;
       const hint = otherMetrics === undefined ? '' : ` (the run has ${otherMetrics.join(', ')})`;
-      return lack + duration + hint + at(atMs);
+      return lack + duration + hint + (reason.isObserved ? ` until ${time(atMs)}` : at(atMs));
     }
     case 'old-value':
       return describeOldValue(reason);

@@ -1,32 +1,38 @@
 import {
-  isOwnMetric,
-  isRunMetric,
-  judgesWholeRun,
-  measuredNames,
+  measureEntries,
+  metricOfEntry,
+  metricOfExpectation,
   type OwnMetric,
-  parseOwnMetric,
+  type ParsedMetric,
+  parseMetric,
   type RunMetricName,
+  recordedMetricOf,
+  recordedName,
   type ScenarioPlan,
-  splitWindow,
-  windowedName,
-  windowOf,
 } from '@skep/contract';
 
-/** The metrics that a scenario names in `measure` or judges in `expect`, most important first. */
-export function namedMetrics(plan: ScenarioPlan): RunMetricName[] {
+/**
+ * A window without an end lasts for at least this time, unless it begins with the timeline. A program that prints as rarely
+ * as rule 2 of docs/reference/verdicts.md allows can then give evidence in it.
+ */
+const MIN_OPEN_WINDOW_MS = 5_000;
+
+/** The figures that a scenario names in `measure` or judges in `expect`, most important first. */
+export function namedMetrics(plan: ScenarioPlan): ParsedMetric[] {
   const { expect } = plan;
-  const names = [
-    ...measuredNames(plan),
-    ...(expect.variants ?? []).map(windowedName),
+  const ofDownloads = [
     ...(expect.downloads ? ['downloadMedian', 'downloadLast', 'shareComplete'] : []),
     ...(expect.healed ? ['healingTime'] : []),
     ...(expect.lastFinisher ? ['lastOverBound'] : []),
-    ...(expect.metrics ?? []).flatMap((each) => {
-      if (each.fromMs === 'lastFault') return 'recoveryTime';
-      return windowOf(each) ?? (judgesWholeRun(each) ? each.metric : []);
-    }),
   ];
-  return [...new Set(names)].filter(isRunMetric);
+  const all = [
+    ...[...measureEntries(plan), ...(expect.variants ?? [])].map(metricOfEntry),
+    ...ofDownloads.map(parseMetric),
+    ...(expect.metrics ?? []).flatMap((each) =>
+      each.fromMs === 'lastFault' ? parseMetric('recoveryTime') : (recordedMetricOf(each) ?? []),
+    ),
+  ];
+  return [...new Map(all.map((metric) => [recordedName(metric), metric])).values()];
 }
 
 /** The main results of a workload and of messages. Summaries and comparisons show them if there is no `measure`. */
@@ -37,26 +43,43 @@ export function defaultProgramMetrics({ workload, messages }: ScenarioPlan): Run
   ];
 }
 
-/** The time until which a run must go on for its windows, or 0. It looks only at the metrics for which `isWanted` holds. */
-export function endOfWindows(plan: ScenarioPlan, isWanted: (metric: string) => boolean): number {
-  const ends = namedMetrics(plan)
-    .map(splitWindow)
-    .map(({ metric, window }) => (window && isWanted(metric) ? window.untilMs : 0));
-  return Math.max(0, ...ends.filter(Number.isFinite));
+/** The time until which a run must go on for the windows of its messages, or for those of its observations. */
+export function endOfWindows(plan: ScenarioPlan, data: 'messages' | 'observations'): number {
+  const metrics = [...namedMetrics(plan), ...(plan.expect.metrics ?? []).map(metricOfExpectation)];
+  const ends = metrics.map(({ source, window }) => {
+    if (window === undefined || (source === 'messages') !== (data === 'messages')) return 0;
+    if (window.untilMs < Infinity) return window.untilMs;
+    return window.fromMs === 0 ? 0 : window.fromMs + MIN_OPEN_WINDOW_MS;
+  });
+  return Math.max(0, ...ends);
 }
 
 /** `GROUP.NAME.max` for each metric with an upper bound on every node, and `.min` for a lower bound. */
 export function worstNodeMetrics({ expect }: ScenarioPlan, only?: string): OwnMetric[] {
   return (expect.metrics ?? []).flatMap(({ metric, of, atLeast, atMost, holds }) => {
-    const isForEachNode = isOwnMetric(metric) && !parseOwnMetric(metric).combination && of === undefined;
+    const { source, group, name, statistic } = parseMetric(metric);
+    const isForEachNode = source === 'nodes' && statistic === undefined && of === undefined;
     if (!isForEachNode || (only !== undefined && metric !== only)) return [];
     const [upper, lower] = holds === 'never' ? [atLeast, atMost] : [atMost, atLeast];
     const names: OwnMetric[] = [];
-    if (upper !== undefined) names.push(`${metric}.max`);
-    if (lower !== undefined) names.push(`${metric}.min`);
+    if (upper !== undefined) names.push(`${group}.${name}.max`);
+    if (lower !== undefined) names.push(`${group}.${name}.min`);
     return names;
   });
 }
 
-/** Removes `.min` or `.max`. An expectation for each node also applies to the worst one. */
-export const withoutExtreme = (metric: string): string => metric.replace(/\.(min|max)$/, '');
+/** The names by which an expectation can mean this metric. One for each node also applies to the worst node. */
+export function expectedNames({ text, group, name, statistic }: ParsedMetric): string[] {
+  return statistic === 'min' || statistic === 'max' ? [text, `${group}.${name}`] : [text];
+}
+
+export const isHealingMetric = ({ group, name }: ParsedMetric): boolean =>
+  group === undefined && /heal/i.test(name);
+
+/** Whether the scenario has `missing: ignore` for this metric, in any window. */
+export function ignoresMissing(plan: ScenarioPlan, metric: ParsedMetric): boolean {
+  const { metrics = [], variants = [] } = plan.expect;
+  return [...measureEntries(plan), ...metrics, ...variants].some(
+    (entry) => entry.missing === 'ignore' && expectedNames(metric).includes(entry.metric),
+  );
+}

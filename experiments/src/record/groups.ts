@@ -12,9 +12,9 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
+import { mean } from '../basics/quantiles.ts';
 import { InconclusiveRun } from '../cluster/subject.ts';
 import { namedMetrics } from '../plan/named-metrics.ts';
-import { mean } from '../statistics/bootstrap.ts';
 import { type DownloadTracker, timeQuantile } from './downloads.ts';
 import type { Traffic } from './traffic.ts';
 
@@ -98,7 +98,7 @@ export class GroupWatch {
       );
       // This figure would crowd each summary, so a scenario must name it.
       const clustering = `${name}Clustering` as const;
-      if (namedMetrics(plan).includes(clustering) && slots.all > 0)
+      if (namedMetrics(plan).some(({ text }) => text === clustering) && slots.all > 0)
         metrics[clustering] = slots.own / slots.all;
       // A custom command has no API, so its upload is unknown.
       if (settings?.client !== 'custom') metrics[`${name}Upload`] = mean(uploads);

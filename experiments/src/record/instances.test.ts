@@ -1,6 +1,7 @@
 import type { NodeView } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { InstanceWatch, instanceWarnings } from './instances.ts';
+import { instanceWarnings } from '../statistics/load-warnings.ts';
+import { InstanceWatch } from './instances.ts';
 
 /** Each sample has the CPU time, the steal time and the packets above the allowance. */
 function runOn(type: string, ...samples: [number, number, number][]) {

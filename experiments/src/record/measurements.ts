@@ -1,19 +1,18 @@
-/** Turns the observations of a run into the figures of its record. */
+/** Turns the state of the monitor into the fields of a run's record. */
 
 import {
   clusterKindOf,
   hasGroupWith,
   type MessageMetricName,
   memberOf,
-  type RunMetricName,
   type RunRecord,
   regionIn,
+  type runMetrics,
   type WorkloadMetricName,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { namedMetrics, worstNodeMetrics } from '../plan/named-metrics.ts';
-import { mean, quantile } from '../statistics/bootstrap.ts';
-import { isHealingMetric } from '../statistics/values.ts';
+import { mean, quantile } from '../basics/quantiles.ts';
+import { isHealingMetric, namedMetrics } from '../plan/named-metrics.ts';
 import { timeQuantile } from './downloads.ts';
 import type { Monitor } from './monitor.ts';
 
@@ -21,9 +20,6 @@ export type Measurements = Pick<
   RunRecord,
   | 'durationMs'
   | 'metrics'
-  | 'coverage'
-  | 'distributions'
-  | 'lastValues'
   | 'assertions'
   | 'downloads'
   | 'peers'
@@ -51,12 +47,10 @@ export function measurementsOf(monitor: Monitor): Measurements {
   const faults = monitor.faults.records(monitor.kernel);
   const durationMs = Math.round(monitor.now());
   const metrics = runMetricsOf(monitor);
-  const own = monitor.nodeValues.figures([...namedMetrics(monitor.plan), ...worstNodeMetrics(monitor.plan)]);
   const redeployments = monitor.redeployments();
   return defined({
     durationMs,
-    ...own,
-    metrics: { ...metrics, ...own.metrics },
+    metrics,
     assertions: programs.assertions.size === 0 ? undefined : [...programs.assertions.values()],
     downloads: downloads.map((tracker) => tracker.summary()),
     peers: traffic.slots.map((slot) => ({
@@ -152,5 +146,8 @@ export function runMetricsOf(monitor: Monitor): RunRecord['metrics'] {
     elections: monitor.events.filter(({ kind, slot }) => kind === 'lease-granted' && slot).length,
     ...monitor.attacks.metrics(),
     ...monitor.groups.metrics(),
-  } satisfies Record<Exclude<RunMetricName, WorkloadMetricName | MessageMetricName>, number | undefined>);
+  } satisfies Record<
+    Exclude<keyof typeof runMetrics, WorkloadMetricName | MessageMetricName>,
+    number | undefined
+  >);
 }

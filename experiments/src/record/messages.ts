@@ -1,9 +1,7 @@
 /** Collects the messages of a run from the journal, and keeps the run going until they can be measured and judged. */
 import {
   DEFAULT_MESSAGE_RECOVERY_MS,
-  type ExpectationOutcome,
   formatMetric,
-  isMessageMetric,
   type JournalEvent,
   type MessagesPlan,
   prefixOf,
@@ -12,31 +10,35 @@ import {
   runsProgram,
 } from '@skep/contract';
 import { parseEntries } from '@skep/contract/study/entry-log';
+import { named } from '../basics/node-names.ts';
 import { InconclusiveRun } from '../cluster/subject.ts';
-import { Ledger, type Message, READ_LAG_MS } from '../evidence/ledger.ts';
+import {
+  type DeliveryEvidence,
+  Ledger,
+  type Message,
+  type MessageEvidence,
+  READ_LAG_MS,
+  WANTED_MESSAGES,
+} from '../evidence/ledger.ts';
+import type { Sample } from '../evidence/nodes.ts';
 import {
   describeLate,
   describeNegative,
   isMeasured,
-  messageMetricsOf,
   rounded,
   summaryOf,
   tablesOf,
 } from '../figures/messages.ts';
-import type { ProgramData } from '../figures/program-metrics.ts';
-import { stillUndecided } from '../judge/checks.ts';
-import { judgeReach, WANTED_MESSAGES } from '../judge/reach.ts';
-import { named } from '../judge/reasons.ts';
 import { endOfWindows } from '../plan/named-metrics.ts';
 import type { Collector, Monitor } from './monitor.ts';
-import type { RunCheck } from './run-checks.ts';
+import type { Recorder } from './recorder.ts';
 
 /** A node whose lines are this far behind at the end has lost some, or prints more than the journal takes. */
 const MAX_BACKLOG_MS = 60_000;
 /** A sender counts as silent after twice its longest pause, but no sooner than this. */
 const MIN_SILENCE_MS = 1_000;
 
-export class MessageRun implements RunCheck {
+export class MessageRecorder implements Recorder {
   readonly #plan: MessagesPlan;
   readonly #monitor: Monitor;
   readonly #ledger: Ledger;
@@ -62,7 +64,7 @@ export class MessageRun implements RunCheck {
   }
 
   /** Throws `InconclusiveRun` as soon as the lines contradict each other, or some are missing. */
-  sample(): void {
+  sample(_: Sample, isTimelineDone: boolean): void {
     const { view, audit } = this.#monitor;
     if (this.#ledger.problem !== undefined) throw new InconclusiveRun(this.#ledger.problem);
     const present = view.nodes
@@ -80,16 +82,18 @@ export class MessageRun implements RunCheck {
       throw new InconclusiveRun(
         `The lines of ${slowest} about its messages are a minute late. Send fewer messages, or use shorter ids.`,
       );
+    this.#planEnd(isTimelineDone);
   }
 
-  advance(isTimelineDone: boolean): void {
+  /** Notes when the run became calm, until when it wants to measure, and when the senders ended. */
+  #planEnd(isTimelineDone: boolean): void {
     const monitor = this.#monitor;
     const { forMs, recoveryMs = 0, waitFor = [] } = monitor.plan;
     const nowMs = monitor.now();
     const recoveringMs = monitor.recoveringMs(isTimelineDone);
     if (recoveringMs >= 0) this.#calmSinceMs = Math.min(this.#calmSinceMs, nowMs);
     const isWaiting = waitFor.some((group) => monitor.nodeValues.unfinished(group).length > 0);
-    const plannedMs = Math.max(forMs, nowMs, endOfWindows(monitor.plan, isMessageMetric));
+    const plannedMs = Math.max(forMs, nowMs, endOfWindows(monitor.plan, 'messages'));
     if (recoveringMs >= recoveryMs && !isWaiting)
       this.#plannedEndMs = Math.min(this.#plannedEndMs, plannedMs);
     const { senders } = this.#ledger;
@@ -106,66 +110,30 @@ export class MessageRun implements RunCheck {
         isRunning[who] || senders.size === 0 ? Infinity : Math.min(this.#endedMs[who], nowMs);
   }
 
-  /** The later messages show whether a node receives nothing any more, so the run goes on after a miss. */
-  endsRun(): boolean {
-    return false;
-  }
-
   isWorking(): boolean {
-    return !this.isDecided();
-  }
-
-  isDecided(): boolean {
-    if (!this.#hasWaited) return false;
+    if (!this.#hasWaited) return true;
     // Publishers may take turns, so another node of a sender's group may still begin to send.
-    if (this.#plan.reach === undefined || this.#haveFinished('groups')) return true;
-    return this.#judged().take(WANTED_MESSAGES).toArray().length === WANTED_MESSAGES;
+    if (this.#plan.reach === undefined || this.#haveFinished('groups')) return false;
+    const judged = this.#ledger.messages(this.#endMs, this.#fromMs).filter(isMeasured);
+    return judged.take(WANTED_MESSAGES).toArray().length < WANTED_MESSAGES;
   }
 
-  outcomes(): ExpectationOutcome[] {
-    const { reach, withinMs } = this.#plan;
-    if (reach !== undefined) {
-      const { lastReceivedMs } = this.#ledger;
-      const judged = this.#judged().toArray();
-      const haveSendersFinished = this.#haveFinished('senders');
-      const doubt = this.doubtAbout('reach');
-      const fromMs = this.#fromMs;
-      return [judgeReach({ reach, withinMs, fromMs, judged, haveSendersFinished, doubt, lastReceivedMs })];
-    }
-    const lack = this.#missingEvidence();
-    if (lack !== undefined) return [{ expectation: 'messages', outcome: 'not-judged', detail: lack }];
-    if (this.#ledger.lastReceivedMs.size > 0) return [];
-    // A study keeps the figures of a run with this reason, because it may be its worst run.
-    const detail =
-      'no program printed a line such as {"received": "ID"} for a message of another node, or none has flushed it';
-    const reason = { kind: 'messages', problem: 'none-received', message: detail } as const;
-    return [{ expectation: 'messages', outcome: 'not-judged', detail, reason }];
-  }
-
-  doubtAbout(metric: string): string | undefined {
-    if (!isMessageMetric(metric) || this.#hasWaited) return undefined;
-    return 'the run reached its limit before the last messages had their time (increase limit)';
-  }
-
-  #missingEvidence(): string | undefined {
-    if (this.#all.length === 0) return 'no program printed a line such as {"sent": "ID"}';
-    if (!this.#all.some(isMeasured))
-      return 'all messages were left out: send them after the file $SKEP_START appears, and increase for';
-    return undefined;
-  }
-
-  outcomesSoFar(): ExpectationOutcome[] {
-    if (this.#plan.reach === undefined) return [];
-    const [outcome] = this.outcomes();
-    const isTrusted = this.problem() === undefined && this.#monitor.audit.problem === undefined;
-    return [isTrusted && outcome!.violation !== undefined ? outcome! : stillUndecided('messages')];
+  get evidence(): DeliveryEvidence {
+    return {
+      ...this.#times,
+      all: () => this.#all,
+      judgedFromMs: this.#fromMs,
+      haveSendersFinished: this.#haveFinished('senders'),
+      lastReceivedMs: this.#ledger.lastReceivedMs,
+      isTrusted: this.problem() === undefined && this.#monitor.audit.problem === undefined,
+    };
   }
 
   problem(): string | undefined {
     return this.#ledger.problem ?? (this.#wasProgramKilled ? undefined : this.#ledger.unsentIds(this.#endMs));
   }
 
-  warnings(): string[] {
+  #warnings(): string[] {
     // A killed sender may have had no time to print its line.
     const unsent = this.#wasProgramKilled ? this.#ledger.unsentIds(this.#endMs) : undefined;
     const negative = describeNegative(this.#all, this.#ledger.clockErrorMs > 0);
@@ -199,35 +167,22 @@ export class MessageRun implements RunCheck {
     );
   }
 
-  metrics(): RunRecord['metrics'] {
-    return messageMetricsOf(this.#all);
-  }
-
-  record(): Pick<RunRecord, 'messages'> {
-    const summary = summaryOf(this.#all, (slot) => regionIn(this.#monitor.view.spec, slot));
-    return { messages: { ...this.#times, clockErrorMs: 2 * this.#ledger.clockErrorMs, ...summary } };
-  }
-
-  data(): ProgramData {
-    return { messages: { ...this.#times, all: this.#all } };
-  }
-
-  get #times() {
-    return { withinMs: this.#plan.withinMs, endMs: Math.max(0, Math.floor(this.#endMs)) };
-  }
-
-  save(collector: Collector): void {
+  save(collector: Collector): Partial<RunRecord> {
     const tables = tablesOf(this.#all);
     for (const name of ['messages.csv', 'deliveries.csv'] as const) collector.onTable?.(name, tables[name]);
+    const summary = summaryOf(this.#all, (slot) => regionIn(this.#monitor.view.spec, slot));
+    const messages = { ...this.#times, clockErrorMs: 2 * this.#ledger.clockErrorMs, ...summary };
+    return { messages, warnings: this.#warnings() };
+  }
+
+  get #times(): Omit<MessageEvidence, 'all'> {
+    const endMs = Math.max(0, Math.floor(this.#endMs));
+    return { withinMs: this.#plan.withinMs, endMs, ...(!this.#hasWaited && { isCutShort: true }) };
   }
 
   get #all(): Message[] {
     this.#messages ??= this.#ledger.messages(this.#endMs).toArray();
     return this.#messages;
-  }
-
-  #judged() {
-    return this.#ledger.messages(this.#endMs, this.#fromMs).filter(isMeasured);
   }
 
   /** The check judges the messages from this time on. Joins, leaves and upgrades show as changes in the ledger. */

@@ -2,11 +2,9 @@
 import {
   type BundleTable,
   type ClusterView,
-  type Condition,
   type Fault,
   formatMetric,
   isForPeople,
-  isOwnMetric,
   type JournalEvent,
   type KernelFacts,
   type RedeploymentRecord,
@@ -26,8 +24,6 @@ import { SerialQueue } from '@skep/host/timing';
 import { isProgramBusy, slotsKilled } from '../basics/selectors.ts';
 import { InconclusiveRun, type Subject } from '../cluster/subject.ts';
 import { FaultLog, type LoggedFault } from '../evidence/fault-log.ts';
-import { isMet } from '../judge/conditions.ts';
-import { holdsNow } from '../judge/moment.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
 import type { DetailRecorder } from './details.ts';
@@ -35,10 +31,10 @@ import { type DownloadStart, DownloadTracker } from './downloads.ts';
 import { GroupWatch } from './groups.ts';
 import { HealingWatch } from './healing-watch.ts';
 import { InstanceWatch } from './instances.ts';
-import { LatenessWatch } from './load.ts';
 import { NodeValues } from './node-values.ts';
-import { ProgramCheck } from './program-check.ts';
-import { measure, type SampledCondition, sampleOf } from './sampled-metrics.ts';
+import { LatenessWatch } from './packet-lateness.ts';
+import { ProgramEvents } from './program-events.ts';
+import { measure, type SampledCondition } from './sampled-metrics.ts';
 import { samplesOf } from './samples.ts';
 import { Traffic } from './traffic.ts';
 
@@ -77,7 +73,7 @@ export class Monitor {
   /** These get every event of the journal, including the raw data. */
   readonly listeners: ((event: JournalEvent) => void)[] = [];
   readonly faults = new FaultLog();
-  readonly programs = new ProgramCheck();
+  readonly programs = new ProgramEvents();
   readonly traffic = new Traffic();
   readonly instances = new InstanceWatch();
   readonly attacks: AttackWatch = new AttackWatch(this);
@@ -266,13 +262,6 @@ export class Monitor {
 
   measure(condition: SampledCondition): number | undefined {
     return measure(condition, this);
-  }
-
-  /** Whether the condition of a timeline entry holds now. */
-  meets(condition: Condition): boolean {
-    const { metric } = condition;
-    if (!isOwnMetric(metric)) return isMet(condition, this.measure({ ...condition, metric }));
-    return holdsNow(condition, sampleOf(this, this.now()).readingsOf(condition));
   }
 
   /** True if all nodes that can report have done so since `atMs`. */

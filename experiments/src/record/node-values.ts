@@ -1,27 +1,16 @@
-/** Collects what programs and strategies report about themselves, in the form that verdicts take. */
+/** Collects what programs and strategies report about themselves: their latest readings and their histories. */
 import {
-  isOwnMetric,
   isProgram,
   isRunning,
-  isTrafficMetric,
   lastMetricsOf,
+  type NodeHistory,
+  type NodeSummary,
   type NodeView,
-  type OwnMetric,
-  parseOwnMetric,
-  type RunRecord,
-  runsProgram,
+  peerReportIntervalMs,
   type ScenarioPlan,
-  strategyLimits,
-  unitOf,
 } from '@skep/contract';
 import type { FaultLog } from '../evidence/fault-log.ts';
-import {
-  type Change,
-  distributionOf,
-  type Reading,
-  summaryOf,
-  usesObservations,
-} from '../evidence/readings.ts';
+import type { Reading, ValueChange } from '../evidence/nodes.ts';
 import type { Audit } from './audit.ts';
 
 const programLives = {
@@ -34,19 +23,29 @@ const programLives = {
   failed: 'down',
 } as const;
 
+/** A value counts as current for this time, or for some report intervals if that is longer. */
+const maxAge = { minMs: 5_000, reports: 3 };
+
 export class NodeValues {
+  /** The histograms of each program's observations, by slot and name. See `ProgramStatus.observed`. */
+  readonly histograms = new Map<string, Readonly<Record<string, string>>>();
   /** In the order of their arrival. */
-  readonly crossings: (Change & { readonly name: string })[] = [];
+  readonly crossings: (ValueChange & { readonly name: string })[] = [];
   readonly #groups: ScenarioPlan['cluster']['groups'];
   readonly #audit: Audit;
   /** By slot. A node that has left keeps its last reading. */
   readonly #readings = new Map<string, Reading & { readonly group: string }>();
+  readonly #histories = new Map<string, NodeHistory>();
   readonly #faults: FaultLog;
+  readonly #maxAgeMs: number;
+  #isFirstView = true;
 
   constructor({ cluster }: ScenarioPlan, audit: Audit, faults: FaultLog) {
     this.#groups = cluster.groups;
     this.#audit = audit;
     this.#faults = faults;
+    const intervalMs = peerReportIntervalMs(cluster, cluster.bootstrap + cluster.index + cluster.peers);
+    this.#maxAgeMs = Math.max(maxAge.minMs, maxAge.reports * intervalMs);
   }
 
   /** Whether a fault has killed or paused this machine. Only the agent of a program can report such a fault itself. */
@@ -72,94 +71,75 @@ export class NodeValues {
       const life = isProgram(settings) ? programLives[program?.state ?? 'starting'] : machineLife;
       const before = this.#readings.get(slot);
       const start = program?.starts ?? generation;
-      const hasLeft = before?.life === 'left';
-      this.#readings.set(slot, {
+      const isOverdue = heardAgoMs !== undefined && this.#audit.isSilent(node);
+      const reading: Reading = {
         slot,
-        group,
         life,
         start,
         atMs,
-        isSilent: life === 'running' && heardAgoMs !== undefined && this.#audit.isSilent(node),
+        isSilent: life === 'running' && isOverdue,
         // The control API forgets the last report of a machine that has ended.
         values: lastMetricsOf(node) ?? (before?.start === start ? before.values : {}),
         ...printTimes(program, atMs),
-        observed: program?.observed ?? before?.observed,
-        ...(hasLeft && { life: 'left', atMs: before.atMs, isSilent: false }),
-      });
+        ...(before?.life === 'left' && { life: 'left', atMs: before.atMs, isSilent: false }),
+      };
+      if (program?.observed !== undefined) this.histograms.set(slot, program.observed);
+      // The agent of a program also reports while the program is down. Without its reports, it may be running again.
+      const isUnseen = reading.isSilent || (isOverdue && reading.life === 'down' && isProgram(settings));
+      this.#add(reading, group, isUnseen ? 'silent' : stateOf(reading, node));
     }
     // A node can begin to leave before its first poll. It had no reading to mark then, so mark it now.
     for (const slot of this.#audit.departed) this.trackDeparture(slot, nowMs);
+    this.#isFirstView = false;
   }
 
   trackDeparture(slot: string, nowMs: number): void {
     const reading = this.#readings.get(slot);
     if (reading !== undefined && reading.life !== 'left')
-      this.#readings.set(slot, { ...reading, life: 'left', isSilent: false, atMs: Math.round(nowMs) });
+      this.#add(
+        { ...reading, life: 'left', isSilent: false, atMs: Math.round(nowMs) },
+        reading.group,
+        'left',
+      );
   }
 
-  /** The latest reading of each node in the metric's group. */
-  of(metric: OwnMetric): Reading[] {
-    const { group } = parseOwnMetric(metric);
-    const readings = this.all.filter((reading) => reading.group === group);
-    // A mean of observations must not take the current value of a node that has observed nothing.
-    const isObserved = readings.some((reading) => usesObservations(metric, reading));
-    return isObserved && metric.endsWith('.mean')
-      ? readings.map((reading) => (usesObservations(metric, reading) ? reading : { ...reading, values: {} }))
-      : readings;
+  #add(reading: Reading, group: string, state: NodeHistory['states'][number]['state']): void {
+    const { slot, atMs, values, printedAtMs, metricsAtMs } = reading;
+    const { states = [], quietTimes = [] } = this.#histories.get(slot) ?? {};
+    this.#readings.set(slot, { ...reading, group });
+    this.#histories.set(slot, { slot, group, values, printedAtMs, metricsAtMs, states, quietTimes });
+    const last = states.at(-1);
+    // The time of one report differs a little from view to view, but the states must stay in order.
+    const untilMs = Math.max(atMs, last?.untilMs ?? -Infinity);
+    if (last?.state === state) last.untilMs = untilMs;
+    else states.push({ state, fromMs: this.#isFirstView ? Math.min(0, untilMs) : untilMs, untilMs });
+    if (printedAtMs === undefined || atMs - printedAtMs <= this.#maxAgeMs) return;
+    const quiet = quietTimes.at(-1);
+    if (quiet !== undefined && printedAtMs < quiet.untilMs) quiet.untilMs = untilMs;
+    else quietTimes.push({ fromMs: printedAtMs, untilMs });
   }
 
-  /** The latest reading of each node. */
-  get all(): (Reading & { readonly group: string })[] {
-    return [...this.#readings.values()];
+  /** The latest reading of each node in a group. */
+  of(group: string | undefined): Reading[] {
+    return [...this.#readings.values()].filter((reading) => reading.group === group);
+  }
+
+  /** The histories of all nodes. `endMs` is the time of the latest sample. */
+  summary(endMs: number): NodeSummary {
+    return { endMs, maxAgeMs: this.#maxAgeMs, histories: [...this.#histories.values()] };
   }
 
   /** The nodes of a group whose programs still run. A group without any finished program cannot count as done. */
   unfinished(group: string): string[] {
-    const nodes = this.all.filter((reading) => reading.group === group);
+    const nodes = this.of(group);
     const hasResult = nodes.some(({ life }) => life === 'finished');
     return nodes.filter(({ life }) => life === 'running' || !hasResult).map(({ slot }) => slot);
   }
+}
 
-  /** The figures of all metrics that the nodes have, and of the `wanted` ones. */
-  figures(
-    wanted: readonly string[],
-  ): Pick<RunRecord, 'metrics' | 'coverage' | 'distributions' | 'lastValues'> {
-    const [recorded, observed] = [new Set<OwnMetric>(), new Set<OwnMetric>()];
-    for (const [group, readings] of Map.groupBy(this.#readings.values(), (reading) => reading.group)) {
-      const firstNames = (list: string[]) => [...new Set(list)].slice(0, strategyLimits.metrics);
-      // The figures of traffic would crowd each summary, so a scenario must name them.
-      const values = readings
-        .flatMap((reading) => Object.entries(reading.values))
-        .filter(([name]) => !isTrafficMetric(name));
-      const valueNames = values.map(([name, value]) =>
-        typeof value === 'string' ? `${name}.distinct` : name,
-      );
-      const observedNames = readings.flatMap((reading) => Object.keys(reading.observed ?? {}));
-      for (const name of firstNames(valueNames)) recorded.add(`${group}.${name}`);
-      for (const name of firstNames(observedNames)) observed.add(`${group}.${name}`);
-    }
-    // A share is usually observed as 1 or 0. Its median would be 100 % even if almost half of the operations failed.
-    const ofObserved = [...observed].flatMap((name) =>
-      unitOf(name) === 'share' ? `${name}.mean` : [50, 90, 99].map((percent) => `${name}.p${percent}`),
-    );
-    const summaries = [...new Set([...recorded, ...ofObserved, ...wanted])]
-      .filter(isOwnMetric)
-      .map((metric) => ({ metric, ...summaryOf(metric, this.of(metric)) }));
-    const gaps = summaries.filter(({ withValue, nodes }) => withValue < nodes);
-    const lastValues = this.all
-      .filter(({ slot }) => runsProgram(slot))
-      .map(({ slot, life, values }) => ({ slot, life, values }));
-    return {
-      lastValues: lastValues.length === 0 ? undefined : lastValues,
-      metrics: Object.fromEntries(
-        summaries.flatMap(({ metric, value }) => (value === undefined ? [] : [[metric, value]])),
-      ),
-      coverage: recordOf(gaps.map(({ metric, value: _, ...counts }) => [metric, counts])),
-      distributions: recordOf(
-        [...observed].map((metric) => [metric, distributionOf(metric, this.of(metric))]),
-      ),
-    };
-  }
+function stateOf({ life }: Reading, { program }: NodeView) {
+  if (life !== 'running') return life;
+  return program?.state === 'starting' ? 'starting' : 'ready';
 }
 
 /** Turns the ages in a report of the time `atMs` into times of the run. */
@@ -170,8 +150,4 @@ function printTimes(
   const { metricsAgeMs = Infinity, observedAgeMs = Infinity } = program ?? {};
   const timeOf = (ageMs: number) => (ageMs === Infinity ? undefined : atMs - ageMs);
   return { printedAtMs: timeOf(Math.min(metricsAgeMs, observedAgeMs)), metricsAtMs: timeOf(metricsAgeMs) };
-}
-
-function recordOf<T>(entries: [string, T][]): Record<string, T> | undefined {
-  return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }

@@ -4,15 +4,14 @@ import {
   type Condition,
   choicesOf,
   isNamed,
-  isOwnMetric,
   isRunning,
   isTorrentPeer,
   type NodeView,
   type SampledMetricName,
   type Swarm,
 } from '@skep/contract';
-import type { Reading, Sample } from '../evidence/readings.ts';
-import { mean } from '../statistics/bootstrap.ts';
+import { mean } from '../basics/quantiles.ts';
+import type { NodeEvidence, Reading, Sample } from '../evidence/nodes.ts';
 import type { Audit } from './audit.ts';
 import type { DownloadTracker } from './downloads.ts';
 import type { NodeValues } from './node-values.ts';
@@ -24,7 +23,7 @@ export interface Sources {
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
   readonly nodeValues: NodeValues;
-  readonly faults: { records(): Sample['faults'] };
+  readonly faults: { records(): NodeEvidence['faults'] };
 }
 
 /** The nodes and files of a run, for selectors. */
@@ -74,34 +73,35 @@ const formulas: Record<SampledMetricName, (scope: Scope) => number | undefined> 
 };
 
 /** A condition on one of Skep's own metrics. Programs and strategies report theirs to node-values.ts. */
-export type SampledCondition = Condition & { readonly metric: SampledMetricName };
+export type SampledCondition = Pick<Condition, 'of'> & { readonly metric: SampledMetricName };
 
 /** The current value of a metric. Undefined if it has none, such as the progress before a file is added. */
 export function measure(condition: SampledCondition, sources: Sources): number | undefined {
   return formulas[condition.metric](scopeOf(condition, sources));
 }
 
-/** The present state of a run, in the form that verdicts take. */
+/** The present state of a run, in the form that judges take. */
 export function sampleOf(sources: Sources, atMs: number): Sample {
-  const { crossings } = sources.nodeValues;
+  const { nodeValues, faults } = sources;
   return {
     atMs,
-    crossings,
-    faults: sources.faults.records(),
-    readingsOf: (plan) => readingsOf(plan as Condition, sources, atMs),
+    crossings: nodeValues.crossings,
+    nodes: { ...nodeValues.summary(atMs), faults: faults.records() },
+    select: (of) => selectedBy({ of }, sources),
+    readingsOf({ source, group, name }, of) {
+      if (source === 'cluster')
+        return [clusterReading({ metric: name as SampledMetricName, of }, sources, atMs)];
+      const includes = selectedBy({ of }, sources);
+      return nodeValues.of(group).filter(({ slot }) => includes(slot));
+    },
   };
 }
 
-function readingsOf(condition: Condition, sources: Sources, atMs: number): Reading[] {
-  const { metric } = condition;
-  if (isOwnMetric(metric)) {
-    const includes = selectedBy(condition, sources);
-    return sources.nodeValues.of(metric).filter(({ slot }) => includes(slot));
-  }
+function clusterReading(condition: SampledCondition, sources: Sources, atMs: number): Reading {
   const isSilent = isStale(condition, sources);
-  const value = isSilent ? undefined : measure({ ...condition, metric }, sources);
-  const values = value === undefined ? {} : { [metric]: value };
-  return [{ slot: 'cluster', life: 'running', start: 1, atMs, isSilent, values }];
+  const value = isSilent ? undefined : measure(condition, sources);
+  const values = value === undefined ? {} : { [condition.metric]: value };
+  return { slot: 'cluster', life: 'running', start: 1, atMs, isSilent, values };
 }
 
 /** Returns a test for the nodes that the `of` of a condition selects. */
@@ -121,14 +121,14 @@ const ofAllPeers: readonly string[] = [
 ];
 
 /** True if the metric's value may be wrong, because nodes that it needs do not report. */
-function isStale(condition: Condition, sources: Sources): boolean {
+function isStale(condition: SampledCondition, sources: Sources): boolean {
   const { running } = scopeOf(condition, sources);
   const silent = running.filter((node) => node.state === 'serving' && sources.audit.isSilent(node));
   if (ofAllPeers.includes(condition.metric)) return silent.some(({ slot }) => isTorrentPeer(slot));
   return condition.metric !== 'serving' && silent.length > 0 && silent.length === running.length;
 }
 
-function scopeOf(condition: Condition, { view, downloads, traffic }: Sources): Scope {
+function scopeOf(condition: SampledCondition, { view, downloads, traffic }: Sources): Scope {
   const includes = selectedBy(condition, { view, downloads });
   const running = view.nodes.filter((node) => includes(node.slot) && isRunning(node));
   return {

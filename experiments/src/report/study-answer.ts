@@ -1,7 +1,7 @@
 /** The main results of a study as data, for a page that draws them itself. */
 import { metricNamed, type RunMetricName, type RunRecord, type StudyAnswer } from '@skep/contract';
+import { quantile } from '../basics/quantiles.ts';
 import { analyse } from '../statistics/analyse.ts';
-import { quantile } from '../statistics/bootstrap.ts';
 import { completionTimes } from '../statistics/completion.ts';
 import { formatEstimate, formatSigned } from '../statistics/format.ts';
 import type { StudyResults, VariantResults } from '../statistics/results.ts';

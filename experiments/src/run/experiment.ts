@@ -22,11 +22,9 @@ import {
   labelsOf,
   leaderSlot,
   type MachineId,
-  measuredNames,
   obstacleAmong,
   type Packs,
   packWith,
-  peerReportIntervalMs,
   plannedCluster,
   type RunnerName,
   type RunRecord,
@@ -34,7 +32,6 @@ import {
   runsProgram,
   type ScenarioPlan,
   SelectorError,
-  splitWindow,
 } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -44,26 +41,14 @@ import { drawBySeed, lacksLeader } from '../basics/selectors.ts';
 import { type ContentPort, seedersOf } from '../cluster/content.ts';
 import { LogFollower } from '../cluster/logs.ts';
 import { FailedStart, InconclusiveRun, Subject } from '../cluster/subject.ts';
-import { computeMetric, type ProgramData, withComputedMetrics } from '../figures/program-metrics.ts';
-import { askAll, expectationCheck } from '../judge/checks.ts';
-import {
-  expectationsOf,
-  groupsFinish,
-  type Observations,
-  recoveryTimeOf,
-  verdictOf,
-} from '../judge/expectations.ts';
 import { watchesOf } from '../judge/metrics/crossings.ts';
-import { namedMetrics } from '../plan/named-metrics.ts';
+import { assess, outcomeOf, recoveryTimeOf, verdictOf } from '../judge/verdict.ts';
 import { MACHINE_TIMEOUT_MS, type Shortage, shapingProblem, shortageIn } from '../record/audit.ts';
 import { causeOfFailure } from '../record/cause.ts';
 import { DetailRecorder, type ReadDetail } from '../record/details.ts';
-import { measurementsOf, noMeasurements, runMetricsOf } from '../record/measurements.ts';
-import { MessageRun } from '../record/messages.ts';
+import { noMeasurements } from '../record/measurements.ts';
 import { type Collector, Monitor } from '../record/monitor.ts';
-import { ObservationRun } from '../record/observations.ts';
-import { auditCheck, invariantsCheck, type RunCheck } from '../record/run-checks.ts';
-import { sampleOf } from '../record/sampled-metrics.ts';
+import { joined, Recording } from './recording.ts';
 import { Timeline } from './timeline/timeline.ts';
 import { WorkloadRun } from './workload.ts';
 
@@ -152,8 +137,7 @@ class Experiment {
   readonly #options: ExperimentOptions;
   readonly #subject: Subject;
   readonly #logs: LogFollower;
-  /** Everything that judges this run, in the order in which its record lists the outcomes. */
-  readonly #checks: RunCheck[];
+  readonly #workload: WorkloadRun | undefined;
   readonly #hasUserCode: boolean;
   /** The packs of this variant's files. The plan has those of the whole study. */
   readonly #packs: [path: string, pack: Packs[string]][];
@@ -165,9 +149,8 @@ class Experiment {
   #startProblem: string | undefined;
   #cause: string | undefined;
   #outcomes: ExpectationOutcome[] = [];
-  #measurements = noMeasurements();
-  /** The time of the latest sample, and whether the timeline was done before it. */
-  #sampled = { nowMs: 0, timelineDone: false };
+  /** The fields of the record that the timeline has produced. */
+  #measured: Partial<RunRecord> = {};
 
   constructor(plan: ScenarioPlan, components: ExperimentComponents, options: ExperimentOptions) {
     const { clock } = components;
@@ -175,7 +158,8 @@ class Experiment {
     this.#parts = components;
     this.#options = options;
     this.#subject = this.#newSubject();
-    this.#checks = this.#initialChecks();
+    const parts = { subject: this.#newSubject(), clock, sleep: (ms: number) => this.#sleep(ms) };
+    this.#workload = plan.workload && new WorkloadRun(plan, plan.workload, parts);
     this.#logs = new LogFollower(components, options.cluster);
     this.#hasUserCode = Object.values(plan.cluster.groups ?? {}).some(hasOwnCommand);
     this.#packs = filesOf(plan.cluster).flatMap((path) => {
@@ -197,13 +181,13 @@ class Experiment {
     try {
       const view = await this.#start();
       if (runnerAbilities[this.#options.runner]?.runsImages) this.#images = await this.#subject.images();
-      for (const check of this.#checks) await check.prepare?.(view);
+      await this.#workload?.prepare(view);
       await this.#proceed(await this.#prepareContent(view));
       const verdict = verdictOf(this.#outcomes);
       const hasPassed = verdict === 'passed';
       if (!hasPassed || this.#hasUserCode) await this.#saveLogEnds();
       if (this.#options.onVerdict && verdict !== 'inconclusive') {
-        await this.#stopChecks();
+        await this.#workload?.stop();
         await this.#options.onVerdict(verdict);
       }
       if (hasPassed || !this.#options.keeps)
@@ -226,7 +210,7 @@ class Experiment {
       );
     } finally {
       // A cluster that stays for debugging must not go on changing its data.
-      if (this.#options.keeps && !this.#options.signal.aborted) await this.#stopChecks();
+      if (this.#options.keeps && !this.#options.signal.aborted) await this.#workload?.stop();
     }
   }
 
@@ -358,144 +342,87 @@ class Experiment {
     const timeline = new Timeline({ plan, subject, monitor, content, draw, onFault, saveLog }, clock);
     const ended = new AbortController();
     this.#zeroWallMs = monitor.zeroWallMs;
-    this.#checks.push(...this.#timelineChecks(monitor, timeline));
-    for (const check of this.#checks) check.begin?.(monitor);
+    const { runner } = this.#options;
+    const sleepFor = (ms: number) => this.#sleep(ms);
+    const workload = this.#workload;
+    workload?.begin(monitor);
+    const recording = new Recording({
+      monitor,
+      timeline,
+      workload,
+      runner,
+      violations: () => this.#violations(),
+      sleep: sleepFor,
+    });
     const following = this.#hasUserCode && this.#followLogs(monitor, ended.signal).catch(() => undefined);
-    let isComplete = false;
+    let ending: 'complete' | 'early' = 'early';
     try {
       await monitor.readEvents();
       monitor.emit({ kind: 'cluster-serving', data: { nodes: view.nodes.length } });
       // A simulated run has neither programs nor a live page.
-      if (this.#options.runner !== 'sim') await subject.startTimeline(monitor.zeroWallMs);
+      if (runner !== 'sim') await subject.startTimeline(monitor.zeroWallMs);
       timeline.start();
-      const ending = await this.#watch(monitor, timeline);
-      for (const check of this.#checks) await check.finish?.();
-      const [problem] = this.#checks.flatMap((check) => check.problem?.(ending === 'complete') ?? []);
+      const reached = await this.#watch(monitor, timeline, recording);
+      await recording.finish();
+      const doubt = reached === 'complete' ? monitor.audit.doubt : undefined;
+      const problem = monitor.audit.problem ?? doubt ?? recording.problem;
       if (problem !== undefined) throw new InconclusiveRun(problem);
-      isComplete = ending === 'complete';
+      ending = reached;
     } catch (error) {
       // An interrupt comes between two samples, and a rule may have been broken since the last one.
-      if (this.#options.signal.aborted) await this.#sample(monitor, timeline).catch(() => undefined);
+      if (this.#options.signal.aborted) await recording.sample().catch(() => undefined);
       throw error;
     } finally {
-      this.#outcomes = askAll(this.#checks, this.#observations(monitor, timeline), isComplete);
-      if (isComplete) this.#cause = causeOfFailure(monitor, this.#outcomes);
-      this.#measurements = measurementsOf(monitor);
-      Object.assign(this.#measurements.metrics, this.#metrics());
-      for (const check of this.#checks) check.save?.(listener);
+      const evidence = recording.evidence(ending);
+      this.#outcomes = assess(evidence).map((assessment) => outcomeOf(assessment, ending));
+      if (ending === 'complete') this.#cause = causeOfFailure(monitor, this.#outcomes);
+      this.#measured = recording.save(evidence, listener);
       ended.abort();
       await timeline.stop();
       await following;
+      this.#measured = joined(this.#measured, timeline.record());
     }
-    const [excuse] = this.#checks.flatMap((check) => check.excuse?.() ?? []);
-    if (excuse !== undefined && verdictOf(this.#outcomes) === 'failed') throw new InconclusiveRun(excuse);
+    // A failure says nothing about the subject if some of its nodes had no machine.
+    const { shortage } = monitor.audit;
+    if (shortage !== undefined && verdictOf(this.#outcomes) === 'failed')
+      throw new InconclusiveRun(shortage.reason);
     this.#reportProgress('ending', monitor.now(), monitor);
   }
 
-  /** The checks that exist before the cluster does. Only these can `prepare`. */
-  #initialChecks(): RunCheck[] {
-    const { workload } = this.#plan;
-    const { clock, violations } = this.#parts;
-    const parts = { subject: this.#newSubject(), clock, sleep: (ms: number) => this.#sleep(ms) };
-    return [invariantsCheck(violations), ...(workload ? [new WorkloadRun(this.#plan, workload, parts)] : [])];
-  }
-
-  /** The checks that join when the run's clock starts. */
-  #timelineChecks(monitor: Monitor, timeline: Timeline): RunCheck[] {
-    const { expect, cluster, waitFor, messages, failFast = false } = this.#plan;
-    const reportIntervalMs = peerReportIntervalMs(cluster, cluster.bootstrap + cluster.index + cluster.peers);
-    const expectations = expectationsOf(expect, this.#options.runner, reportIntervalMs);
-    if (waitFor !== undefined) expectations.push(groupsFinish);
-    return [
-      auditCheck(monitor.audit, (shortage) => this.#reportShortage(shortage)),
-      ...(messages ? [new MessageRun(messages, monitor)] : []),
-      ...(hasPrograms(cluster) ? [new ObservationRun(monitor, (ms) => this.#sleep(ms))] : []),
-      ...expectations.map((each) => expectationCheck(each, failFast)),
-      timeline,
-      ...(hasPrograms(cluster) ? [monitor.programs] : []),
-    ];
-  }
-
-  async #stopChecks(): Promise<void> {
-    for (const check of this.#checks) await check.stop?.();
-  }
-
-  #metrics(): RunRecord['metrics'] {
-    return Object.assign({}, ...this.#checks.map((check) => check.metrics?.()));
-  }
-
-  #programData(): ProgramData {
-    return Object.assign({}, ...this.#checks.map((check) => check.data?.()));
-  }
-
   #violations(): Violation[] {
-    return this.#checks.flatMap((check) => check.violations?.() ?? []);
+    return [...(this.#parts.violations?.() ?? [])];
   }
 
-  /** Takes samples until all checks are decided, the time limit is reached, or a failure ends the run. */
-  async #watch(monitor: Monitor, timeline: Timeline): Promise<'complete' | 'failure'> {
+  /** Takes samples until all assessments are decided, the time limit is reached, or a failure ends the run. */
+  async #watch(monitor: Monitor, timeline: Timeline, recording: Recording): Promise<'complete' | 'early'> {
     const { expect, measure, forMs, limitMs, sampleIntervalMs } = this.#plan;
     // The report needs the final values of these metrics, even if no expectation of this run does.
     const mustSettle = (measure ?? this.#plan.recoveryMs) !== undefined || expect.variants !== undefined;
     let decidedAtMs = Infinity;
     for (let dueMs = 0; ; ) {
       await this.#sleep(dueMs - monitor.now());
-      if (!(await this.#sample(monitor, timeline))) {
+      if (!(await recording.sample())) {
         dueMs = monitor.now() + POLL_INTERVAL_MS;
         continue;
       }
-      const { nowMs, timelineDone } = this.#sampled;
-      const observations = this.#observations(monitor, timeline);
-      if (this.#checks.some((check) => check.endsRun(observations))) return 'failure';
+      this.#reportShortage(monitor.audit.shortage);
+      const { nowMs, timelineDone } = recording.sampled;
+      const evidence = recording.evidence();
+      const assessments = assess(evidence);
+      if (assessments.some(({ endsRun }) => endsRun)) return 'early';
       // Skip the samples that were missed during a slow poll.
       dueMs = Math.min(limitMs, Math.max(dueMs + sampleIntervalMs, nowMs));
-      for (const check of this.#checks) await check.advance?.(timelineDone);
+      await this.#workload?.advance(timelineDone);
+      timeline.advance(evidence);
       this.#reportProgress('running', nowMs, monitor);
 
-      const mayEnd = nowMs >= forMs && timelineDone && (observations.isSettled || !mustSettle);
-      const isDone = mayEnd && this.#checks.every((check) => check.isDecided(observations));
+      const mayEnd = nowMs >= forMs && timelineDone && (evidence.isSettled || !mustSettle);
+      const isDecided = assessments.every(({ outcome }) => outcome !== 'undecided');
+      const isDone = mayEnd && isDecided && !recording.isWorking && monitor.audit.doubt === undefined;
       decidedAtMs = isDone ? Math.min(decidedAtMs, nowMs) : Infinity;
       // Wait for one more report from each node, or the totals would lack the last uploads.
       if (nowMs >= limitMs || (isDone && monitor.hasReportsSince(decidedAtMs))) return 'complete';
     }
-  }
-
-  /** Takes a sample, and gives it to all checks. Returns false if the control API did not answer. */
-  async #sample(monitor: Monitor, timeline: Timeline): Promise<boolean> {
-    // Only a sample that began after the last action can show its result.
-    const timelineDone = timeline.isDone;
-    const nowMs = await monitor.sample();
-    if (nowMs === undefined) return false;
-    this.#sampled = { nowMs, timelineDone };
-    const sample = sampleOf(monitor, nowMs);
-    await Promise.all(this.#checks.map((check) => check.sample?.(sample)));
-    return true;
-  }
-
-  /** The state of the run at its latest sample. */
-  #observations(monitor: Monitor, timeline: Timeline): Observations {
-    const { nowMs, timelineDone } = this.#sampled;
-    const { downloads, healing, view } = monitor;
-    const isOver = nowMs >= this.#plan.limitMs;
-    const unfinished = (this.#plan.waitFor ?? []).flatMap((group) => monitor.nodeValues.unfinished(group));
-    const { recoveryMs } = this.#plan;
-    const isAtRest =
-      recoveryMs === undefined ? monitor.isAtRest : monitor.recoveringMs(timelineDone) >= recoveryMs;
-    const isStillWorking = unfinished.length > 0 || this.#checks.some((check) => check.isWorking?.());
-    return {
-      nowMs,
-      timelineDone: timelineDone || isOver,
-      isSettled: isOver || (timelineDone && isAtRest && !isStillWorking),
-      unfinished,
-      actions: () => timeline.actions.records(),
-      downloads,
-      healing,
-      unhealthyReason: healing.unhealthyReason(view),
-      violations: this.#violations(),
-      runMetrics: () => ({ ...runMetricsOf(monitor), ...this.#metrics() }),
-      windowed: (name) => computeMetric(name, this.#programData()),
-      doubtAbout: (name) => this.#checks.flatMap((check) => check.doubtAbout?.(name) ?? [])[0],
-    };
   }
 
   #record(platformProblem: string | undefined): RunRecord {
@@ -503,7 +430,8 @@ class Experiment {
     const violations = this.#violations();
     const judged = platformProblem === undefined ? verdictOf(this.#outcomes) : 'inconclusive';
     const problem = platformProblem ?? 'An expectation could not be judged. See its detail.';
-    const warnings = this.#checks.flatMap((check) => check.warnings?.() ?? []);
+    const { warnings: found = [], ...measured } = this.#measured;
+    const warnings = [...found];
     if (this.#builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));
     const builds = this.#builds.map(([folder, { sha256 }]) => [folder, sha256]);
     const files = this.#packs.map(([path, { sha256 }]) => [path, sha256]);
@@ -512,7 +440,7 @@ class Experiment {
       edgeRecord(network!, cluster, edge),
     );
     const labels = labelsOf(this.#plan);
-    const record: RunRecord = {
+    return {
       format: BUNDLE_FORMAT,
       scenario: this.#plan.name,
       seed,
@@ -528,24 +456,13 @@ class Experiment {
       expectations: this.#outcomes,
       ...(warnings.length > 0 && { warnings }),
       ...(this.#startupMs === undefined ? {} : { startupMs: this.#startupMs }),
-      ...this.#measurements,
-      ...Object.assign({}, ...this.#checks.map((check) => check.record?.())),
-      metrics: { ...this.#measurements.metrics, ...recoveryTimeOf(this.#outcomes) },
+      ...noMeasurements(),
+      ...measured,
+      metrics: { ...measured.metrics, ...recoveryTimeOf(this.#outcomes) },
       ...(Object.keys(labels).length > 0 && { labels }),
       violations,
       ...(network?.topology && { edges }),
     };
-    return this.#startupMs === undefined ? record : this.#withWindows(record);
-  }
-
-  /** An expectation says itself why its window has no value, so only an entry of `measure` needs that warning. */
-  #withWindows(record: RunRecord): RunRecord {
-    const data = this.#programData();
-    const measured = measuredNames(this.#plan);
-    const names = namedMetrics(this.#plan)
-      .filter((name) => splitWindow(name).window !== undefined)
-      .filter((name) => measured.includes(name) || computeMetric(name, data).gap === undefined);
-    return withComputedMetrics(record, names, data);
   }
 
   #reportProgress(

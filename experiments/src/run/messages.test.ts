@@ -1,9 +1,12 @@
 /** The rules of docs/reference/messages.md, one row each. The times are in seconds. */
-import type { JournalEvent, MessagesPlan } from '@skep/contract';
+import type { JournalEvent, MessagesPlan, RunRecord, ScenarioPlan } from '@skep/contract';
 import { formatEntry, type MessageEntry } from '@skep/contract/study/entry-log';
 import { describe, expect, it } from 'vitest';
-import { MessageRun } from '../record/messages.ts';
-import type { Monitor } from '../record/monitor.ts';
+import type { Sample } from '../evidence/nodes.ts';
+import { defaultMetrics, withFigures } from '../figures/recorded.ts';
+import { judgeMessages } from '../judge/messages.ts';
+import { MessageRecorder } from '../record/messages.ts';
+import type { Collector, Monitor } from '../record/monitor.ts';
 
 const slots = ['pub-1', 'pub-2', 'app-1', 'app-2', 'app-3', 'app-4'];
 const LIMIT_SECONDS = 100;
@@ -30,7 +33,7 @@ const series = (from: number, to: number, delays?: (number | null)[]) =>
   Array.from({ length: to - from }, (_, at) => message(`m${from + at}`, from + at, delays)).flat();
 const withoutLast = [0.1, 0.2, 0.3, null];
 
-/** Drives the check as a run does, with a sample each second. */
+/** Drives the recorder as a run does, with a sample each second. */
 function play({
   lines,
   forSeconds = 10,
@@ -56,15 +59,13 @@ function play({
         faultEndSeconds ? [{ kind: 'partition', atMs: faultEndSeconds * 1_000 - 2_000, forMs: 2_000 }] : [],
     },
   };
-  const run = new MessageRun(
-    { nodes: 'app', withinMs: 2_000, warmUpMs: 0, ...plan },
-    monitor as unknown as Monitor,
-  );
+  const messages = { nodes: 'app', withinMs: 2_000, warmUpMs: 0, ...plan };
+  const run = new MessageRecorder(messages, monitor as unknown as Monitor);
   const emit = (slot: string, kind: string, data: object) =>
     listeners[0]!({ slot, kind, data } as JournalEvent);
   const all = [...slots.map((slot) => `-0.5 ${slot} up`), ...lines].map((line) => line.split(' '));
   const reporting = new Set(slots);
-  for (; now <= limitSeconds && !run.isDecided(); now++) {
+  for (; now <= limitSeconds && run.isWorking(); now++) {
     for (const [at, slot = '', kind, id = ''] of all.filter(([at]) => Math.ceil(Number(at)) === now)) {
       const text = formatEntry({
         kind: kind as MessageEntry['kind'],
@@ -79,12 +80,15 @@ function play({
     }
     for (const slot of reporting)
       emit(slot, 'entry-log', { text: '', clockErrorMs: 0, untilMs: now * 1_000 });
-    run.sample();
-    run.advance(true);
+    run.sample({} as Sample, true);
   }
   const problem = run.problem();
   if (problem !== undefined) throw new Error(problem);
-  return { run, endedAt: now - 1, ...run.record().messages!, ...run.metrics() };
+  const evidence = { nodes: { endMs: 0, maxAgeMs: 0, histories: [], faults: [] }, messages: run.evidence };
+  const { metrics, coverage } = withFigures({ metrics: {} } as RunRecord, defaultMetrics(evidence), evidence);
+  const outcomes = judgeMessages({ ...evidence, plan: { messages } as ScenarioPlan, ending: 'complete' });
+  const { messages: summary, warnings } = run.save({} as Collector);
+  return { endedAt: now - 1, outcomes, warnings, metrics, coverage, ...summary!, ...metrics };
 }
 
 describe('figures', () => {
@@ -148,34 +152,34 @@ describe('figures', () => {
   ])('%s', (_, story, expected) => expect(play(story)).toMatchObject(expected));
 
   it('gives no value to a time that was not reached, and ends the curve at the reach', () => {
-    const { run, curve } = play({ lines: message('a', 1, withoutLast) });
-    expect(run.metrics()).toEqual({ reach: 0.75, delayMedian: 200, timeToHalf: 200, duplicates: 0 });
+    const { metrics, curve } = play({ lines: message('a', 1, withoutLast) });
+    expect(metrics).toEqual({ reach: 0.75, delayMedian: 200, timeToHalf: 200, duplicates: 0 });
     expect(curve.at(-1)).toEqual({ delayMs: 300, share: 0.75 });
   });
 
   it('cannot pass if no node prints what it receives', () => {
-    expect(play({ lines: message('a', 1, []) }).run.outcomes()).toMatchObject([{ outcome: 'not-judged' }]);
+    expect(play({ lines: message('a', 1, []) }).outcomes).toMatchObject([{ outcome: 'not-judged' }]);
   });
 
   it('tells late deliveries from lost ones', () => {
-    const { run } = play({ lines: message('a', 1, [0.1, 3, 4, null]) });
-    expect(run.warnings()).toEqual([
+    const { warnings } = play({ lines: message('a', 1, [0.1, 3, 4, null]) });
+    expect(warnings).toEqual([
       expect.stringMatching(/^2 of the 3 missing deliveries came late, after up to 4/),
     ]);
   });
 
   it('warns about negative delays, even within the error of the clocks', () => {
-    const { run } = play({ lines: message('a', 1, [-0.002, -0.05, 0.1, 0]), clockErrorMs: 100 });
-    expect(run.warnings()).toEqual([
+    const { warnings } = play({ lines: message('a', 1, [-0.002, -0.05, 0.1, 0]), clockErrorMs: 100 });
+    expect(warnings).toEqual([
       expect.stringMatching(/negative for 2 of 4 deliveries, down to .50 ms.*clocks/),
     ]);
   });
 
   it('doubts its figures if the limit cuts the last messages short', () => {
-    expect(play({ lines: series(1, 99) }).run.doubtAbout('reach')).toBeUndefined();
-    const { run } = play({ lines: series(1, 99), limitSeconds: 11 });
-    expect(run.doubtAbout('reach')).toContain('increase limit');
-    expect(run.warnings()).toEqual([expect.stringContaining('may hide a loss')]);
+    expect(play({ lines: series(1, 99) }).coverage).toBeUndefined();
+    const { coverage, warnings } = play({ lines: series(1, 99), limitSeconds: 11 });
+    expect(coverage?.reach?.gap).toContain('increase limit');
+    expect(warnings).toEqual([expect.stringContaining('may hide a loss')]);
   });
 
   it.each([
@@ -186,12 +190,10 @@ describe('figures', () => {
     ],
     ['but not one that went on', [...series(1, 19), ...series(21, 99)], []],
     ['and not one that had finished long before', series(1, 9), []],
-  ])('%s', (_, lines, warnings) =>
-    expect(play({ lines, faultEndSeconds: 20 }).run.warnings()).toEqual(warnings),
-  );
+  ])('%s', (_, lines, warnings) => expect(play({ lines, faultEndSeconds: 20 }).warnings).toEqual(warnings));
 
   it('cannot pass without a measured message', () => {
-    expect(play({ lines: [] }).run.outcomes()).toMatchObject([{ outcome: 'not-judged' }]);
+    expect(play({ lines: [] }).outcomes).toMatchObject([{ outcome: 'not-judged' }]);
   });
 });
 
@@ -215,7 +217,7 @@ describe('an inconclusive run', () => {
     ],
     ['two lines were read in the wrong order', message('a', 1, [-0.1]), /too short/],
   ])('only warns if %s', (_, lines, warning) =>
-    expect(play({ lines }).run.warnings()).toEqual([expect.stringMatching(warning)]),
+    expect(play({ lines }).warnings).toEqual([expect.stringMatching(warning)]),
   );
 });
 
@@ -302,7 +304,7 @@ describe('the check', () => {
     ],
   ])('%s', (_, story, outcome, endedAt, detail) => {
     const played = play({ reach: 1, ...story });
-    expect(played.run.outcomes()).toMatchObject([{ outcome, detail: expect.stringMatching(detail) }]);
+    expect(played.outcomes).toMatchObject([{ outcome, detail: expect.stringMatching(detail) }]);
     expect(played.endedAt).toBe(endedAt);
   });
 });

@@ -8,42 +8,24 @@
 
 import {
   type ClusterView,
-  type ExpectationOutcome,
   faultDurationMs,
   hasSeparateClients,
   prefixOf,
   type RunRecord,
   type ScenarioPlan,
-  type WorkloadMetricName,
   type WorkloadPlan,
   type WorkloadState,
 } from '@skep/contract';
 import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
-import { defined } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
 import { FailedStart, InconclusiveRun, type Subject } from '../cluster/subject.ts';
-import {
-  type Add,
-  acknowledgedIn,
-  addsIn,
-  finalReads,
-  lastReads,
-  missingAdds,
-  staleReads,
-} from '../evidence/workload/checks.ts';
-import { type Evidence, finalAdds, slotsOf, unstopped, usualAddMs } from '../evidence/workload/evidence.ts';
-import { stillUndecided } from '../judge/checks.ts';
-import {
-  areAddsSettled,
-  isSettled,
-  judgeSoFar,
-  judgeWorkload,
-  startProblem,
-} from '../judge/workload/findings.ts';
+import { acknowledgedIn, addsIn, lastReads, staleReads } from '../evidence/workload/checks.ts';
+import { slotsOf, unstopped, usualAddMs, type WorkloadEvidence } from '../evidence/workload/evidence.ts';
+import { lossesOf } from '../figures/workload.ts';
+import { areAddsSettled, isSettled, startProblem } from '../judge/workload/findings.ts';
 import { workloadWarnings } from '../judge/workload/warnings.ts';
 import type { Collector, Monitor } from '../record/monitor.ts';
-import type { RunCheck } from '../record/run-checks.ts';
-import { quantile } from '../statistics/bootstrap.ts';
+import type { Recorder } from '../record/recorder.ts';
 
 const START_MS = 60_000;
 const POLL_MS = 250;
@@ -71,7 +53,7 @@ export interface WorkloadParts {
   sleep(ms: number): Promise<void>;
 }
 
-export class WorkloadRun implements RunCheck {
+export class WorkloadRun implements Recorder {
   readonly #scenario: ScenarioPlan;
   readonly #plan: WorkloadPlan;
   readonly #parts: WorkloadParts;
@@ -79,21 +61,18 @@ export class WorkloadRun implements RunCheck {
   #history: HistoryEntry[] = [];
   /** The last, incomplete line of each node. */
   readonly #rests = new Map<string, string>();
-  /** Reads are stored as differences, so no check can trust a history that lacks some of them. */
   #hasGap = false;
   #phase: WorkloadState['phase'] = 'first-adds';
   #initial: readonly string[] = [];
   #recoveredAtMs = Infinity;
   #retryMs = 0;
-  #warnings: readonly string[] = [];
   #monitor: Monitor | undefined;
   /** Since when the nodes only read. */
   #finalSinceMs = Infinity;
   /** Since when all nodes are known to have ended their adds. */
   #completeSinceMs = Infinity;
-  #outcomes: ExpectationOutcome[] | undefined;
-  #lost: readonly Add[] | undefined;
-  #missing: readonly Add[] = [];
+  /** The evidence at the end of the final reads. Later changes of the cluster do not count. */
+  #final: WorkloadEvidence | undefined;
 
   constructor(scenario: ScenarioPlan, plan: WorkloadPlan, parts: WorkloadParts) {
     this.#scenario = scenario;
@@ -131,12 +110,12 @@ export class WorkloadRun implements RunCheck {
 
   /** Throws `InconclusiveRun` if a node has lost a part of the history. */
   async sample(): Promise<void> {
-    if (this.#outcomes === undefined) await this.#collect();
+    if (this.#final === undefined) await this.#collect();
   }
 
   /** Begins the next phase if it is due. Call this after each sample. Throws `InconclusiveRun` if the history has a gap. */
   async advance(isTimelineDone: boolean): Promise<void> {
-    if (this.#outcomes !== undefined) return;
+    if (this.#final !== undefined) return;
     const monitor = this.#monitor!;
     const { recoveryMs } = this.#plan;
     const nowMs = monitor.now();
@@ -161,75 +140,28 @@ export class WorkloadRun implements RunCheck {
     if (this.#phase !== 'done') await this.#enter('done').catch(() => undefined);
   }
 
-  /** The final reads tell lost values from stale reads, so even a broken promise lets the run go on. */
-  endsRun(): boolean {
-    return false;
-  }
-
   isWorking(): boolean {
-    return !this.isDecided();
-  }
-
-  isDecided(): boolean {
-    return this.#outcomes !== undefined;
-  }
-
-  outcomes(): ExpectationOutcome[] {
-    const detail = 'the run ended before the final reads: increase limit';
-    if (this.#outcomes !== undefined) return this.#outcomes;
-    const broken = this.outcomesSoFar().filter(({ outcome }) => outcome === 'failed');
-    return [...broken, { expectation: 'workload', outcome: 'not-judged', detail }];
-  }
-
-  outcomesSoFar(): ExpectationOutcome[] {
-    if (this.#hasGap) return [stillUndecided('workload')];
-    const outcomes = this.#outcomes ?? judgeSoFar(this.#evidence());
-    return outcomes.map((each) => (each.outcome === 'failed' ? each : stillUndecided(each.expectation)));
+    return this.#final === undefined;
   }
 
   /** Saves the history, with marks on the operations that went wrong. */
-  save(collector: Collector): void {
-    const stale = new Set<HistoryEntry>(staleReads(this.#history, this.#lost).map(({ read }) => read));
-    const lost = new Set<HistoryEntry>(this.#lost);
-    const missing = new Set<HistoryEntry>(this.#missing);
+  save(collector: Collector): Partial<RunRecord> {
+    const losses = lossesOf(this.evidence);
+    const stale = new Set<HistoryEntry>(staleReads(this.#history, losses.lost).map(({ read }) => read));
+    const lost = new Set<HistoryEntry>(losses.lost);
+    const missing = new Set<HistoryEntry>(losses.missing);
     const marked = this.#history.map((entry): HistoryEntry => {
       if (lost.has(entry)) return { ...entry, mark: 'lost' };
       if (missing.has(entry)) return { ...entry, mark: 'missing' };
       return stale.has(entry) ? { ...entry, mark: 'stale' } : entry;
     });
     collector.onHistory?.(marked);
-  }
-
-  /** The figures of the workload. Its times count from the start of the timeline. A run that ended early has none. */
-  metrics(): RunRecord['metrics'] {
-    if (this.#outcomes === undefined) return {};
-    const acknowledged = acknowledgedIn(this.#history).filter(({ endedMs }) => endedMs >= 0);
-    // The time for other nodes' tries, and for killing the open commands, is no outage.
-    const stops = this.#history.filter(({ kind }) => kind === 'stop').map(({ beganMs }) => beganMs);
-    const lastMs = acknowledgedIn(finalAdds(this.#evidence()))[0]?.endedMs ?? Math.max(...stops);
-    const ends = [0, ...acknowledged.map(({ endedMs }) => endedMs).filter((endMs) => endMs < lastMs), lastMs];
-    const times = acknowledged.map(({ beganMs, endedMs }) => endedMs - beganMs);
-    const timeAt = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
-    return defined({
-      acknowledged: acknowledgedIn(this.#history).length,
-      lost: this.#lost?.length,
-      missing: this.#lost && this.#missing.length - this.#lost.length,
-      stale: staleReads(this.#history, this.#lost).length,
-      longestOutage: ends.slice(1).reduce((most, endMs, at) => Math.max(most, endMs - ends[at]!), 0),
-      addMedian: timeAt(0.5),
-      addP95: timeAt(0.95),
-      addP99: timeAt(0.99),
-    } satisfies Record<WorkloadMetricName, number | undefined>);
-  }
-
-  /** A run that ended early has none. */
-  warnings(): readonly string[] {
-    return this.#warnings;
+    return { warnings: this.#final ? workloadWarnings(this.#final) : [] };
   }
 
   /** Each node ends its tries by itself. The run ends them earlier only if their results cannot matter. */
   #areAddsOver(nowMs: number): boolean {
-    const evidence = this.#evidence();
+    const { evidence } = this;
     const trying = unstopped(this.#history, evidence.running);
     if (trying.length === 0 || areAddsSettled(evidence)) return true;
     if (nowMs > this.#recoveredAtMs + this.#retryMs + DELIVERY_MS) throw gapIn(trying);
@@ -237,7 +169,7 @@ export class WorkloadRun implements RunCheck {
   }
 
   async #finishIfDue(nowMs: number): Promise<void> {
-    const evidence = this.#evidence();
+    const { evidence } = this;
     const incomplete = unstopped(this.#history, [...evidence.running, ...slotsOf(addsIn(this.#history))]);
     if (incomplete.length > 0) {
       if (nowMs < this.#finalSinceMs + DELIVERY_MS) return;
@@ -245,15 +177,12 @@ export class WorkloadRun implements RunCheck {
     }
     this.#completeSinceMs = Math.min(this.#completeSinceMs, nowMs);
     if (nowMs < this.#completeSinceMs + this.#plan.recoveryMs && !isSettled(evidence)) return;
-    const { lost, finals, unanswered } = finalReads(this.#history, evidence.running);
-    if (finals.length > 0 && unanswered.length === 0) this.#lost = lost;
-    this.#missing = missingAdds(this.#history, finals);
-    this.#outcomes = judgeWorkload(evidence);
-    this.#warnings = workloadWarnings(evidence);
+    this.#final = { ...evidence, status: 'complete' };
     await this.#enter('done');
   }
 
-  #evidence(): Evidence {
+  get evidence(): WorkloadEvidence {
+    if (this.#final !== undefined) return this.#final;
     const { view, audit, faults } = this.#monitor!;
     const absent = new Map<string, 'is down' | 'has left'>();
     for (const { slot, program } of view.nodes) if (program?.state === 'stopped') absent.set(slot, 'is down');
@@ -268,7 +197,8 @@ export class WorkloadRun implements RunCheck {
       running: own.filter((slot) => !absent.has(slot)),
       skipped: own.filter((slot) => absent.has(slot)),
       absent,
-      faults: faults.all,
+      faults: [...faults.all],
+      status: this.#hasGap ? 'has-gap' : 'open',
       hasSeparateClients: hasSeparateClients(this.#scenario),
     };
   }

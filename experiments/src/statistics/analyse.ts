@@ -3,27 +3,38 @@ import {
   isOwnMetric,
   labelsOf,
   measuredNames,
+  metricOfExpectation,
+  nameOfEntry,
+  type ParsedMetric,
+  parseMetric,
   type RunMetricName,
   type RunRecord,
+  recordedName,
   runMetricNames,
   type ScenarioPlan,
-  windowedName,
-  windowOf,
 } from '@skep/contract';
 import { defaultProgramMetrics, worstNodeMetrics } from '../plan/named-metrics.ts';
-import { instanceWarnings } from '../record/instances.ts';
-import { loadWarnings } from '../record/load.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, MIN_RUNS } from './bootstrap.ts';
 import { describeChanges } from './changes.ts';
 import { describeStudyFailure, failedMetricsOf } from './first-failure.ts';
 import { groupSentences } from './groups.ts';
+import { instanceWarnings, loadWarnings } from './load-warnings.ts';
 import { overviewOf } from './overview.ts';
 import type { StudyResults, VariantResults } from './results.ts';
 import { lengthWarning } from './run-lengths.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
-import { countedRuns, countRuns, gapsOf, lackOf, metricNamesOf, type RunCounts, valuesOf } from './values.ts';
+import {
+  countedRuns,
+  countRuns,
+  gapsOf,
+  isObserved,
+  lackOf,
+  metricNamesOf,
+  type RunCounts,
+  valuesOf,
+} from './values.ts';
 
 const ADVISED_RUNS = 10;
 
@@ -43,7 +54,7 @@ export function analyse(results: StudyResults): StudySummary {
   const measured = measuredMetrics(variants);
   const failed = results.variants.flatMap(countedRuns).flatMap(failedMetricsOf);
   const chosen = chooseMetrics(
-    measure.length > 0 ? measure : defaultMetrics(baseline.plan, failed),
+    measure.length > 0 ? measure : defaultKeyMetrics(baseline.plan, failed),
     measured,
   );
   const keyMetrics = overview ? chosen : withWorstNodes(chosen, baseline.plan, measured);
@@ -67,7 +78,7 @@ export function analyse(results: StudyResults): StudySummary {
       ...runWarnings(results.variants.flatMap(countedRuns)),
       ...unfinishedWarning(results),
       ...lossWarning(results),
-      ...lengthWarning(results, [...keyMetrics, ...(baseline.plan.expect.variants ?? []).map(windowedName)]),
+      ...lengthWarning(results, [...keyMetrics, ...(baseline.plan.expect.variants ?? []).map(nameOfEntry)]),
       ...unrecordedWarnings(results, measure),
       ...(runs.planned > 1 ? fewRunsWarning(variants, keyMetrics) : []),
     ],
@@ -105,18 +116,18 @@ function summariseMetrics(variant: VariantResults, baseline: VariantResults): Va
 }
 
 /** The key metrics of a scenario without `measure`. Those that `failed` come first. */
-function defaultMetrics(plan: ScenarioPlan, failed: readonly string[]): string[] {
+function defaultKeyMetrics(plan: ScenarioPlan, failed: readonly string[]): string[] {
   const { expect } = plan;
   return [
     ...failed,
-    ...(expect.variants ?? []).map(windowedName),
+    ...(expect.variants ?? []).map(nameOfEntry),
     ...defaultProgramMetrics(plan),
     'downloadMedian',
     'downloadLast',
     ...(expect.healed ? ['healingTime'] : []),
     ...(expect.lastFinisher ? ['lastOverBound'] : []),
     ...(expect.metrics ?? []).map((each) =>
-      each.fromMs === 'lastFault' ? 'recoveryTime' : (windowOf(each) ?? each.metric),
+      each.fromMs === 'lastFault' ? 'recoveryTime' : recordedName(metricOfExpectation(each)),
     ),
   ];
 }
@@ -124,7 +135,7 @@ function defaultMetrics(plan: ScenarioPlan, failed: readonly string[]): string[]
 function chooseMetrics(wanted: readonly string[], measured: readonly RunMetricName[]): RunMetricName[] {
   const chosen = [...new Set(wanted)].flatMap((name) => measured.filter((other) => other === name));
   if (chosen.length > 0) return chosen;
-  const recorded = measured.filter(isOwnMetric).slice(0, 3);
+  const recorded = measured.filter((name) => isWholeRunOfGroup(parseMetric(name))).slice(0, 3);
   return [...recorded, ...measured.filter((name) => name === 'healingTime')];
 }
 
@@ -206,15 +217,16 @@ function unrecordedWarnings({ variants }: StudyResults, wanted: readonly string[
   const runs = variants.flatMap(countedRuns);
   if (runs.length === 0) return [];
   return wanted
-    .filter((name) => isOwnMetric(name) && !runs.some(({ metrics }) => name in metrics))
-    .map((name) => {
-      const [group, own] = name.split('.');
-      const isObserved = runs.some(({ distributions = {} }) => `${group}.${own}` in distributions);
-      return isObserved
-        ? `${name} has no value, because ${own} is an observation. Use .mean, .count or a percentile such as .p50.`
-        : `No peer recorded ${name}. Check its name in measure.`;
-    });
+    .map(parseMetric)
+    .filter((metric) => isWholeRunOfGroup(metric) && !runs.some(({ metrics }) => metric.text in metrics))
+    .map((metric) =>
+      runs.some((run) => isObserved(run, metric))
+        ? `${metric.text} has no value, because ${metric.name} is an observation. Use .mean, .count or a percentile such as .p50.`
+        : `No peer recorded ${metric.text}. Check its name in measure.`,
+    );
 }
+
+const isWholeRunOfGroup = (metric: ParsedMetric) => isOwnMetric(metric) && metric.window === undefined;
 
 /** The doubts about these runs that do not change their verdicts. Single runs, studies and hunts show them. */
 export function runWarnings(runs: readonly RunRecord[]): string[] {

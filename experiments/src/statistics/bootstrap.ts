@@ -3,6 +3,7 @@
  * `Infinity` stands for a time that had not ended when its run did. See docs/explanation/statistics.md.
  */
 import { RandomStream } from '@skep/host';
+import { interpolate, quantile } from '../basics/quantiles.ts';
 import { normalTail, studentT975 } from './distributions.ts';
 
 /** With fewer runs, even the range of all runs misses the true median at least one time in eight. */
@@ -38,17 +39,6 @@ export function ratio(values: readonly number[], baseline: readonly number[]): E
 /** Whether a difference is clear: it has an interval, and zero is outside it. */
 export function excludesZero({ interval }: Estimate): boolean {
   return interval !== undefined && (interval[0] > 0 || interval[1] < 0);
-}
-
-/** The quantile that R and NumPy compute by default (Hyndman and Fan's type 7). `share` is from 0 to 1. */
-export function quantile(values: readonly number[], share: number): number {
-  const sorted = Float64Array.from(values).sort();
-  const rank = share * (sorted.length - 1);
-  return interpolate(sorted[Math.floor(rank)]!, sorted[Math.ceil(rank)]!, rank % 1);
-}
-
-function interpolate(low: number, high: number, weight: number): number {
-  return low === high ? low : low + (high - low) * weight;
 }
 
 function contrast(
@@ -112,9 +102,4 @@ function drawRanks(count: number, rank: number, stream: string): Ranks {
   if (drawn.size >= MAX_DRAWN) drawn.clear();
   drawn.set(key, ranks);
   return ranks;
-}
-
-/** Undefined if there are no values. */
-export function mean(values: readonly number[]): number | undefined {
-  return values.length === 0 ? undefined : values.reduce((sum, value) => sum + value, 0) / values.length;
 }

@@ -3,17 +3,19 @@ import {
   formatMetric,
   isOwnMetric,
   metricNamed,
+  parseMetric,
   type RunMetricName,
+  recordedName,
   runMetricNames,
-  splitWindow,
   type Verdict,
 } from '@skep/contract';
-import { defaultProgramMetrics, namedMetrics } from '../plan/named-metrics.ts';
-import { type Estimate, MIN_RUNS, quantile } from './bootstrap.ts';
+import { quantile } from '../basics/quantiles.ts';
+import { defaultProgramMetrics, isHealingMetric, namedMetrics } from '../plan/named-metrics.ts';
+import { type Estimate, MIN_RUNS } from './bootstrap.ts';
 import { formatValue } from './format.ts';
 import { pOfExceptions, shiftBetween } from './rank-test.ts';
 import type { StudyResults, VariantResults } from './results.ts';
-import { countedRuns, gapsOf, isHealingMetric, lackOf, valuesOf } from './values.ts';
+import { countedRuns, gapsOf, lackOf, valuesOf } from './values.ts';
 
 /** The accepted chance that a comparison of equal systems reports any metric of a variant as changed. */
 const FALSE_ALARMS = 0.05;
@@ -93,11 +95,13 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
   gaps.push(...powerGaps(changes));
   const recorded = before.variants
     .flatMap(({ plan }) => namedMetrics(plan))
-    .find((name) => isOwnMetric(splitWindow(name).metric));
+    .filter(isOwnMetric)
+    .map(recordedName)
+    .at(0);
   if (
     recorded !== undefined &&
     options.metrics === undefined &&
-    changes.every(({ metric }) => isHealingMetric(metric))
+    changes.every(({ metric }) => isHealingMetric(parseMetric(metric)))
   )
     gaps.push(
       `Skep cannot know whether a lower ${recorded} is better. Add --metric ${recorded}:lower or :higher.`,
@@ -118,7 +122,10 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
 /** The metrics that either scenario names or shows by default. If there are none, the main results of a swarm. */
 function metricsOf({ before, after }: Pair): RunMetricName[] {
   const named = [before.plan, after.plan]
-    .flatMap((plan) => [...namedMetrics(plan), ...(plan.measure ? [] : defaultProgramMetrics(plan))])
+    .flatMap((plan) => [
+      ...namedMetrics(plan).map(recordedName),
+      ...(plan.measure ? [] : defaultProgramMetrics(plan)),
+    ])
     .filter((name) => metricNamed(name).better !== 'neither');
   return named.length > 0 ? named : ['downloadMedian', 'downloadLast', 'healingTime'];
 }

@@ -1,16 +1,16 @@
 /** Compares the groups within one swarm. */
-import { groupFigure, parseGroupMetric, type RunMetricName } from '@skep/contract';
+import { groupFigure, type RunMetricName, splitGroup } from '@skep/contract';
 import { formatValue } from './format.ts';
 import type { VariantSummary } from './summary.ts';
 
 function groupMetricsOf({ metrics }: VariantSummary) {
   return (Object.keys(metrics) as RunMetricName[]).flatMap((metric) => {
-    const parts = parseGroupMetric(metric);
+    const parts = splitGroup(metric);
     return parts ? { ...parts, metric } : [];
   });
 }
 
-/** The groups that a study compares, and their figures (see `parseGroupMetric`). Empty if it would add nothing. */
+/** The groups that a study compares, and their figures (see `splitGroup`). Empty if it would add nothing. */
 export function comparedGroups(variants: readonly VariantSummary[]): { groups: string[]; figures: string[] } {
   const all = variants.flatMap(groupMetricsOf);
   const groups = [...new Set(all.map(({ group }) => group))];

@@ -1,6 +1,7 @@
 import {
   BUNDLE_FORMAT,
   isOwnMetric,
+  parseMetric,
   type RunEvent,
   type RunRecord,
   type RunSample,
@@ -55,7 +56,8 @@ export function resultsOfStudy(
     variants: variants.map(({ scenario: _, ...variant }) => {
       const own = byVariant.get(variant.name) ?? [];
       const recorded = own.filter(
-        ({ record }) => record.logs || Object.keys(record.metrics).some(isOwnMetric),
+        ({ record }) =>
+          record.logs || Object.keys(record.metrics).some((name) => isOwnMetric(parseMetric(name))),
       );
       const firstThat = (verdict: string) => recorded.find(({ record }) => record.verdict === verdict);
       const first = firstThat('failed') ?? firstThat('passed') ?? recorded[0];

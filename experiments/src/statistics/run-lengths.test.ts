@@ -1,4 +1,4 @@
-import { type MeasureEntry, windowedName } from '@skep/contract';
+import { type MeasureEntry, nameOfEntry } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { madeUpRun, madeUpStudy, programFields } from '../testing/made-up-results.ts';
 import { analyse } from './analyse.ts';
@@ -7,7 +7,7 @@ function warningsOf(entry: MeasureEntry, longMs: number, fields = {}): string {
   const run = (durationMs: number) =>
     madeUpRun(1, {
       durationMs,
-      metrics: { [windowedName(entry)]: 1 },
+      metrics: { [nameOfEntry(entry)]: 1 },
       distributions: { 'app.tookMs': { count: 1, percentiles: Array(101).fill(1) } },
     });
   const study = madeUpStudy({ calm: [run(12_000)], lossy: [run(longMs)] }, { ...programFields, ...fields });

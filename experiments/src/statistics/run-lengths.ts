@@ -5,12 +5,11 @@
 import {
   isOwnMetric,
   isTrafficMetric,
-  parseOwnMetric,
+  parseMetric,
   type RunMetricName,
   type RunRecord,
-  splitWindow,
 } from '@skep/contract';
-import { quantile } from './bootstrap.ts';
+import { quantile } from '../basics/quantiles.ts';
 import { formatName, formatValue } from './format.ts';
 import type { StudyResults } from './results.ts';
 import { countedRuns, isObserved } from './values.ts';
@@ -39,8 +38,9 @@ export function lengthWarning({ variants }: StudyResults, metrics: readonly RunM
 }
 
 function dependsOnLength(name: RunMetricName, runs: readonly RunRecord[]): boolean {
-  const { metric, window } = splitWindow(name);
-  if (!isOwnMetric(metric) || Number.isFinite(window?.untilMs)) return false;
-  const own = parseOwnMetric(metric).name;
-  return own === 'cpuMs' || isTrafficMetric(own) || runs.some((run) => isObserved(run, metric));
+  const metric = parseMetric(name);
+  if (!isOwnMetric(metric) || Number.isFinite(metric.window?.untilMs)) return false;
+  return (
+    metric.name === 'cpuMs' || isTrafficMetric(metric.name) || runs.some((run) => isObserved(run, metric))
+  );
 }

@@ -1,6 +1,7 @@
 import { RandomStream } from '@skep/host';
 import { describe, expect, test } from 'vitest';
-import { difference, type Estimate, estimate, quantile, ratio } from './bootstrap.ts';
+import { quantile } from '../basics/quantiles.ts';
+import { difference, type Estimate, estimate, ratio } from './bootstrap.ts';
 import { normalTail, studentT975 } from './distributions.ts';
 import { pOfExceptions, shiftBetween } from './rank-test.ts';
 

@@ -6,12 +6,13 @@ import {
   labelsOf,
   limitSchema,
   metricNamed,
+  nameOfEntry,
+  parseMetric,
   type RunRecord,
   type ScenarioPlan,
   type VariantExpectation,
-  windowedName,
 } from '@skep/contract';
-import { describeEnd, describeExpectation } from '../judge/conditions.ts';
+import { describeEnd, describeExpectation } from '../judge/criterion.ts';
 import { invariantOutcome } from '../judge/reasons.ts';
 import { MIN_RUNS, ratio } from './bootstrap.ts';
 import { formatEstimate, formatName } from './format.ts';
@@ -22,7 +23,7 @@ import { lackOf, valuesOf } from './values.ts';
 export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
   return (results.variants[0]!.plan.expect.variants ?? []).map((expected) => {
     const { of, times, atLeast, atMost } = expected;
-    const metric = windowedName(expected);
+    const metric = nameOfEntry(expected);
     const limits = Object.entries({ 'at least': atLeast, 'at most': atMost }).flatMap(([words, limit]) =>
       limit === undefined ? [] : `${words} ${limit}`,
     );
@@ -54,7 +55,7 @@ function judgeVariant(
   expected: VariantExpectation,
 ): Omit<ExpectationOutcome, 'expectation'> {
   const { of, times } = expected;
-  const metric = windowedName(expected);
+  const metric = nameOfEntry(expected);
   const [atLeast = 0, atMost = Infinity] = [expected.atLeast, expected.atMost].map((limit) =>
     limitSchema(expected).parse(limit),
   );
@@ -129,7 +130,7 @@ function titleOf(name: string, earlier: number, { expect }: ScenarioPlan): strin
   const { downloads, healed, lastFinisher } = expect;
   const condition = expect.metrics?.filter(({ metric }) => metric === name)[earlier];
   if (condition) {
-    const label = isOwnMetric(name) ? name : metricNamed(condition.metric).label;
+    const label = isOwnMetric(parseMetric(condition.metric)) ? name : metricNamed(condition.metric).label;
     return describeExpectation(condition, label) + describeEnd(condition);
   }
   if (earlier > 0) return `${name} (${earlier + 1})`;

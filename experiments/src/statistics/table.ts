@@ -1,18 +1,16 @@
 /** The table of a study: one row per run, and one column per parameter and metric. */
 import { studyFiles } from '@skep/contract';
+import type { CsvCell, CsvRow } from '../basics/csv.ts';
+import { describeLateActions } from '../evidence/late-actions.ts';
 import type { PlannedRun } from '../plan/plan.ts';
-import { describeLateActions } from '../run/timeline/action-log.ts';
 import type { FinishedRun } from './results.ts';
 import { countsInStudy, coverageOf, metricNamesOf, metricOf } from './values.ts';
-
-type Cell = string | number | boolean | null;
-export type Row = Readonly<Record<string, Cell>>;
 
 /**
  * All rows have the same columns. A missing value is `null`, and so is any metric of a run that does not count. An
  * unfinished time is `Infinity`, because pandas would skip an empty cell and make the variant look faster.
  */
-export function rowsOf(finished: readonly FinishedRun[]): Row[] {
+export function rowsOf(finished: readonly FinishedRun[]): CsvRow[] {
   const parametersOf = ({ variant }: PlannedRun) => ({ ...variant.steps, ...variant.values });
   const parameters = new Set(finished.flatMap(({ run }) => Object.keys(parametersOf(run))));
   const metrics = metricNamesOf(finished.map(({ record }) => record)).filter((name) =>
@@ -43,17 +41,7 @@ export function rowsOf(finished: readonly FinishedRun[]): Row[] {
   });
 }
 
-function cellOf(value: unknown): Cell {
+function cellOf(value: unknown): CsvCell {
   if (value === undefined || value === null) return null;
-  return typeof value === 'object' ? JSON.stringify(value) : (value as Cell);
-}
-
-/** Formats rows as CSV with a header line. Quotes follow RFC 4180. */
-export function toCsv(rows: readonly Row[]): string {
-  const field = (cell: Cell) => {
-    const text = String(cell ?? '');
-    return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-  };
-  const lines = [Object.keys(rows[0] ?? { run: null }), ...rows.map((row) => Object.values(row))];
-  return lines.map((cells) => `${cells.map(field).join(',')}\n`).join('');
+  return typeof value === 'object' ? JSON.stringify(value) : (value as CsvCell);
 }

@@ -1,16 +1,16 @@
 /** Reads metrics from runs, and says which runs the numbers leave out. */
 import {
-  isMessageMetric,
+  type Coverage,
   isOwnMetric,
-  type OwnMetric,
-  parseGroupMetric,
-  parseOwnMetric,
+  type ParsedMetric,
+  parseMetric,
   type RunMetricName,
   type RunRecord,
+  recordedName,
   runMetricNames,
-  splitWindow,
+  runMetrics,
 } from '@skep/contract';
-import { withoutExtreme } from '../plan/named-metrics.ts';
+import { ignoresMissing, isHealingMetric } from '../plan/named-metrics.ts';
 import type { StudyResults, VariantResults } from './results.ts';
 
 const hasOpenDownload = ({ downloads }: RunRecord) => downloads.some((file) => file.complete < file.leeches);
@@ -34,11 +34,12 @@ const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> 
 };
 
 function endedWithout(run: RunRecord, metric: RunMetricName): boolean {
-  const { group, figure } = parseGroupMetric(metric) ?? {};
-  if (figure === 'Download') return Boolean(run.groups?.find(({ name }) => name === group)?.downloads);
-  const plain = splitWindow(metric).metric;
+  const { source, group, name, window } = parseMetric(metric);
+  if (source === 'run' && name === 'Download')
+    return Boolean(run.groups?.find((each) => each.name === group)?.downloads);
   // The reach has a value whenever there is a message to measure.
-  if (isMessageMetric(plain)) return plain !== 'duplicates' && metric.replace(plain, 'reach') in run.metrics;
+  if (source === 'messages')
+    return name !== 'duplicates' && recordedName({ text: 'reach', window }) in run.metrics;
   return isUnfinished[metric]?.(run) === true;
 }
 
@@ -46,20 +47,15 @@ function endedWithout(run: RunRecord, metric: RunMetricName): boolean {
 export function metricNamesOf(runs: readonly RunRecord[]): RunMetricName[] {
   const ofGroups = runs.flatMap(({ groups = [], metrics, coverage }) => [
     ...groups.map(({ name }) => `${name}Download`),
-    ...Object.keys({ ...metrics, ...coverage }).filter(
-      (name) => parseGroupMetric(name) ?? splitWindow(name).window,
-    ),
+    ...Object.keys({ ...metrics, ...coverage }).filter((name) => !Object.hasOwn(runMetrics, name)),
   ]);
   return [...runMetricNames, ...new Set(ofGroups as RunMetricName[])];
 }
 
-export const isHealingMetric = (metric: RunMetricName): boolean =>
-  !parseGroupMetric(splitWindow(metric).metric) && /heal/i.test(metric);
-
 /** True if the run ended during a healing, because its scenario does not measure the healing. */
 function wasNotAwaited(run: RunRecord, metric: RunMetricName): boolean {
   const isOpen = run.metrics[metric] === undefined && endedWithout(run, metric);
-  return isOpen && isHealingMetric(metric) && !run.healing?.awaited;
+  return isOpen && isHealingMetric(parseMetric(metric)) && !run.healing?.awaited;
 }
 
 /** A run's metric: `Infinity` if the run reached its end without it, undefined if it was not measured. */
@@ -80,8 +76,7 @@ export function countsInStudy({ verdict, expectations }: RunRecord): boolean {
 }
 
 /** Whether the programs of a run have printed the metric as observations, and not as a current value. */
-export function isObserved({ distributions = {} }: RunRecord, metric: OwnMetric): boolean {
-  const { group, name } = parseOwnMetric(metric);
+export function isObserved({ distributions = {} }: RunRecord, { group, name }: ParsedMetric): boolean {
   return Object.hasOwn(distributions, `${group}.${name}`);
 }
 
@@ -97,31 +92,42 @@ export function valuesOf(variant: VariantResults, metric: RunMetricName): number
   return runs.flatMap((run) => metricOf(run, metric) ?? []);
 }
 
-/** "1 of 5 nodes had a value". Undefined if all nodes of the run had one. */
+/** Says which evidence a figure lacks, such as "1 of 5 nodes had a value". Undefined if it lacks none. */
 export function coverageOf({ coverage }: RunRecord, metric: string): string | undefined {
-  const counts = coverage?.[metric];
-  return counts && `${counts.withValue} of ${counts.nodes} nodes had a value`;
+  if (coverage?.[metric] === undefined) return undefined;
+  const { withValue, nodes, old = 0, gap } = coverage[metric];
+  const notes = [
+    withValue < nodes && `${withValue} of ${nodes} nodes had a value`,
+    old > 0 && `${old} of ${nodes} nodes had no current value`,
+    gap,
+  ];
+  return notes.filter(Boolean).join(', ');
 }
 
+/** The share of a figure's nodes that have a current value. It is 0 if the figure lacks some of its time. */
+const currentShare = ({ withValue, nodes, old = 0, gap }: Coverage) => (gap ? 0 : (withValue - old) / nodes);
+
 /**
- * Rule 5 of docs/reference/verdicts.md. `note` says which nodes and runs lack the metric of a program, a
- * strategy or a window. They may be the slowest ones, so the variant is comparable only if the scenario explains the lack.
+ * Rule 5 of docs/reference/verdicts.md. `note` says which nodes and runs lack the evidence for a figure. They may be the
+ * slowest ones, so the variant is comparable only if the scenario explains the lack.
  */
-export function lackOf(variant: VariantResults, metric: RunMetricName) {
-  const { metric: plain, window } = splitWindow(metric);
-  const runs = isOwnMetric(metric) || window ? countedRuns(variant) : [];
-  const gaps = runs.flatMap((run) => (run.coverage?.[metric] ? { run, ...run.coverage[metric] } : []));
-  const [worst] = gaps.sort((one, other) => one.withValue / one.nodes - other.withValue / other.nodes);
-  const isAlike = new Set(runs.map((run) => coverageOf(run, metric))).size === 1;
-  const measured = runs.filter((run) => metricOf(run, metric) !== undefined).length;
+export function lackOf(variant: VariantResults, name: RunMetricName) {
+  const metric = parseMetric(name);
+  const isOfMessages = metric.source === 'messages' && variant.plan.messages !== undefined;
+  const runs = isOwnMetric(metric) || isOfMessages ? countedRuns(variant) : [];
+  const gaps = runs.flatMap((run) => (run.coverage?.[name] ? { run, ...run.coverage[name] } : []));
+  const [worst] = gaps.sort((one, other) => currentShare(one) - currentShare(other));
+  const isAlike = new Set(runs.map((run) => coverageOf(run, name))).size === 1;
+  const measured = runs.filter((run) => metricOf(run, name) !== undefined).length;
   const notes = [
-    worst && `${coverageOf(worst.run, metric)}${isAlike ? '' : ' in the worst run'}`,
+    worst && `${coverageOf(worst.run, name)}${isAlike ? '' : ' in the worst run'}`,
     measured < runs.length && !(worst && isAlike) && `${measured} of ${runs.length} runs had a value`,
   ];
-  const names = [plain, withoutExtreme(plain)];
-  const isExplained =
-    variant.plan.expect.metrics?.some((each) => names.includes(each.metric) && each.missing === 'ignore') ||
-    gaps.every(({ withValue, nodes, skipped = 0 }) => withValue + skipped === nodes);
+  const ignoresNodes = ignoresMissing(variant.plan, metric);
+  const isExplained = gaps.every(
+    ({ withValue, nodes, skipped = 0, old = 0, gap }) =>
+      gap === undefined && (ignoresNodes || (withValue + skipped === nodes && old === 0)),
+  );
   const note = notes.filter(Boolean).join(', ') || undefined;
   return { note, isComparable: measured === runs.length && isExplained };
 }

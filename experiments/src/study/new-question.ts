@@ -3,24 +3,21 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   type BundleTable,
-  isMessageMetric,
-  isOwnMetric,
-  isUsageMetric,
   labelsOf,
   type MeasureEntry,
-  mayHaveWindow,
-  mayUseObservations,
-  type OwnMetric,
-  parseOwnMetric,
-  prefixOf,
+  metricOfEntry,
+  nameOfEntry,
+  type ParsedMetric,
   type RunRecord,
-  windowedName,
+  recordedName,
 } from '@skep/contract';
 import { parse } from 'csv-parse/sync';
 import { ResultsError } from '../bundle/files.ts';
-import { summaryOf } from '../evidence/readings.ts';
+import { savedSeries } from '../evidence/observations.ts';
+import type { FigureEvidence } from '../figures/figure.ts';
 import { messagesOfTables } from '../figures/messages.ts';
-import { computeMetric, type ProgramData, withComputedMetrics } from '../figures/program-metrics.ts';
+import { whyNoValue, withFigures } from '../figures/recorded.ts';
+import { ignoresMissing } from '../plan/named-metrics.ts';
 import type { StudyResults } from '../statistics/results.ts';
 import { countedRuns, isObserved, metricOf } from '../statistics/values.ts';
 import { readResults } from './study-folder.ts';
@@ -30,82 +27,37 @@ import { readResults } from './study-folder.ts';
  * Throws `ResultsError` with the reason if no run has a value for an entry.
  */
 export function readResultsFor(path: string, entries: readonly MeasureEntry[]): StudyResults {
-  const reasons = new Map<MeasureEntry, string>();
+  const metrics = entries.map(metricOfEntry);
+  const reasons = new Map<ParsedMetric, string | undefined>();
   const results = readResults(path, (saved, bundle) => {
-    const data = readProgramData(saved, bundle, entries);
-    let record = saved;
-    for (const entry of entries) {
-      if (metricOf(record, windowedName(entry)) !== undefined) continue;
-      const answer = addMetric(record, entry, data);
-      record = answer.record ?? record;
-      if (answer.reason !== undefined) reasons.set(entry, answer.reason);
-    }
+    const evidence = readEvidence(saved, bundle, metrics);
+    const isAbsent = (record: RunRecord) => (metric: ParsedMetric) =>
+      metricOf(record, recordedName(metric)) === undefined;
+    const record = withFigures(saved, metrics.filter(isAbsent(saved)), evidence);
+    for (const metric of metrics.filter(isAbsent(record))) reasons.set(metric, whyNoValue(metric, evidence));
     return record;
   });
   const runs = results.variants.flatMap(countedRuns);
-  for (const entry of entries) {
-    const name = windowedName(entry);
+  for (const metric of metrics) {
+    const name = recordedName(metric);
     if (runs.some((run) => metricOf(run, name) !== undefined)) continue;
-    const reason = runs.length === 0 ? 'no run has a result' : reasons.get(entry);
+    const reason = runs.length === 0 ? 'no run has a result' : reasons.get(metric);
     throw new ResultsError('no-data', `Skep cannot compute ${name} from these runs: ${reason}.`);
   }
   const variants = results.variants.map((variant) => {
     const labels = labelsOf(variant.plan);
-    const measure = entries.map((entry) => ({ ...entry, label: labels[windowedName(entry)] }));
+    const measure = entries.map((entry) => ({
+      ...entry,
+      label: labels[nameOfEntry(entry)],
+      missing: ignoresMissing(variant.plan, metricOfEntry(entry)) ? ('ignore' as const) : undefined,
+    }));
     return { ...variant, plan: { ...variant.plan, measure } };
   });
   return { ...results, variants };
 }
 
-/** `reason` says why the metric has no value. */
-function addMetric(
-  record: RunRecord,
-  entry: MeasureEntry,
-  data: ProgramData,
-): { record?: RunRecord; reason?: string } {
-  const { metric } = entry;
-  const name = windowedName(entry);
-  if (isMessageMetric(metric) || (mayUseObservations(metric) && isObserved(record, metric as OwnMetric)))
-    return {
-      record: withComputedMetrics(record, [name], data),
-      reason: computeMetric(name, data).gap?.reason,
-    };
-  if (!isOwnMetric(metric)) {
-    const reason =
-      name === metric ? 'they have not measured it' : 'only messages and observations have windows';
-    return { reason };
-  }
-  const { group, name: own } = parseOwnMetric(metric);
-  if (isObserved(record, metric))
-    return { reason: `${own} is an observation, so it takes .mean, .count or a percentile such as .p50` };
-  const readings = record.lastValues?.filter(({ slot }) => prefixOf(slot) === group) ?? [];
-  if (!readings.some(({ values }) => Object.hasOwn(values, own)))
-    return { reason: describeUnknown(record, own) };
-  const { value, ...counts } = summaryOf(metric, readings);
-  if (name !== metric || (value === undefined && mayHaveWindow(metric)))
-    return {
-      reason:
-        `${own} is a node's current value, and only observations have windows, percentiles and counts. ` +
-        'Print it with observe, or read its history from samples.ndjson',
-    };
-  if (value === undefined) return { reason: `no running node had a number for ${own} at the end` };
-  const coverage = { ...record.coverage, ...(counts.withValue < counts.nodes && { [metric]: counts }) };
-  return { record: { ...record, metrics: { ...record.metrics, [metric]: value }, coverage } };
-}
-
-function describeUnknown({ lastValues = [], distributions = {} }: RunRecord, name: string): string {
-  if (isUsageMetric(name)) return `Skep measures ${name} only if the scenario names it`;
-  const current = lastValues.flatMap(({ slot, values }) =>
-    Object.keys(values).map((each) => `${prefixOf(slot)}.${each}`),
-  );
-  const known = [...new Set([...Object.keys(distributions), ...current])];
-  return known.length === 0
-    ? 'no program has printed a value'
-    : `their programs have only ${known.join(', ')}`;
-}
-
-/** Reads only the tables that the entries need. */
-function readProgramData(record: RunRecord, bundle: string, entries: readonly MeasureEntry[]): ProgramData {
+/** The evidence of a saved run. It reads only the tables that these metrics need. */
+function readEvidence(record: RunRecord, bundle: string, metrics: readonly ParsedMetric[]): FigureEvidence {
   const read = (table: BundleTable, count: number) => {
     const path = join(bundle, table);
     const rows = existsSync(path) ? parseTable(path) : [];
@@ -114,25 +66,22 @@ function readProgramData(record: RunRecord, bundle: string, entries: readonly Me
       throw new ResultsError('damaged', `${path} is missing, or lacks some of its rows.`);
     return rows;
   };
-  const needs = (test: (metric: string) => boolean) => entries.some(({ metric }) => test(metric));
-  const messages = needs(isMessageMetric) ? record.messages : undefined;
-  const observations = needs(mayUseObservations) ? record.observations : undefined;
+  const { nodes = { endMs: 0, maxAgeMs: 0, histories: [] }, faults } = record;
+  const messages = metrics.some(({ source }) => source === 'messages') ? record.messages : undefined;
+  const all =
+    messages &&
+    messagesOfTables(read('messages.csv', messages.measured), read('deliveries.csv', messages.delivered));
+  const observations = metrics.some((metric) => isObserved(record, metric)) ? record.observations : undefined;
+  const rows = (observations && read('observations.csv', observations.rows))?.map(
+    ({ atMs, node = '', name = '', value }) => ({ atMs: Number(atMs), node, name, value: Number(value) }),
+  );
+  const series = observations ? savedSeries(observations, rows!) : [];
   return {
-    messages: messages && {
-      ...messages,
-      all: messagesOfTables(
-        read('messages.csv', messages.measured),
-        read('deliveries.csv', messages.delivered),
-      ),
-    },
-    observations: observations && {
-      ...observations,
-      rows: read('observations.csv', observations.rows).map(({ atMs, node = '', name = '', value }) => ({
-        atMs: Number(atMs),
-        node,
-        name,
-        value: Number(value),
-      })),
+    nodes: { ...nodes, faults },
+    messages: messages && { ...messages, all: () => all! },
+    observations: {
+      names: new Set(Object.keys(record.distributions ?? {})),
+      series: () => series,
     },
   };
 }

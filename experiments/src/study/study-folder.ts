@@ -5,6 +5,7 @@
 import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { bundleFiles, RunRecord, StudyManifest, studyFiles } from '@skep/contract';
+import { toCsv } from '../basics/csv.ts';
 import { BundleWriter, isSameBundle, placeBundle } from '../bundle/bundle-writer.ts';
 import {
   draftOf,
@@ -23,7 +24,7 @@ import { type PlannedRun, planOfManifest, type StudyPlan } from '../plan/plan.ts
 import { renderReport } from '../report/page.ts';
 import { analyse } from '../statistics/analyse.ts';
 import { type FinishedRun, resultsOfRun, resultsOfStudy, type StudyResults } from '../statistics/results.ts';
-import { rowsOf, toCsv } from '../statistics/table.ts';
+import { rowsOf } from '../statistics/table.ts';
 import { countsInStudy } from '../statistics/values.ts';
 
 /** Methods throw the system's error if the disk fails. */

@@ -178,6 +178,7 @@ class Machine implements Agent {
       reportIntervalMs: () => this.#link.reportIntervalMs,
       state: () => this.#state,
       emit: (event, stamp) => this.#emit(event, stamp),
+      roomForEvents: () => this.#outbox.room,
       reportNow: () => this.#link.reportNow(),
       checkReady: () => this.#serveIfReady(),
       onReplaced: () => this.#end('over', 'replaced by a newer generation'),

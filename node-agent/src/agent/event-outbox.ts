@@ -56,6 +56,11 @@ export class EventOutbox {
     return this.#waiting.length;
   }
 
+  /** The number of further events that fit. */
+  get room(): number {
+    return CAPACITY - this.#waiting.length;
+  }
+
   /** Number of events dropped because the outbox was full. */
   get dropped(): number {
     return this.#dropped;

@@ -80,6 +80,8 @@ export interface MachineContext extends MachineParts {
   readonly state: () => Report['state'];
   /** Logs an event and queues it for the next report. The default stamp is the current time. */
   readonly emit: (event: NodeEvent, stamp?: EventStamp) => void;
+  /** The number of further events that can wait for a report. Beyond it, the agent loses the oldest ones. */
+  readonly roomForEvents: () => number;
   /** Sends a report without waiting for the report interval. */
   readonly reportNow: () => void;
   /** Makes the agent check again whether all services are ready. */

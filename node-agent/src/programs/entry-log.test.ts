@@ -7,7 +7,10 @@ import { EntryLog } from './entry-log.ts';
 const NOW_MS = 1_800_000_000_000;
 
 /** The control API's clock is `aheadMs` ahead. A probe takes `thereMs` to reach it, and `backMs` to return. */
-function open(clock = 'shared', { aheadMs = 7_000, thereMs = 0, backMs = 0, hasMessages = true } = {}) {
+function open(
+  clock = 'shared',
+  { aheadMs = 7_000, thereMs = 0, backMs = 0, hasMessages = true, room = 1_000 } = {},
+) {
   let nowMs = -thereMs - backMs;
   const controlTime = async () => {
     nowMs += thereMs + backMs;
@@ -15,7 +18,8 @@ function open(clock = 'shared', { aheadMs = 7_000, thereMs = 0, backMs = 0, hasM
   };
   const events: { text: string; untilMs?: number; clockErrorMs: number }[] = [];
   const context = {
-    config: { entryLog: { clock, hasMessages } },
+    config: { entryLog: { clock, hasMessages, observationsPerSecond: 100 } },
+    roomForEvents: () => room,
     host: {
       clock: { now: () => 50 + nowMs, wallTime: () => NOW_MS + nowMs, setTimer: () => ({ cancel() {} }) },
     },
@@ -97,11 +101,18 @@ it('sends nothing for a program without messages and observations', () => {
 
 it('keeps each observation up to its limit, and counts the others', () => {
   const { log, entries } = open('shared', { hasMessages: false });
-  for (let at = 0; at < 2_500; at++) log.takeObservation('delayMs', at / 4, 10);
+  for (let at = 0; at < 2_500; at++) log.takeObservation('delayMs', at / 4);
   log.flushIfDue(10);
   expect(entries()).toHaveLength(2_001);
   expect(entries()[1]).toEqual({ kind: 'observed', name: 'delayMs', value: 0.25, atMs: NOW_MS });
   expect(entries().at(-1)).toEqual({ kind: 'dropped', name: 'delayMs', value: 500, atMs: NOW_MS });
+});
+
+it('counts observations instead of losing events while the control API is behind', () => {
+  const { log, entries } = open('shared', { hasMessages: false, room: 401 });
+  for (let at = 0; at < 100; at++) log.takeObservation('delayMs', 1);
+  log.flushIfDue(1);
+  expect(entries().at(-1)).toMatchObject({ kind: 'dropped', value: 80 });
 });
 
 it.each([

@@ -1,6 +1,6 @@
 /**
  * Collects the messages and the observations of a program, and sends them to the journal with their times.
- * experiments/src/messages and experiments/src/observations read them.
+ * The recorders in experiments/src/record read them.
  */
 import type { ProgramState } from '@skep/contract';
 import {
@@ -22,8 +22,12 @@ const flushInterval = { minMs: 900, maxMs: 8_000, msPerNode: 40 };
 /** A program's own time must be this close to ours. A time in another unit is far from it. */
 const MAX_AGE_MS = 3_600_000;
 const MAX_LEAD_MS = 1_000;
-/** Observations per second. More would fill the journal, and would load the computer that the run measures. */
-const observationLimit = { perNode: 100, perCluster: 5_000, burstSeconds: 20 };
+/** A node may use its share of observations for this time at once. */
+const BURST_SECONDS = 20;
+/** At least this many observations fit into one event. */
+const OBSERVATIONS_PER_EVENT = 20;
+/** Observations leave room for this many other events. A lost event would make the whole run inconclusive. */
+const RESERVED_EVENTS = 400;
 /** So many lines with a time this long before the last flush are a sign of a buffer. */
 const lateLines = { count: 5, byMs: 500 };
 
@@ -80,17 +84,18 @@ export class EntryLog {
     return undefined;
   }
 
-  /** Takes one observation. Above the limit, it only counts it. `nodes` is the size of the cluster. */
-  takeObservation(name: string, value: number, nodes: number): void {
-    const { clock } = this.#context.host;
+  /** Takes one observation. It only counts it above the node's limit, or while the control API is behind. */
+  takeObservation(name: string, value: number): void {
+    const { host, config, roomForEvents } = this.#context;
+    const { clock } = host;
     const atMs = clock.wallTime();
     if (this.#observations === undefined) {
-      const { perNode, perCluster, burstSeconds } = observationLimit;
-      const perSecond = Math.min(perNode, perCluster / nodes);
-      this.#observations = new TokenBucket({ perSecond, burst: perSecond * burstSeconds }, clock.now());
+      const perSecond = config.entryLog!.observationsPerSecond;
+      this.#observations = new TokenBucket({ perSecond, burst: perSecond * BURST_SECONDS }, clock.now());
       this.#followClock();
     }
-    if (this.#observations.trySpend(1, clock.now())) {
+    const hasRoom = this.#entries.length / OBSERVATIONS_PER_EVENT < roomForEvents() - RESERVED_EVENTS;
+    if (hasRoom && this.#observations.trySpend(1, clock.now())) {
       this.#entries.push({ kind: 'observed', atMs, value, name });
       return;
     }

@@ -675,10 +675,23 @@ class RunRecordExpectationRecovery(TypedDict):
     tookMs: NotRequired[float]
 
 
+class RunRecordNodesHistoryState(TypedDict):
+    state: Literal['starting', 'ready', 'silent', 'down', 'finished', 'left']
+    fromMs: float
+    untilMs: float
+
+
+class RunRecordNodesHistoryQuietTime(TypedDict):
+    fromMs: float
+    untilMs: float
+
+
 class RunRecordCoverage(TypedDict):
     withValue: int
     nodes: int
     skipped: NotRequired[int]
+    old: NotRequired[int]
+    gap: NotRequired[str]
 
 
 class RunRecordDistributions(TypedDict):
@@ -759,6 +772,7 @@ class RunRecordMessagesByRegionItem(TypedDict):
 class RunRecordMessages(TypedDict):
     withinMs: float
     endMs: float
+    isCutShort: NotRequired[Literal[True]]
     measured: int
     leftOut: RunRecordMessagesLeftOut
     expected: int
@@ -767,12 +781,6 @@ class RunRecordMessages(TypedDict):
     curve: list[RunRecordMessagesCurveItem]
     overTime: list[RunRecordMessagesOverTimeItem]
     byRegion: list[RunRecordMessagesByRegionItem]
-
-
-class RunRecordObservationsGap(TypedDict):
-    metric: str
-    fromMs: float
-    untilMs: float
 
 
 class RunRecordLoad(TypedDict):
@@ -1617,6 +1625,7 @@ class ReasonNoValue(TypedDict):
     slots: NotRequired[list[SlotName]]
     atMs: NotRequired[float]
     forMs: NotRequired[float]
+    isObserved: NotRequired[Literal[True]]
     otherMetrics: NotRequired[list[str]]
 
 
@@ -1717,10 +1726,20 @@ class RunRecordExpectationViolation(TypedDict):
     slot: NotRequired[SlotName]
 
 
-class RunRecordLastValue(TypedDict):
+class RunRecordNodesHistory(TypedDict):
     slot: SlotName
-    life: Literal['running', 'down', 'finished', 'left']
+    group: str
     values: dict[str, float | str]
+    printedAtMs: NotRequired[float]
+    metricsAtMs: NotRequired[float]
+    states: list[RunRecordNodesHistoryState]
+    quietTimes: list[RunRecordNodesHistoryQuietTime]
+
+
+class RunRecordNodes(TypedDict):
+    endMs: float
+    maxAgeMs: float
+    histories: list[RunRecordNodesHistory]
 
 
 class RunRecordDownloadFinishedItem(TypedDict):
@@ -1759,17 +1778,23 @@ class RunRecordFailedStart(TypedDict):
     crash: NotRequired[str]
 
 
-class RunRecordObservationsUptime(TypedDict):
-    slot: SlotName
+class RunRecordObservationsGap(TypedDict):
+    node: SlotName
+    name: str
     fromMs: float
     untilMs: float
 
 
+class RunRecordObservationsHistogram(TypedDict):
+    node: SlotName
+    name: str
+    histogram: str
+
+
 class RunRecordObservations(TypedDict):
     rows: int
-    endMs: float
     gaps: list[RunRecordObservationsGap]
-    uptimes: list[RunRecordObservationsUptime]
+    histograms: list[RunRecordObservationsHistogram]
 
 
 class RunRecordRedeployment(TypedDict):
@@ -1956,7 +1981,7 @@ class RunRecord(TypedDict):
     durationMs: NotRequired[float]
     metrics: dict[str, float]
     labels: NotRequired[dict[str, str]]
-    lastValues: NotRequired[list[RunRecordLastValue]]
+    nodes: NotRequired[RunRecordNodes]
     coverage: NotRequired[dict[str, RunRecordCoverage]]
     distributions: NotRequired[dict[str, RunRecordDistributions]]
     assertions: NotRequired[list[RunRecordAssertion]]

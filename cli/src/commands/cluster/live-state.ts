@@ -4,9 +4,9 @@ import {
   type FaultView,
   faultWords,
   formatMetric,
-  groupFigure,
   type NodeView,
   ownMetricsOf,
+  unitOf,
 } from '@skep/contract';
 import { formatDuration, printable } from '../../basics/terminal/format.ts';
 
@@ -32,7 +32,7 @@ export function describeMetrics(node: NodeView): string {
   return Object.entries(ownMetricsOf(node) ?? {})
     .map(
       ([name, value]) =>
-        `${name} ${typeof value === 'string' ? printable(value) : formatMetric(value, groupFigure(`.${name}`).unit)}`,
+        `${name} ${typeof value === 'string' ? printable(value) : formatMetric(value, unitOf(name))}`,
     )
     .join(', ');
 }

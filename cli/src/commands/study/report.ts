@@ -1,6 +1,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isRunMetric, type MeasureEntry, splitWindow, studyFiles, windowedName } from '@skep/contract';
+import {
+  isRunMetric,
+  type MeasureEntry,
+  metricAdvice,
+  nameOfEntry,
+  parseMetric,
+  studyFiles,
+} from '@skep/contract';
 import { analyse, renderCharts, renderReport } from '@skep/experiments';
 import { readResults, readResultsFor } from '@skep/experiments/study';
 import { Command, InvalidArgumentError } from 'commander';
@@ -27,7 +34,7 @@ export function reportCommand(perform: Perform): Command {
     .option(
       '--measure <name>',
       "compute this metric from the saved runs, instead of the scenario's (repeatable)",
-      collected(parseMetric),
+      collected(metricArgument),
     )
     .option(
       '--from <time>',
@@ -50,7 +57,7 @@ export function reportCommand(perform: Perform): Command {
     .action((path: string, flags: ReportFlags) =>
       perform(flags, async ({ output }) => {
         const entries = entriesOf(flags);
-        const file = entries ? `report-${entries.map(windowedName).join('+')}.html` : studyFiles.report;
+        const file = entries ? `report-${entries.map(nameOfEntry).join('+')}.html` : studyFiles.report;
         const { out = join(path, file), figures: folder } = flags;
         const results = entries ? readResultsFor(path, entries) : readResults(path);
         const summary = analyse(results);
@@ -68,12 +75,9 @@ export function reportCommand(perform: Perform): Command {
     );
 }
 
-function parseMetric(text: string): MeasureEntry['metric'] {
-  if (splitWindow(text).window) throw new InvalidArgumentError('Give the window with --from and --until.');
-  if (!isRunMetric(text))
-    throw new InvalidArgumentError(
-      'Name a metric such as reach or app.delayMs.p95. Percentiles go from .p1 to .p99.',
-    );
+function metricArgument(text: string): MeasureEntry['metric'] {
+  if (!isRunMetric(text)) throw new InvalidArgumentError(metricAdvice(text, ['reach', 'downloadMedian']));
+  if (parseMetric(text).window) throw new InvalidArgumentError('Give the window with --from and --until.');
   return text as MeasureEntry['metric'];
 }
 

@@ -7,10 +7,10 @@ import {
   groupFigure,
   MERGED_LOG,
   metricNamed,
-  parseGroupMetric,
+  parseMetric,
   type RunMetricName,
   type RunRecord,
-  splitWindow,
+  splitGroup,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { coverageOf, describeChanges, describeFirstFailure, runWarnings } from '@skep/experiments';
@@ -110,7 +110,7 @@ function groupLines(record: RunRecord): string[] {
   const indent = ' '.repeat(16);
   const lines = groups.flatMap(({ name }) => {
     const figures = all.flatMap((metric) => {
-      const { group, figure } = parseGroupMetric(metric) ?? {};
+      const { group, figure } = splitGroup(metric) ?? {};
       if (group !== name || hidden.includes(metric)) return [];
       const { label, unit } = groupFigure(figure!);
       const value = { value: metrics[metric] ?? Number.NaN, note: coverageOf(record, metric) };
@@ -125,7 +125,7 @@ function groupLines(record: RunRecord): string[] {
 /** The metrics with a window or a label. */
 function measureLines(record: RunRecord): string[] {
   const { metrics, labels = {} } = record;
-  const names = Object.keys(metrics).filter((name) => splitWindow(name).window ?? labels[name]);
+  const names = Object.keys(metrics).filter((name) => parseMetric(name).window ?? labels[name]);
   return (names as RunMetricName[]).map((name) => {
     const { label, unit } = metricNamed(name, labels);
     const coverage = coverageOf(record, name);

@@ -3,9 +3,9 @@ import {
   describeWindow,
   groupFigure,
   metricNamed,
-  parseGroupMetric,
+  parseMetric,
   type RunMetricName,
-  splitWindow,
+  splitGroup,
 } from '@skep/contract';
 import { comparedGroups, formatSigned, overviewText, type StudySummary } from '@skep/experiments';
 import { formatWideTable, printable, wrapParts } from '../../basics/terminal/format.ts';
@@ -40,8 +40,8 @@ const withEvidence = (text: string) => text.split('\n').map((line, at) => (at ==
 
 /** A label hides the window of its metric, so these lines name it. */
 function windowLines({ keyMetrics, labels }: StudySummary): string[] {
-  const labelled = keyMetrics.filter((metric) => Object.hasOwn(labels, metric) && splitWindow(metric).window);
-  const byWindow = Map.groupBy(labelled, (metric) => describeWindow(splitWindow(metric).window!));
+  const labelled = keyMetrics.filter((metric) => Object.hasOwn(labels, metric) && parseMetric(metric).window);
+  const byWindow = Map.groupBy(labelled, (metric) => describeWindow(parseMetric(metric).window!));
   return [...byWindow].map(
     ([times, metrics]) => `Measured ${times}: ${metrics.map((each) => labels[each]).join('; ')}.`,
   );
@@ -52,11 +52,9 @@ const MAX_GROUP_COLUMNS = 4;
 /** A row for each group of each variant, and an empty line. The report has the figures that do not fit. */
 function groupTable({ variants, overview, keyMetrics }: StudySummary, notes: Footnotes): string[] {
   // Beside the figures of a window, those of the whole run would be easy to mistake for them.
-  const hasWindow = keyMetrics.some((metric) => splitWindow(metric).window);
+  const hasWindow = keyMetrics.some((metric) => parseMetric(metric).window);
   const { groups, figures: all } = comparedGroups(overview || hasWindow ? [] : variants);
-  const wanted = all.filter((figure) =>
-    keyMetrics.some((metric) => parseGroupMetric(metric)?.figure === figure),
-  );
+  const wanted = all.filter((figure) => keyMetrics.some((metric) => splitGroup(metric)?.figure === figure));
   const others = all.filter(
     (figure) => !wanted.includes(`${figure}.max`) && !wanted.includes(`${figure}.min`),
   );

@@ -1,6 +1,6 @@
 /**
  * The checks of a workload, as pure functions of its history. The history describes a set that only grows, and each
- * value is added once. So no check needs a search. findings.ts puts their results into words.
+ * value is added once. So no check needs a search. judge/workload/ puts their results into words.
  */
 import { type AddEntry, fromRanges, type HistoryEntry, type ReadEntry } from '@skep/contract/study/history';
 

@@ -1,11 +1,11 @@
 /** The input of a workload's checks, and the facts about its nodes that several of them need. */
 import type { WorkloadPlan } from '@skep/contract';
-import { quantile } from '../../statistics/bootstrap.ts';
+import { quantile } from '../../basics/quantiles.ts';
 import type { LoggedFault } from '../fault-log.ts';
 import { type Add, acknowledgedIn, addsIn, type History } from './checks.ts';
 
 /** A history, and the facts of the run that the checks need besides it. */
-export interface Evidence {
+export interface WorkloadEvidence {
   readonly plan: WorkloadPlan;
   readonly history: History;
   /** The nodes of the workload before the timeline. */
@@ -19,12 +19,14 @@ export interface Evidence {
   /** The end of the recovery. It is Infinity until then. */
   readonly recoveredAtMs: number;
   readonly hasSeparateClients: boolean;
+  /** `complete` once the final reads are over. Reads are stored as differences, so a history with a gap proves nothing. */
+  readonly status: 'open' | 'complete' | 'has-gap';
 }
 
 export const slotsOf = (entries: History): Set<string> => new Set(entries.map(({ slot }) => slot));
 
 /** The adds that began after the recovery. */
-export function finalAdds({ history, recoveredAtMs }: Evidence): Add[] {
+export function finalAdds({ history, recoveredAtMs }: WorkloadEvidence): Add[] {
   return addsIn(history).filter(({ beganMs, clockErrorMs }) => beganMs + clockErrorMs >= recoveredAtMs);
 }
 
@@ -32,7 +34,7 @@ export function finalAdds({ history, recoveredAtMs }: Evidence): Add[] {
  * The running nodes that must acknowledge an add after the recovery. If one node refused before the timeline, the
  * store has replicas. Any node may then have become a replica, so none must.
  */
-export function requiredWriters({ history, initial, running }: Evidence): string[] {
+export function requiredWriters({ history, initial, running }: WorkloadEvidence): string[] {
   const writers = slotsOf(acknowledgedIn(history).filter(({ endedMs }) => endedMs <= 0));
   const haveAllWritten = initial.length > 1 && initial.every((slot) => writers.has(slot));
   return haveAllWritten ? initial.filter((slot) => running.includes(slot)) : [];

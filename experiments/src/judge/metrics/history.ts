@@ -1,27 +1,25 @@
 /**
- * The history of each node for one expectation. A long run has too many samples to keep, so `add` notes only what
- * judge.ts will ask about.
+ * The samples of one expectation's metric. A long run has too many samples to keep, so `sample` notes only what
+ * samples.ts will ask about.
  */
-import { isOwnMetric, type MetricExpectation, runsProgram } from '@skep/contract';
+import { type MetricExpectation, runsProgram } from '@skep/contract';
 import {
-  type Change,
-  combine,
-  countedIn,
   isPresent,
-  isText,
-  partsOf,
+  type NodeEvidence,
   type Reading,
   type Sample,
-  valueIn,
-  valuesIn,
-} from '../../evidence/readings.ts';
-import { Expiry, maxAgeMs } from '../../figures/expiry.ts';
-import { isMet } from '../conditions.ts';
-import { failure, findBreach, findSilence, judgeMoment } from '../moment.ts';
+  type ValueChange,
+} from '../../evidence/nodes.ts';
+import { isText, valueIn, valuesIn } from '../../figures/current-values.ts';
+import { figureOf, sampledFigure } from '../../figures/figure.ts';
+import { faultEndBefore, lastPrintMs } from '../../figures/old-values.ts';
+import { type Criterion, criterionOf, isMet } from '../criterion.ts';
 import { doubt, type Judgement } from '../reasons.ts';
+import { failure, findBreach, judgeFigure } from '../rules.ts';
 import { countsFlags, fitsFlag, seesEveryValue } from './crossings.ts';
+import { Growth } from './growth.ts';
 
-interface NodeHistory {
+interface NodeSamples {
   /** Its start, its life and its side of the bounds at the latest sample. */
   state?: string;
   /** Its newest report up to the end of the window. The first sample after the window can still bring it. */
@@ -32,16 +30,16 @@ interface NodeHistory {
   lackingSinceMs?: number | undefined;
 }
 
-export class History {
-  readonly plan: MetricExpectation;
+export class MetricHistory {
+  readonly expectation: MetricExpectation;
+  /** With `grows`, its metric is the one that growth.ts derives. */
+  readonly criterion: Criterion;
   /** The time window. It has no end if it lasts as long as the run, as that of a recovery does. */
   readonly fromMs: number;
   readonly untilMs: number;
-  readonly nodes = new Map<string, NodeHistory>();
-  readonly expiry: Expiry;
-  faults: Sample['faults'] = [];
+  readonly nodes = new Map<string, NodeSamples>();
   /** The changes of all nodes, in order of time. */
-  readonly changes: Change[] = [];
+  readonly changes: ValueChange[] = [];
   /** All running nodes have reported since this time, so no earlier crossing is still on its way. */
   reportedUntilMs = -Infinity;
 
@@ -66,46 +64,59 @@ export class History {
   /** For `within`: the sample at which the metric last entered its bounds. Undefined while it is outside. */
   passingSinceMs: number | undefined;
 
-  /** Rule 2: how long a node may lack a value that it once had. */
-  readonly #maxGapMs: number;
+  readonly #growth: Growth | undefined;
   #crossingsRead = 0;
   /** The time of the first value, by slot and start. */
   readonly #firstValuesMs = new Map<string, number>();
 
-  constructor(plan: MetricExpectation, reportIntervalMs: number) {
-    const { fromMs = 0, withinMs, untilMs = Infinity } = plan;
-    this.plan = plan;
+  constructor(expectation: MetricExpectation) {
+    const { fromMs = 0, withinMs, untilMs = Infinity, grows } = expectation;
+    const criterion = criterionOf(expectation);
+    this.#growth = grows && new Growth(criterion);
+    this.expectation = expectation;
+    this.criterion = this.#growth?.criterion ?? criterion;
     this.fromMs = fromMs === 'lastFault' ? 0 : fromMs;
     this.untilMs = withinMs === undefined || fromMs === 'lastFault' ? untilMs : fromMs + withinMs;
-    // Skep's own metrics may lack a value for any time. For example, there is no progress before a file is added.
-    this.#maxGapMs = isOwnMetric(plan.metric) ? maxAgeMs(reportIntervalMs) : Infinity;
-    this.expiry = new Expiry(plan, reportIntervalMs);
   }
 
   /** Call this for each sample, also outside of the window. */
-  add({ atMs, readingsOf, crossings, faults }: Sample): void {
-    const { plan } = this;
-    const readings = readingsOf(plan);
-    this.faults = faults;
-    this.expiry.add(readings, faults);
-    this.#addCrossings(crossings, readings);
-    for (const reading of readings) this.#addReading(reading, atMs);
+  sample(taken: Sample): void {
+    const { criterion } = this;
+    const { metric } = criterion;
+    if (metric.source !== 'nodes' && metric.source !== 'cluster') return;
+    const sample = this.#growth?.derive(taken) ?? taken;
+    const { atMs, nodes } = sample;
+    const readings = sample.readingsOf(metric, criterion.of);
+    this.#addCrossings(sample.crossings, readings);
+    for (const reading of readings) this.#addReading(reading, sample);
     this.changes.sort((one, other) => one.atMs - other.atMs);
     const running = readings.filter(({ life }) => life === 'running');
     this.reportedUntilMs = Math.min(atMs, ...running.map((each) => each.atMs));
-    if (plan.withinMs !== undefined) {
-      this.now = judgeMoment(plan, readings, atMs);
+    if (criterion.withinMs !== undefined) {
+      this.now = judgeFigure(criterion, sampledFigure(metric, readings, atMs));
       this.passingSinceMs = this.now.outcome === 'passed' ? (this.passingSinceMs ?? atMs) : undefined;
     }
     if (atMs < this.fromMs || atMs > this.untilMs) return;
     this.last = { readings, atMs };
-    if (this.now.outcome === 'passed' && this.expiry.judge(readings, atMs) === undefined)
-      this.firstPass ??= { judgement: this.now, atMs };
+    if (this.now.outcome === 'passed' && this.firstPass === undefined) {
+      const judgement = judgeFigure(
+        criterion,
+        figureOf(metric, { nodes }, { moment: { atMs, nodes: readings } }),
+      );
+      if (judgement.outcome === 'passed') this.firstPass = { judgement, atMs };
+    }
     if (readings.some(({ isSilent }) => isSilent)) this.lastSilentMs = atMs;
-    if (valuesIn(plan.metric, readings).length > 0) this.samplesWithValue += 1;
-    if (plan.holds === undefined || plan.holds === 'atEnd') return;
-    for (const reading of readings) this.#checkGap(reading, atMs);
-    if (!seesEveryValue(plan, this.changes)) this.#checkValues(readings, atMs);
+    if (valuesIn(metric, readings).length > 0) this.samplesWithValue += 1;
+    if (criterion.holds === undefined || criterion.holds === 'atEnd') return;
+    // Skep's own metrics may lack a value for any time. For example, there is no progress before a file is added.
+    if (metric.source === 'nodes') for (const reading of readings) this.#checkGap(reading, sample);
+    if (!seesEveryValue(criterion, this.changes)) this.#checkValues(readings, atMs);
+  }
+
+  /** Whether the node's values are from before the last fault that ended in the window. */
+  predatesFault(reading: Reading, nodes: NodeEvidence, atMs = this.untilMs): boolean {
+    const { metric, missing, grows } = this.criterion;
+    return missing !== 'ignore' && !grows && lastPrintMs(metric, reading) < faultEndBefore(nodes, atMs);
   }
 
   /** Whether the node has had a value since its latest start. */
@@ -113,7 +124,7 @@ export class History {
     return (this.#firstValuesMs.get(`${slot} ${start}`) ?? Infinity) <= atMs;
   }
 
-  #addChange(change: Change): void {
+  #addChange(change: ValueChange): void {
     this.changes.push(change);
     if (change.value === undefined) return;
     const key = `${change.slot} ${change.start}`;
@@ -121,7 +132,7 @@ export class History {
   }
 
   #addCrossings(crossings: Sample['crossings'], readings: readonly Reading[]): void {
-    const { name } = partsOf(this.plan.metric);
+    const { name } = this.criterion.metric;
     const bySlot = new Map(readings.map((reading) => [reading.slot, reading]));
     for (const crossing of crossings.slice(this.#crossingsRead)) {
       const node = bySlot.get(crossing.slot);
@@ -131,48 +142,47 @@ export class History {
     this.#crossingsRead = crossings.length;
   }
 
-  #addReading(reading: Reading, nowMs: number): void {
-    const { plan, untilMs } = this;
+  #addReading(reading: Reading, { atMs: nowMs, nodes }: Sample): void {
+    const { criterion, untilMs } = this;
     const { slot, start, life, atMs, isSilent } = reading;
     const node = this.nodes.get(slot) ?? {};
     this.nodes.set(slot, node);
     // Samples show changes too. For example, a machine that dies cannot report that it has lost its value.
-    const value = isPresent(reading) ? valueIn(plan.metric, reading) : undefined;
-    const side = typeof value === 'number' ? isMet(plan, value) : typeof value;
+    const value = isPresent(reading) ? valueIn(criterion.metric, reading) : undefined;
+    const side = typeof value === 'number' ? isMet(criterion, value) : typeof value;
     const flag = fitsFlag(value) ? value : 'other';
-    const state = `${start} ${life} ${countsFlags(plan) ? flag : side}`;
+    const state = `${start} ${life} ${countsFlags(criterion) ? flag : side}`;
     if (state !== node.state) this.#addChange({ slot, start, value, atMs });
     node.state = state;
     // A node without a program cannot report that it is down, so its fault may have begun after the window.
     const isReported = atMs <= untilMs && !isSilent && (life !== 'down' || runsProgram(slot));
     if (nowMs <= untilMs || isReported) node.beforeEnd = reading;
-    const needsLater = node.afterEnd === undefined || this.expiry.predatesFault(node.afterEnd, untilMs);
+    const needsLater = node.afterEnd === undefined || this.predatesFault(node.afterEnd, nodes);
     if (atMs >= untilMs && needsLater) node.afterEnd = reading;
   }
 
   /** Rules 2 and 3: a node without a value is either skipped, or must get its value back soon. */
-  #checkGap(reading: Reading, atMs: number): void {
+  #checkGap(reading: Reading, { atMs, nodes: { maxAgeMs } }: Sample): void {
     const { slot, isSilent } = reading;
     const node = this.nodes.get(slot)!;
-    const hasValue = valueIn(this.plan.metric, reading) !== undefined;
-    const isSkipped = !isPresent(reading) || (!hasValue && this.plan.missing === 'ignore');
+    const hasValue = valueIn(this.criterion.metric, reading) !== undefined;
+    const isSkipped = !isPresent(reading) || (!hasValue && this.criterion.missing === 'ignore');
     if (isSkipped) this.skipped.add(slot);
     const isLacking = !hasValue && !isSkipped && !isSilent && this.hasHadValue(reading);
     node.lackingSinceMs = isLacking ? (node.lackingSinceMs ?? atMs) : undefined;
-    if (node.lackingSinceMs !== undefined && atMs - node.lackingSinceMs > this.#maxGapMs)
-      this.sampledFailure ??= failure({ kind: 'no-value', slots: [slot], forMs: this.#maxGapMs, atMs }, slot);
+    if (node.lackingSinceMs !== undefined && atMs - node.lackingSinceMs > maxAgeMs)
+      this.sampledFailure ??= failure({ kind: 'no-value', slots: [slot], forMs: maxAgeMs, atMs }, slot);
   }
 
   #checkValues(readings: readonly Reading[], atMs: number): void {
-    const { plan } = this;
-    const values = combine(plan.metric, valuesIn(plan.metric, countedIn(plan.metric, readings)));
+    const { criterion } = this;
+    const { values, silent } = sampledFigure(criterion.metric, readings, atMs);
     // An average allows single values outside of the bounds, but no texts.
-    const bounded = plan.holds === 'onAverage' ? values.filter(isText) : values;
-    const silence = findSilence(readings, atMs);
-    if (silence !== undefined) this.sampledSilence ??= silence;
-    else this.sampledFailure ??= findBreach(plan, bounded, atMs);
+    const bounded = criterion.holds === 'onAverage' ? values.filter(isText) : values;
+    if (silent.length > 0) this.sampledSilence ??= doubt('silent-nodes', { slots: [...silent], atMs });
+    else this.sampledFailure ??= findBreach(criterion, bounded, atMs);
     for (const { slot, value } of values) {
-      const key = partsOf(plan.metric).combination === undefined ? slot : undefined;
+      const key = criterion.metric.statistic === undefined ? slot : undefined;
       const { sum = 0, count = 0 } = this.totals.get(key) ?? {};
       this.totals.set(key, { sum: sum + Number(value), count: count + 1 });
     }

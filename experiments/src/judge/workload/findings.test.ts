@@ -3,12 +3,12 @@ import { failuresOf } from '@skep/contract/events/node-rows';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../../evidence/fault-log.ts';
 import { finalReads, missingAdds, staleReads } from '../../evidence/workload/checks.ts';
-import type { Evidence } from '../../evidence/workload/evidence.ts';
+import type { WorkloadEvidence } from '../../evidence/workload/evidence.ts';
 import { historyOf } from '../../testing/histories.ts';
-import { areAddsSettled, isSettled, judgeSoFar, judgeWorkload } from './findings.ts';
+import { areAddsSettled, isSettled, judgeHistory, judgeSoFar } from './findings.ts';
 import { workloadWarnings } from './warnings.ts';
 
-function evidenceOf(promises: string[], lines: string[], fields = {}): Evidence {
+function evidenceOf(promises: string[], lines: string[], fields = {}): WorkloadEvidence {
   return {
     plan: WorkloadPlan.parse({ nodes: 'store', add: 'add $SKEP_VALUE', read: 'read', promises, ...fields }),
     initial: ['store-1', 'store-2'],
@@ -19,12 +19,13 @@ function evidenceOf(promises: string[], lines: string[], fields = {}): Evidence 
     absent: new Map(),
     faults: [],
     hasSeparateClients: false,
+    status: 'complete',
   };
 }
 
 /** The problem of each check that has not passed. */
-function problemsOf(evidence: Evidence) {
-  const problems = judgeWorkload(evidence)
+function problemsOf(evidence: WorkloadEvidence) {
+  const problems = judgeHistory(evidence)
     .filter(({ outcome }) => outcome !== 'passed')
     .map(({ expectation, outcome, reason }) => [
       expectation,
@@ -92,8 +93,8 @@ it.each([
   ).toEqual(expected);
 });
 
-const detailOf = (evidence: Evidence, check: string) =>
-  judgeWorkload(evidence).find(({ expectation }) => expectation === check)!.detail;
+const detailOf = (evidence: WorkloadEvidence, check: string) =>
+  judgeHistory(evidence).find(({ expectation }) => expectation === check)!.detail;
 const bothAdd = ['1 -1 add 1', '2 -1 add 2'];
 const onlyFirstAdds = ['1 -1 add 1', '2 -1 add 2!'];
 
@@ -154,7 +155,7 @@ it('fails a value that nobody added, but only if all histories are complete', ()
 
 it('follows one missing value from its add to the final reads, and fails durable first', () => {
   const evidence = evidenceOf(['durable'], [...adds, ...stops, '1 9 read 1', '2 10 read 1 2']);
-  const failures = failuresOf(judgeWorkload(evidence), Infinity);
+  const failures = failuresOf(judgeHistory(evidence), Infinity);
   expect(failures.map(({ expectation }) => expectation)).toEqual(['durable', 'converges']);
   for (const { detail } of failures)
     expect(detail.split('\n').slice(1)).toEqual([

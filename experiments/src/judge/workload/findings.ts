@@ -8,6 +8,7 @@ import {
   type WorkloadPlan,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
+import { FAULT_DELAY_MS } from '../../evidence/nodes.ts';
 import {
   type Add,
   acknowledgedIn,
@@ -24,12 +25,13 @@ import {
   withOpenAdds,
 } from '../../evidence/workload/checks.ts';
 import {
-  type Evidence,
   finalAdds,
   requiredWriters,
   slotsOf,
   unstopped,
+  type WorkloadEvidence,
 } from '../../evidence/workload/evidence.ts';
+import type { Assessment, Judge } from '../judge.ts';
 
 /** A failure: its kind, one sentence, and the operations whose output the user should see. The last one gets the blame. */
 interface Problem {
@@ -46,11 +48,9 @@ interface Problem {
 
 type Finals = ReturnType<typeof finalReads>;
 /** A text is a pass. Undefined means that the check lacks a part of the history. */
-type Check = (evidence: Evidence, finals: Finals) => Problem | string | undefined;
+type Check = (evidence: WorkloadEvidence, finals: Finals) => Problem | string | undefined;
 
 const MAX_NAMED = 8;
-/** A fault takes effect within this time. */
-const FAULT_DELAY_MS = 2_000;
 
 function named(slots: Iterable<string>): string {
   const sorted = [...slots].sort();
@@ -72,7 +72,7 @@ function describeOperation(operation: Add | Read, withTime = true): string {
 }
 
 /** For example ", while it was cut off". It names only a fault that hit this node during the operation. */
-function during({ slot, beganMs, endedMs }: Add | Read, { faults }: Evidence): string {
+function during({ slot, beganMs, endedMs }: Add | Read, { faults }: WorkloadEvidence): string {
   const hit = faults.find(
     (each) =>
       stateDuring(each.fault) !== undefined &&
@@ -84,7 +84,7 @@ function during({ slot, beganMs, endedMs }: Add | Read, { faults }: Evidence): s
 }
 
 /** For example "store-1 acknowledged 7 values between 4.1 s and 5.3 s, while it was cut off". */
-function describeAdds(adds: readonly Add[], evidence: Evidence): string {
+function describeAdds(adds: readonly Add[], evidence: WorkloadEvidence): string {
   const [first, last] = [adds[0]!, adds.at(-1)!];
   const slots = [...new Set(adds.map(({ slot }) => slot))].sort();
   const [from, until] = [time(first.endedMs), time(last.endedMs)];
@@ -95,7 +95,7 @@ function describeAdds(adds: readonly Add[], evidence: Evidence): string {
 }
 
 /** Says which of the nodes behind these adds could no longer pass their values on. */
-function describeFates(adds: readonly Add[], { absent, faults }: Evidence): string {
+function describeFates(adds: readonly Add[], { absent, faults }: WorkloadEvidence): string {
   const fates = [...Map.groupBy(adds, ({ slot }) => slot)].flatMap(([slot, [first]]) => {
     const loss = faults.find(
       ({ atMs, fault }) =>
@@ -108,7 +108,7 @@ function describeFates(adds: readonly Add[], { absent, faults }: Evidence): stri
 }
 
 /** Names the first power cut that can have hit these adds. */
-function describePowerCut([first]: readonly Add[], { faults }: Evidence): string {
+function describePowerCut([first]: readonly Add[], { faults }: WorkloadEvidence): string {
   const cut = faults.find(({ fault, atMs }) => cutsPower(fault) && atMs + FAULT_DELAY_MS > first!.beganMs);
   if (cut === undefined) return '';
   const { nodes } = cut.fault;
@@ -132,7 +132,7 @@ function describePlaces(adds: readonly Add[], { finals, lost }: Pick<Finals, 'fi
 function describeCatchingUp(
   last: Read,
   wanted: ReadonlySet<string>,
-  { history }: Evidence,
+  { history }: WorkloadEvidence,
   stoppedAtMs: number,
 ): string {
   const first = replay(history).find(({ read }) => read.slot === last.slot && read.beganMs > stoppedAtMs)!;
@@ -148,7 +148,7 @@ const isEmptyRead = (operation: Add | Read | undefined, history: History) =>
  * A pipe has the exit code of its last command, so a failed read can look like an empty store. Skep does not set
  * `pipefail` itself, because `grep -q` would then make correct commands fail.
  */
-export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: Evidence): string[] {
+export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: WorkloadEvidence): string[] {
   const hasPipe = /(?<!\|)\|(?!\|)/.test(plan.read);
   if (!hasPipe || !isEmptyRead(blamed, history)) return [];
   return [
@@ -159,7 +159,7 @@ export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: Ev
 /** The lines below the sentence of a failure. They follow its value from the add to the reads. */
 function evidenceLines(
   { shown = [], value, isFinal }: Problem,
-  evidence: Evidence,
+  evidence: WorkloadEvidence,
   { finals }: Finals,
 ): string[] {
   const operations = shown.filter((each) => each !== undefined);
@@ -246,7 +246,7 @@ const converges: Check = (evidence, { finals, unanswered, stoppedAtMs }) => {
 };
 
 /** Whether every node has reported all its adds. */
-const hasAllAdds = ({ history, running, skipped }: Evidence) =>
+const hasAllAdds = ({ history, running, skipped }: WorkloadEvidence) =>
   unstopped(history, [...running, ...skipped]).length === 0;
 
 const integrity: Check = (evidence) => {
@@ -355,7 +355,7 @@ function checksOf({ promises }: WorkloadPlan): (keyof typeof checks)[] {
 }
 
 /** Whether each running node has got an answer to a final add, and more tries could not improve the verdict. */
-export function areAddsSettled(evidence: Evidence): boolean {
+export function areAddsSettled(evidence: WorkloadEvidence): boolean {
   const adds = finalAdds(evidence);
   const writers = slotsOf(acknowledgedIn(adds));
   const haveAllTried = slotsOf(adds).isSupersetOf(new Set(evidence.running));
@@ -363,7 +363,7 @@ export function areAddsSettled(evidence: Evidence): boolean {
 }
 
 /** Whether more final reads could not improve the verdict. */
-export function isSettled(evidence: Evidence): boolean {
+export function isSettled(evidence: WorkloadEvidence): boolean {
   const finals = finalReads(evidence.history, evidence.running);
   const awaited = checksOf(evidence.plan).includes('durable') ? [converges, durable] : [converges];
   return (
@@ -372,16 +372,16 @@ export function isSettled(evidence: Evidence): boolean {
 }
 
 /** The outcomes of all checks. The history must have an acknowledged add. */
-export function judgeWorkload(evidence: Evidence): ExpectationOutcome[] {
+export function judgeHistory(evidence: WorkloadEvidence): ExpectationOutcome[] {
   return judge(evidence, checks);
 }
 
 /** The same for a history that has not ended. The checks that need the final reads are not judged. */
-export function judgeSoFar(evidence: Evidence): ExpectationOutcome[] {
+export function judgeSoFar(evidence: WorkloadEvidence): ExpectationOutcome[] {
   return judge(evidence, { integrity, linearizable, ordered });
 }
 
-function judge(evidence: Evidence, usable: Partial<typeof checks>): ExpectationOutcome[] {
+function judge(evidence: WorkloadEvidence, usable: Partial<typeof checks>): ExpectationOutcome[] {
   const finals = finalReads(evidence.history, evidence.running);
   const skipped = evidence.skipped.map((slot) => `${slot}, which ${evidence.absent.get(slot)}`);
   return checksOf(evidence.plan).map((expectation) => {
@@ -441,3 +441,15 @@ export function startProblem(
   const first = describeOperation(acknowledged[0]!, false);
   return `${slot} read no value that all nodes have. ${advice}\nThe command is: ${read}\n${lastOf('read', slot)}\nThe first ${first}`;
 }
+
+/** The final reads tell lost values from stale reads, so even a broken promise lets the run go on. */
+export const judgeWorkload: Judge = ({ workload, ending }) => {
+  if (workload === undefined || ending === undefined) return [];
+  const detail = 'the run ended before the final reads: increase limit';
+  const unfinished: Assessment = { expectation: 'workload', outcome: 'not-judged', detail };
+  if (workload.status === 'has-gap') return [unfinished];
+  const outcomes = workload.status === 'complete' ? judgeHistory(workload) : judgeSoFar(workload);
+  const assessments = outcomes.map((each) => ({ ...each, isCertain: each.outcome === 'failed' }));
+  if (workload.status === 'complete' || ending === 'early') return assessments;
+  return [...assessments.filter(({ isCertain }) => isCertain), unfinished];
+};

@@ -1,6 +1,6 @@
 /** Observations of a workload that do not change its verdict, but that the user should know. */
 import { addsIn, findVanished } from '../../evidence/workload/checks.ts';
-import type { Evidence } from '../../evidence/workload/evidence.ts';
+import type { WorkloadEvidence } from '../../evidence/workload/evidence.ts';
 import { pipeAdvice, time } from './findings.ts';
 
 /** A node starts fewer adds while a store keeps them open. After this time, that is the store's doing. */
@@ -10,12 +10,12 @@ const MIN_SHARE_OF_RATE = 2 / 3;
 const MIN_INTERVALS = 30;
 
 /** Whole sentences. Call this when the history is complete. */
-export function workloadWarnings(evidence: Evidence): string[] {
+export function workloadWarnings(evidence: WorkloadEvidence): string[] {
   return [vanishedWarning(evidence), rateWarning(evidence)].filter((each) => each !== undefined);
 }
 
 /** Skep repeats the final reads until they are good, so one lucky read could hide a node that keeps losing values. */
-function vanishedWarning(evidence: Evidence): string | undefined {
+function vanishedWarning(evidence: WorkloadEvidence): string | undefined {
   const { history, running, plan, recoveredAtMs } = evidence;
   const found = findVanished(history, running, recoveredAtMs - plan.recoveryMs / 2);
   if (found === undefined) return undefined;
@@ -26,7 +26,7 @@ function vanishedWarning(evidence: Evidence): string | undefined {
   return [observed, ...pipeAdvice(read, evidence)].join(' ');
 }
 
-function rateWarning(evidence: Evidence): string | undefined {
+function rateWarning(evidence: WorkloadEvidence): string | undefined {
   const { plan, running, skipped } = evidence;
   const nodes = [...running, ...skipped];
   const intervalsMs = nodes.flatMap((slot) => undisturbedIntervals(slot, evidence));
@@ -40,7 +40,7 @@ function rateWarning(evidence: Evidence): string | undefined {
 }
 
 /** The times between a node's adds, except while a fault or a slow add could have held them up. */
-function undisturbedIntervals(slot: string, { history, faults, recoveredAtMs }: Evidence): number[] {
+function undisturbedIntervals(slot: string, { history, faults, recoveredAtMs }: WorkloadEvidence): number[] {
   const adds = addsIn(history)
     .filter((add) => add.slot === slot)
     .sort((one, other) => one.beganMs - other.beganMs);

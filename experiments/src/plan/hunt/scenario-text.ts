@@ -1,12 +1,5 @@
 /** Turns a scenario with `hunt` and some faults into a plain scenario. */
-import {
-  fileField,
-  hasOnlyPrograms,
-  hasPrograms,
-  isOwnMetric,
-  isRunMetric,
-  mayUseObservations,
-} from '@skep/contract';
+import { fileField, hasOnlyPrograms, hasPrograms, isOwnMetric, parseMetric } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import { type Document, isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
 import { allNodes, endOfTimeline, faultsIn, type HuntPlan, type Timed, type TimedFault } from './targets.ts';
@@ -60,10 +53,10 @@ function postponeMetrics(
   const waitsForPrograms = hasOnlyPrograms(cluster);
   for (const [index, { metric, holds, withinMs, fromMs }] of metrics.entries()) {
     const entry = document.getIn(['expect', 'metrics', index]);
-    const hasSamples = isOwnMetric(metric) || !isRunMetric(metric);
+    const parsed = parseMetric(metric);
+    const hasSamples = isOwnMetric(parsed) || parsed.source === 'cluster';
     if (!hasSamples || holds === 'always' || holds === 'never' || !isMap(entry)) continue;
-    const isObserved = mayUseObservations(metric) && !metric.endsWith('.mean');
-    if (withinMs !== undefined && hasFault && !isObserved && (waitsForPrograms || fromMs === 'lastFault')) {
+    if (withinMs !== undefined && hasFault && (waitsForPrograms || fromMs === 'lastFault')) {
       entry.set('from', 'lastFault');
       continue;
     }

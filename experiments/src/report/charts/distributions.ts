@@ -1,5 +1,5 @@
 import { metricNamed, type OwnMetric } from '@skep/contract';
-import { quantile } from '../../statistics/bootstrap.ts';
+import { quantile } from '../../basics/quantiles.ts';
 import type { StudyResults } from '../../statistics/results.ts';
 import { countedRuns, lackOf } from '../../statistics/values.ts';
 import type { Chart } from '../chart.ts';

@@ -1,4 +1,4 @@
-import { isMessageMetric } from '@skep/contract';
+import { tryParseMetric } from '@skep/contract';
 import type { StudyResults } from '../../statistics/results.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
 import type { Chart } from '../chart.ts';
@@ -30,7 +30,8 @@ const makers = [
 export function chartsOf(results: StudyResults, summary: StudySummary): Chart[] {
   // The curves of messages cover the whole run. They do not answer a question about a window or another metric.
   const [first = 'reach'] = summary.keyMetrics;
-  const leadsWithMetrics = results.variants[0]!.plan.messages !== undefined && !isMessageMetric(first);
+  const leadsWithMetrics =
+    results.variants[0]!.plan.messages !== undefined && tryParseMetric(first)?.source !== 'messages';
   const order = new Set(leadsWithMetrics ? [overviewCharts, metricCharts, ...makers] : makers);
   return [...order].flatMap((make) => make(results, summary));
 }

@@ -1,7 +1,8 @@
 /** Who got the messages, and when. */
 import { formatMetric, type MessageSummary, messageMetrics } from '@skep/contract';
 import { h } from 'preact';
-import { estimate, quantile } from '../../statistics/bootstrap.ts';
+import { quantile } from '../../basics/quantiles.ts';
+import { estimate } from '../../statistics/bootstrap.ts';
 import { formatValue } from '../../statistics/format.ts';
 import type { StudyResults, VariantResults } from '../../statistics/results.ts';
 import { countedRuns } from '../../statistics/values.ts';

@@ -2,12 +2,14 @@ import {
   boundSchemas,
   measuredNames,
   metricNamed,
+  metricOfExpectation,
+  parseMetric,
   type RunMetricName,
+  recordedName,
   type ScenarioPlan,
-  windowOf,
 } from '@skep/contract';
 import { h } from 'preact';
-import { withoutExtreme } from '../../plan/named-metrics.ts';
+import { expectedNames } from '../../plan/named-metrics.ts';
 import { formatSigned, formatValue } from '../../statistics/format.ts';
 import type { StudyResults, VariantResults } from '../../statistics/results.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
@@ -123,10 +125,10 @@ export function limitsOf({ expect }: ScenarioPlan, metric: RunMetricName): numbe
     healingTime: expect.healed?.withinMs,
     lastOverBound: expect.lastFinisher?.timesBound,
   };
-  const names = [metric, withoutExtreme(metric)];
+  const names = parseMetric(metric).window ? [metric] : expectedNames(parseMetric(metric));
   const bounds = (expect.metrics ?? [])
     .flatMap((entry) =>
-      names.includes(windowOf(entry) ?? entry.metric) ? [entry.atLeast, entry.atMost] : [],
+      names.includes(recordedName(metricOfExpectation(entry))) ? [entry.atLeast, entry.atMost] : [],
     )
     .map((bound) => boundSchemas[metricNamed(metric).unit].optional().parse(bound));
   return [builtIn[metric], ...bounds].filter((limit) => limit !== undefined);

@@ -1,6 +1,6 @@
 /** The metrics that programs and strategies record, over time. */
-import { groupFigure, isTrafficMetric, numbersIn, type RunSample } from '@skep/contract';
-import { quantile } from '../../statistics/bootstrap.ts';
+import { isTrafficMetric, numbersIn, type RunSample, unitOf } from '@skep/contract';
+import { quantile } from '../../basics/quantiles.ts';
 import type { StudyResults, VariantResults } from '../../statistics/results.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
 import { coverageOf } from '../../statistics/values.ts';
@@ -46,7 +46,7 @@ export function overTimeCharts({ variants, repeats }: StudyResults, { keyMetrics
     const all = examples.flatMap(({ traces }) => traces.get(metric) ?? []);
     const values = all.flatMap(({ stretches, band = stretches }) => band.flat().map(([, value]) => value));
     const isRate = isTrafficMetric(metric);
-    const levels = scaleOf([0, ...values], isRate ? 'bytesPerSecond' : groupFigure(`.${metric}`).unit);
+    const levels = scaleOf([0, ...values], isRate ? 'bytesPerSecond' : unitOf(metric));
     const slots = [...new Set(all.flatMap(({ slot }) => slot ?? []))];
     const groups = [...new Set(all.map(({ group }) => group))];
     const hasBand = all.some(({ band }) => band);

@@ -1,4 +1,4 @@
-import { metricNamed, windowedName } from '@skep/contract';
+import { metricNamed, nameOfEntry } from '@skep/contract';
 import type { StudyResults } from '../../statistics/results.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
 import { type Chart, estimateCell } from '../chart.ts';
@@ -25,7 +25,7 @@ export function overviewCharts(
     name,
     detail: label,
     cells: cells.map(({ variant, median }) => {
-      const own = judged.filter((entry) => entry.of === variant && windowedName(entry) === metric);
+      const own = judged.filter((entry) => entry.of === variant && nameOfEntry(entry) === metric);
       const [worst, mark = ''] =
         marks.find(([wanted]) => own.some(({ outcome }) => outcome === wanted)) ?? [];
       const cell = estimateCell(median, metricNamed(metric));

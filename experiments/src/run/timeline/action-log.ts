@@ -1,5 +1,5 @@
 /** Compares the planned time of each action with its real time. See "Late actions" in docs/reference/verdicts.md. */
-import { type ActionRecord, formatMetric, MAX_LATE_MS, type RunRecord } from '@skep/contract';
+import type { ActionRecord } from '@skep/contract';
 import type { FaultLog, LoggedFault } from '../../evidence/fault-log.ts';
 
 /** When an action is due. The actions of one sequence share `waits`, because each waits for the one before it. */
@@ -15,8 +15,6 @@ interface Entry extends Pick<ActionRecord, 'entry' | 'action' | 'plannedMs' | 'a
   readonly waitedMs: number;
   readonly fault: LoggedFault | undefined;
 }
-
-const NAMED_ACTIONS = 3;
 
 export class ActionLog {
   readonly #faults: FaultLog;
@@ -47,17 +45,4 @@ export class ActionLog {
       };
     });
   }
-}
-
-/** Names the latest actions of a run, if any were more than a second late. */
-export function describeLateActions({ actions = [] }: Pick<RunRecord, 'actions'>): string | undefined {
-  const late = actions
-    .filter(({ lateMs }) => lateMs > MAX_LATE_MS)
-    .sort((one, other) => other.lateMs - one.lateMs);
-  if (late.length === 0) return undefined;
-  const names = late.slice(0, NAMED_ACTIONS).map(({ entry, action, plannedMs, atMs }) => {
-    return `the ${action} of ${entry} came at ${formatMetric(atMs, 'ms')} instead of ${formatMetric(plannedMs, 'ms')}`;
-  });
-  if (late.length > NAMED_ACTIONS) names.push(`${late.length - NAMED_ACTIONS} more were over a second late`);
-  return names.join('; ');
 }

@@ -1,6 +1,6 @@
 import type { SelfTestResult } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { verdictOf } from '../../judge/expectations.ts';
+import { verdictOf } from '../../judge/verdict.ts';
 import { scriptOutcome } from './script.ts';
 
 function resultOf(outcome: SelfTestResult['outcome'], index: number): SelfTestResult {

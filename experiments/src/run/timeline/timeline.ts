@@ -1,6 +1,7 @@
 /** Performs a scenario's actions when they are due. It runs beside the sampling, so neither delays the other. */
 import {
   actionNames,
+  type Condition,
   countActions,
   type ExpectationOutcome,
   firstTimeMs,
@@ -10,11 +11,13 @@ import {
 } from '@skep/contract';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
-import type { Check } from '../../judge/checks.ts';
-import { describeCondition } from '../../judge/conditions.ts';
-import type { Observations } from '../../judge/expectations.ts';
+import { describeLateActions } from '../../evidence/late-actions.ts';
+import { criterionOf, describeCondition, isMet } from '../../judge/criterion.ts';
+import type { RunEvidence, TimelineEvidence } from '../../judge/judge.ts';
+import { holdsNow } from '../../judge/metrics/metrics.ts';
+import type { SampledCondition } from '../../record/sampled-metrics.ts';
 import type { RunParts } from './action-context.ts';
-import { ActionLog, describeLateActions, type Schedule } from './action-log.ts';
+import { ActionLog, type Schedule } from './action-log.ts';
 import { perform } from './actions.ts';
 
 /** One execution of an entry. */
@@ -26,8 +29,7 @@ interface Step {
   readonly path: string;
 }
 
-/** As a check, it has the outcomes of the scripts, and fails if an entry never happened. */
-export class Timeline implements Check {
+export class Timeline {
   readonly actions: ActionLog;
   readonly #parts: RunParts;
   readonly #clock: Clock;
@@ -51,12 +53,12 @@ export class Timeline implements Check {
   }
 
   /** Starts the entries whose condition holds in the latest sample. Throws the error of a failed action. */
-  advance(): void {
+  advance(evidence: RunEvidence): void {
     if (this.#errors.length > 0) throw this.#errors[0];
     const { monitor } = this.#parts;
     const nowMs = monitor.now();
     const due = [...this.#waiting].filter(
-      ({ entry: { when, atMs = 0 } }) => nowMs >= atMs && monitor.meets(when!),
+      ({ entry: { when, atMs = 0 } }) => nowMs >= atMs && this.#holds(when!, evidence),
     );
     for (const step of due) {
       this.#waiting.delete(step);
@@ -65,42 +67,26 @@ export class Timeline implements Check {
     this.#schedule(due.map((step) => ({ ...step, atMs: nowMs + (step.entry.afterMs ?? 0) })));
   }
 
-  endsRun(): boolean {
-    return this.#outcomes.some(({ outcome }) => outcome === 'failed');
-  }
-
-  isDecided({ timelineDone }: Observations): boolean {
-    return timelineDone;
-  }
-
-  /** The outcomes of the actions that have ended. */
-  outcomesSoFar(): ExpectationOutcome[] {
-    return [...this.#outcomes];
+  #holds(condition: Condition, evidence: RunEvidence): boolean {
+    const criterion = criterionOf(condition);
+    if (criterion.metric.source !== 'cluster') return holdsNow(criterion, evidence);
+    return isMet(criterion, this.#parts.monitor.measure(condition as SampledCondition));
   }
 
   get isDone(): boolean {
     return this.#tasks.size === 0 && this.#waiting.size === 0 && this.#errors.length === 0;
   }
 
-  /** The outcomes that actions added, and a failure for each part of the timeline that did not happen. */
-  outcomes(): ExpectationOutcome[] {
-    const missed = [...this.#waiting].map(
-      ({ entry }) => `the condition never held: ${describeCondition(entry.when!)}`,
-    );
-    if (this.#tasks.size > 0) missed.push('the run ended before all actions had finished: increase limit');
-    return [
-      ...this.#outcomes,
-      ...missed.map((detail) => ({ expectation: 'timeline', outcome: 'failed' as const, detail })),
-    ];
+  get evidence(): TimelineEvidence {
+    const awaited = [...this.#waiting].map(({ entry }) => entry.when!);
+    return { scripts: this.#outcomes, awaited, isBusy: this.#tasks.size > 0 };
   }
 
-  record(): Pick<RunRecord, 'actions'> {
-    return { actions: this.actions.records() };
-  }
-
-  warnings(): string[] {
-    const late = describeLateActions(this.record());
-    return late === undefined ? [] : [`Skep was late: ${late}.`];
+  /** Its fields of the run's record. */
+  record(): Partial<RunRecord> {
+    const actions = this.actions.records();
+    const late = describeLateActions({ actions });
+    return { actions, warnings: late === undefined ? [] : [`Skep was late: ${late}.`] };
   }
 
   /** Cancels the remaining steps and waits for the actions that are under way. */

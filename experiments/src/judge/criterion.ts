@@ -1,36 +1,37 @@
-/** Compares a value with the bounds in a scenario, and puts these bounds and their times into words. */
+/** An expectation for a metric, with its name and its bounds parsed. This file also puts it into words. */
 import {
   boundSchemas,
   choicesOf,
   formatTime,
-  judgesWholeRun,
   type MetricExpectation,
   metricNamed,
-  windowOf,
+  metricOfExpectation,
+  type ParsedMetric,
 } from '@skep/contract';
 
-type Bounds = { readonly atLeast?: number | undefined; readonly atMost?: number | undefined };
-
-/** Parsing takes much longer than a comparison, and each value of each node is compared. */
-const parsedBounds = new WeakMap<MetricExpectation, Bounds>();
-
-/** The bounds in the unit of the metric. */
-export function boundsOf(plan: MetricExpectation): Bounds {
-  if (!parsedBounds.has(plan)) {
-    const schema = boundSchemas[metricNamed(plan.metric).unit];
-    const parse = (bound: unknown) => (bound === undefined ? undefined : schema.parse(bound));
-    parsedBounds.set(plan, { atLeast: parse(plan.atLeast), atMost: parse(plan.atMost) });
-  }
-  return parsedBounds.get(plan)!;
+export interface Criterion extends Omit<MetricExpectation, 'metric' | 'atLeast' | 'atMost'> {
+  readonly metric: ParsedMetric;
+  /** The bounds in the unit of the metric. */
+  readonly atLeast?: number | undefined;
+  readonly atMost?: number | undefined;
 }
 
-/** True if `value` is inside the bounds. A missing value never meets a condition. */
-export function isMet(plan: MetricExpectation, value: number | undefined): boolean {
-  const { atLeast = -Infinity, atMost = Infinity } = boundsOf(plan);
+export function criterionOf(expectation: MetricExpectation): Criterion {
+  const schema = boundSchemas[metricNamed(expectation.metric).unit].optional();
+  const [atLeast, atMost] = [schema.parse(expectation.atLeast), schema.parse(expectation.atMost)];
+  return { ...expectation, metric: metricOfExpectation(expectation), atLeast, atMost };
+}
+
+/** True if `value` is inside the bounds. A missing value never meets a criterion. */
+export function isMet(
+  { atLeast = -Infinity, atMost = Infinity }: Criterion,
+  value: number | undefined,
+): boolean {
   return value !== undefined && value >= atLeast && value <= atMost;
 }
 
-export const mustAlwaysHold = ({ holds }: MetricExpectation) => holds === 'always' || holds === 'never';
+export const mustAlwaysHold = ({ holds }: Pick<Criterion, 'holds'>) =>
+  holds === 'always' || holds === 'never';
 
 /** For example, `progress of peer-2 at least 50%`. */
 export function describeCondition(
@@ -52,8 +53,11 @@ const phrases = { always: 'at all times', never: 'at no time', atEnd: 'at the en
 export function describeExpectation(plan: MetricExpectation, name?: string): string {
   const { withinMs, holds = 'atEnd', fromMs } = plan;
   const words = [describeCondition(plan, name)];
-  const coversWindow = fromMs !== undefined && windowOf(plan) !== undefined;
-  if (!judgesWholeRun(plan) && !coversWindow)
+  const { source, window } = metricOfExpectation(plan);
+  const isPlainValue =
+    source === 'nodes' &&
+    (plan.of ?? plan.grows ?? plan.holds ?? withinMs ?? fromMs ?? plan.untilMs) === undefined;
+  if (window === undefined && (source === 'cluster' || source === 'nodes') && !isPlainValue)
     words.push(withinMs === undefined ? phrases[holds] : `within ${formatTime(withinMs)}`);
   if (fromMs !== undefined)
     words.push(fromMs === 'lastFault' ? 'of the last fault’s end' : `from ${formatTime(fromMs)}`);

@@ -1,32 +1,51 @@
-/** Judges whether each message has achieved `reach`, once the swarm has had time to recover. It does no I/O. */
+/** Judges whether each message has achieved `reach`, once the swarm has had time to recover. */
 import { type ExpectationOutcome, formatMetric } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
+import { named } from '../basics/node-names.ts';
+import { countOfShare } from '../basics/quantiles.ts';
 import type { Message } from '../evidence/ledger.ts';
-import { countOfShare, missedBy } from '../figures/messages.ts';
-import { named } from './reasons.ts';
-
-/** A run goes on until it has judged this many messages, unless the senders finish first. */
-export const WANTED_MESSAGES = 10;
-
-export interface ReachEvidence {
-  readonly reach: number;
-  readonly withinMs: number;
-  /** The end of the warm-up or of the recovery. Infinity while the timeline or its faults last. */
-  readonly fromMs: number;
-  /** The measured messages that were sent from then on, in their order. */
-  readonly judged: readonly Message[];
-  /** True if every node that has sent a message has ended. */
-  readonly haveSendersFinished: boolean;
-  /** Why a pass would lack evidence, if it would. */
-  readonly doubt: string | undefined;
-  readonly lastReceivedMs: ReadonlyMap<string, number>;
-}
+import { type DeliveryEvidence, WANTED_MESSAGES } from '../evidence/ledger.ts';
+import { CUT_SHORT, isMeasured, missedBy } from '../figures/messages.ts';
+import type { Assessment, RunEvidence } from './judge.ts';
 
 const time = (ms: number) => formatMetric(ms, 'ms');
 
-/** The outcome at the end of the run. A failure with the problem `unreached` stays one, however the run would go on. */
-export function judgeReach(evidence: ReachEvidence): ExpectationOutcome {
-  const { reach, withinMs, fromMs, judged, haveSendersFinished, doubt } = evidence;
+/** Later messages show whether a node receives nothing any more, so a miss does not end the run. */
+export function judgeMessages({
+  plan,
+  messages,
+  ending,
+}: Pick<RunEvidence, 'plan' | 'messages' | 'ending'>): Assessment[] {
+  if (messages === undefined || ending === undefined) return [];
+  const { reach } = plan.messages!;
+  if (reach === undefined) return ending === 'complete' ? findNoData(messages) : [];
+  const outcome = judgeReach(reach, messages);
+  return [{ ...outcome, isCertain: messages.isTrusted && outcome.violation !== undefined }];
+}
+
+/** A scenario that only measures its messages cannot pass without any. */
+function findNoData({ all, lastReceivedMs }: DeliveryEvidence): Assessment[] {
+  const unjudged = (detail: string): Assessment => ({
+    expectation: 'messages',
+    outcome: 'not-judged',
+    detail,
+  });
+  if (all().length === 0) return [unjudged('no program printed a line such as {"sent": "ID"}')];
+  if (!all().some(isMeasured))
+    return [
+      unjudged('all messages were left out: send them after the file $SKEP_START appears, and increase for'),
+    ];
+  if (lastReceivedMs.size > 0) return [];
+  // A study keeps the figures of a run with this reason, because it may be its worst run.
+  const message =
+    'no program printed a line such as {"received": "ID"} for a message of another node, or none has flushed it';
+  return [{ ...unjudged(message), reason: { kind: 'messages', problem: 'none-received', message } }];
+}
+
+/** A failure with the problem `unreached` stays one, however the run would go on. */
+function judgeReach(reach: number, evidence: DeliveryEvidence): ExpectationOutcome {
+  const { withinMs, judgedFromMs: fromMs, haveSendersFinished, isCutShort } = evidence;
+  const judged = evidence.all().filter((message) => isMeasured(message) && message.sentMs >= fromMs);
   const since = fromMs > 0 && fromMs < Infinity ? ` sent after ${time(fromMs)}` : '';
   const messages = countOf(judged.length, 'message') + since;
   const goal = `${formatMetric(reach, 'share')} of the audience within ${time(withinMs)}`;
@@ -34,7 +53,7 @@ export function judgeReach(evidence: ReachEvidence): ExpectationOutcome {
     (each) => each.delays.size - missedBy(each).length < countOfShare(reach, each.delays.size),
   );
   if (failed.length > 0) {
-    const { slots, text } = blame(failed[0]!, evidence);
+    const { slots, text } = blame(failed[0]!, judged, evidence);
     const violation = { atMs: Math.round(failed[0]!.sentMs + withinMs), slot: slots[0]! };
     return {
       ...failure('unreached', `${text}. ${failed.length} of ${messages} did not reach ${goal}.`),
@@ -42,7 +61,7 @@ export function judgeReach(evidence: ReachEvidence): ExpectationOutcome {
     };
   }
   if (judged.length >= (haveSendersFinished ? 1 : WANTED_MESSAGES)) {
-    if (doubt !== undefined) return { expectation: 'messages', outcome: 'not-judged', detail: doubt };
+    if (isCutShort) return { expectation: 'messages', outcome: 'not-judged', detail: CUT_SHORT };
     const scope = since && ' (the check begins after the warm-up, the faults and their recovery)';
     return { expectation: 'messages', outcome: 'passed', detail: `${messages} each reached ${goal}${scope}` };
   }
@@ -68,7 +87,8 @@ function failure(problem: 'unreached' | 'too-few', message: string): Expectation
 /** Names the nodes that receive nothing any more. If there are none, it names those that missed this message. */
 function blame(
   message: Message,
-  { judged, lastReceivedMs }: ReachEvidence,
+  judged: readonly Message[],
+  { lastReceivedMs }: DeliveryEvidence,
 ): { slots: string[]; text: string } {
   const lastMsOf = (slot: string) => lastReceivedMs.get(slot) ?? -Infinity;
   const inOrder = (slots: Iterable<string>) =>

@@ -1,8 +1,15 @@
 /** Single cases of the judge. test/verdicts compares it with a model of the rules, on many histories. */
-import { ExpectationOutcome, type MetricExpectation } from '@skep/contract';
+import { ExpectationOutcome, type MetricExpectation, parseMetric } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { partsOf, type Reading, type Sample } from '../../evidence/readings.ts';
-import { expectationsOf, type Observations, outcomeOf } from '../expectations.ts';
+import type { Reading, Sample } from '../../evidence/nodes.ts';
+import { judgedMetric } from '../../testing/judged-metric.ts';
+
+const healing = { lastEndMs: 1_000, settleMs: 1_000 };
+
+function madeUpSample(atMs: number, readings: Reading[], crossings: Sample['crossings'] = []): Sample {
+  const nodes = { endMs: atMs, maxAgeMs: 5_000, histories: [], faults: [] };
+  return { atMs, nodes, crossings, readingsOf: () => readings, select: () => () => true };
+}
 
 /** Judges one node that has one of these values each second, from 0 s on. The last fault ends at 1 s. */
 function judged(
@@ -10,17 +17,15 @@ function judged(
   series: readonly (number | undefined)[],
   all: Sample['crossings'] = [],
 ) {
-  const [expectation] = expectationsOf({ metrics: [plan] }, 'process', 1_000);
+  const metric = judgedMetric(plan);
   for (const [second, value] of series.entries()) {
     const atMs = second * 1_000;
-    const values = value === undefined ? {} : { [partsOf(plan.metric).name]: value };
+    const values = value === undefined ? {} : { [parseMetric(plan.metric).name]: value };
     const reading: Reading = { slot: 'app-1', life: 'running', start: 1, atMs, isSilent: false, values };
     const crossings = all.filter((each) => each.atMs <= atMs);
-    expectation!.sample!({ atMs, crossings, faults: [], readingsOf: () => [reading] });
+    metric.sample(madeUpSample(atMs, [reading], crossings));
   }
-  const nowMs = (series.length - 1) * 1_000;
-  const run = { nowMs, timelineDone: true, isSettled: true, healing: { lastEndMs: 1_000, settleMs: 1_000 } };
-  return ExpectationOutcome.parse(outcomeOf(expectation!, run as Observations));
+  return ExpectationOutcome.parse(metric.outcome(healing));
 }
 
 const none = undefined;
@@ -63,26 +68,16 @@ it('dates the recovery of a maximum by the end of a spike between two samples', 
 it.each([{ holds: 'always' }, recovery] as const)(
   'does not count on a leader that has exited (%j)',
   (times) => {
-    const [expectation] = expectationsOf(
-      { metrics: [{ metric: 'app.isLeader.sum', atLeast: 1, ...times }] },
-      'process',
-      1_000,
-    );
+    const metric = judgedMetric({ metric: 'app.isLeader.sum', atLeast: 1, ...times });
     for (const atMs of [0, 1_000, 2_000, 3_000, 4_000]) {
       const common = { start: 1, atMs, isSilent: false };
       const readings: Reading[] = [
         { ...common, slot: 'app-1', life: atMs < 3_000 ? 'running' : 'finished', values: { isLeader: 1 } },
         { ...common, slot: 'app-2', life: 'running', values: { isLeader: 0 } },
       ];
-      expectation!.sample!({ atMs, crossings: [], faults: [], readingsOf: () => readings });
+      metric.sample(madeUpSample(atMs, readings));
     }
-    const run = {
-      nowMs: 4_000,
-      timelineDone: true,
-      isSettled: true,
-      healing: { lastEndMs: 1_000, settleMs: 1_000 },
-    };
-    expect(outcomeOf(expectation!, run as Observations)).toMatchObject({
+    expect(metric.outcome(healing)).toMatchObject({
       outcome: 'not-judged',
       reason: { why: 'finished-nodes', slots: ['app-1'] },
     });

@@ -10,7 +10,9 @@ import {
 } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { FaultLog } from '../evidence/fault-log.ts';
-import { expectationsOf, type Observations, outcomeOf, verdictOf } from '../judge/expectations.ts';
+import { judgeExpectations } from '../judge/expectations.ts';
+import type { Assessment, RunEvidence } from '../judge/judge.ts';
+import { outcomeOf, verdictOf } from '../judge/verdict.ts';
 import { minimumDistributionMs, slotRates } from '../plan/bound.ts';
 import { DownloadTracker, timeQuantile } from '../record/downloads.ts';
 import { HealingWatch } from '../record/healing-watch.ts';
@@ -271,22 +273,22 @@ describe('healing', () => {
 });
 
 describe('expectations', () => {
-  const observations = (fields: Partial<Observations> = {}): Observations => ({
-    nowMs: 10_000,
-    timelineDone: true,
-    isSettled: true,
-    unfinished: [],
-    runMetrics: () => ({}),
-    windowed: () => ({}),
-    doubtAbout: () => undefined,
-    downloads: [],
-    healing: new HealingWatch(spec, new FaultLog()),
-    unhealthyReason: undefined,
-    violations: [],
-    ...fields,
-  });
-  const only = (expect: ScenarioPlan['expect'], runner: 'sim' | 'process' = 'process') =>
-    expectationsOf(expect, runner)[0]!;
+  /** The assessment of the first expectation. */
+  function assessed(expect: ScenarioPlan['expect'], fields: Partial<RunEvidence> = {}): Assessment {
+    const evidence = {
+      plan: { expect },
+      runner: 'process',
+      nowMs: 10_000,
+      timelineDone: true,
+      isSettled: true,
+      histories: [],
+      downloads: [],
+      healing: new HealingWatch(spec, new FaultLog()),
+      violations: [],
+      ...fields,
+    };
+    return judgeExpectations(evidence as RunEvidence)[0]!;
+  }
   const tracker = (...finished: (number | undefined)[]) => {
     const made = trackerOf();
     const slots = finished.map((_, index) => `peer-${index + 2}`);
@@ -308,25 +310,21 @@ describe('expectations', () => {
     ['one still in progress', [1, undefined], 1, 'undecided'],
     ['two late, and one still in progress', [9, 9, undefined], 0.5, 'undecided'],
   ] as const)('downloads: %s', (_what, finished, share, outcome) => {
-    const expectation = only({ downloads: { withinMs: 5_000, share } });
-    expect(
-      expectation.evaluate(observations({ nowMs: 3_000, downloads: [tracker(...finished)] })).outcome,
-    ).toBe(outcome);
+    const expected = { downloads: { withinMs: 5_000, share } };
+    expect(assessed(expected, { nowMs: 3_000, downloads: [tracker(...finished)] }).outcome).toBe(outcome);
   });
 
   it('downloads: wrong content fails regardless of the required share', () => {
     const wrong = trackerOf();
     wrong.update([node('peer-2', { torrents: [done(1, 'd'.repeat(64))] })], 2_000);
-    const finding = only({ downloads: { withinMs: 5_000, share: 0 } }).evaluate(
-      observations({ downloads: [wrong] }),
-    );
+    const finding = assessed({ downloads: { withinMs: 5_000, share: 0 } }, { downloads: [wrong] });
     expect(finding).toMatchObject({ outcome: 'failed', detail: expect.stringContaining('SHA-256') });
   });
 
   it('downloads: fails if there are no leeches', () => {
-    const expectation = only({ downloads: { withinMs: 5_000, share: 1 } });
-    expect(outcomeOf(expectation, observations()).outcome).toBe('failed');
-    expect(outcomeOf(expectation, observations({ downloads: [trackerOf()] })).outcome).toBe('failed');
+    const expected = { downloads: { withinMs: 5_000, share: 1 } };
+    expect(outcomeOf(assessed(expected)).outcome).toBe('failed');
+    expect(outcomeOf(assessed(expected, { downloads: [trackerOf()] })).outcome).toBe('failed');
   });
 
   it.each([
@@ -334,20 +332,26 @@ describe('expectations', () => {
     [4.1, 'failed'],
     [undefined, 'undecided'],
   ] as const)('last finisher after %s s at a bound of 2 s', (seconds, outcome) => {
-    const expectation = only({ lastFinisher: { timesBound: 2 } });
-    expect(expectation.evaluate(observations({ downloads: [tracker(seconds)] })).outcome).toBe(outcome);
+    const expected = { lastFinisher: { timesBound: 2 } };
+    expect(assessed(expected, { downloads: [tracker(seconds)] }).outcome).toBe(outcome);
   });
 
   it('healed: fails after the deadline, but only once the timeline has finished', () => {
     const faults = new FaultLog();
     const healing = new HealingWatch(spec, faults);
     healing.expectFault(faults.begin({ kind: 'crash', nodes: ['peer-1'] }, [node('peer-1')], 0));
-    const expectation = only({ healed: { withinMs: 5_000 } });
-    expect(expectation.evaluate(observations({ healing, nowMs: 9_000 })).outcome).toBe('undecided');
-    expect(expectation.evaluate(observations({ healing, nowMs: 9_001 })).outcome).toBe('failed');
-    expect(expectation.evaluate(observations({ healing, nowMs: 9_001, timelineDone: false })).outcome).toBe(
-      'undecided',
-    );
+    const expected = { healed: { withinMs: 5_000 } };
+    expect(assessed(expected, { healing, nowMs: 9_000 }).outcome).toBe('undecided');
+    expect(assessed(expected, { healing, nowMs: 9_001 }).outcome).toBe('failed');
+    expect(assessed(expected, { healing, nowMs: 9_001, timelineDone: false }).outcome).toBe('undecided');
+  });
+
+  it('healed: says whether the limit or the expectation ended the wait', () => {
+    const healing = { lastEndMs: 20_000, settleMs: 0, healedAfterMs: () => undefined };
+    const detailAt = (nowMs: number) =>
+      assessed({ healed: { withinMs: 240_000 } }, { nowMs, healing }).detail;
+    expect(detailAt(40_000)).toMatch(/^not healed when the run reached its limit/);
+    expect(detailAt(300_000)).toMatch(/^not healed within 4m/);
   });
 
   it('invariants: passes only after the last fault has taken full effect', () => {
@@ -356,14 +360,14 @@ describe('expectations', () => {
     healing.expectFault(
       faults.begin({ kind: 'pause', nodes: ['peer-1'], forMs: 2_000 }, [node('peer-1')], 1_000),
     );
-    const evaluate = (nowMs: number) => only({}, 'sim').evaluate(observations({ healing, nowMs })).outcome;
+    const evaluate = (nowMs: number) => assessed({}, { runner: 'sim', healing, nowMs }).outcome;
     expect([evaluate(1_001), evaluate(6_999), evaluate(7_000)]).toEqual(['undecided', 'undecided', 'passed']);
   });
 
   it('invariants: always checked by the simulator, never by other runners', () => {
-    const violations = [{ invariant: 'one', detail: 'two' }];
-    expect(outcomeOf(only({}, 'sim'), observations({ violations })).outcome).toBe('failed');
-    expect(outcomeOf(only({ invariants: true }), observations({ violations })).outcome).toBe('not-judged');
+    const violations = [{ invariant: 'one', atMs: 0, detail: 'two' }];
+    expect(assessed({}, { runner: 'sim', violations }).outcome).toBe('failed');
+    expect(assessed({ invariants: true }, { violations }).outcome).toBe('not-judged');
   });
 
   it.each([

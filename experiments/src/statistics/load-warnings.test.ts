@@ -1,6 +1,7 @@
 import type { NodeView } from '@skep/contract';
 import { expect, test } from 'vitest';
-import { LatenessWatch, loadWarnings } from './load.ts';
+import { LatenessWatch } from '../record/packet-lateness.ts';
+import { loadWarnings } from './load-warnings.ts';
 
 function node(generation: number, counts: Record<number, number>): NodeView {
   const lateness = Array.from({ length: 30 }, (_, step) => counts[step] ?? 0);

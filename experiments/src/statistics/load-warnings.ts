@@ -1,6 +1,8 @@
-/** Records how late the delayed packets of a run were, and warns if its computer has distorted it. */
-import { formatMachineId, latenessMsAt, type NodeView, type RunLoad, type RunRecord } from '@skep/contract';
+/** Warns if a busy computer or EC2 may have distorted the times of some runs. */
+import type { RunLoad, RunRecord } from '@skep/contract';
 
+/** A smaller share of stolen CPU time is normal. */
+const MAX_STEAL_SHARE = 0.05;
 /** A computer whose cores are busy for more than this share of a run may have delayed the programs. */
 const OVERLOAD_SHARE = 0.85;
 /** Even light programs can keep the cores busy for the first seconds, so a shorter run gets no warning of overload. */
@@ -14,47 +16,6 @@ type Run = Pick<RunRecord, 'load' | 'lateness' | 'durationMs'> & { readonly runn
 
 /** Whether the computer was so busy that it may have delayed the programs. */
 export const isOverload = ({ busyShare }: RunLoad): boolean => busyShare > OVERLOAD_SHARE;
-
-/** Sums the histograms of lateness of all machines, including those that have ended. */
-export class LatenessWatch {
-  readonly #latest: Map<string, readonly number[] | undefined>;
-  readonly #counts: number[] = [];
-
-  /** The packets that `nodes` have reported so far belong to the start, and do not count. */
-  constructor(nodes: readonly NodeView[]) {
-    this.#latest = new Map(nodes.map((node) => [formatMachineId(node), node.traffic?.lateness]));
-  }
-
-  update(nodes: readonly NodeView[]): void {
-    for (const node of nodes) {
-      const counts = node.traffic?.lateness;
-      if (counts === undefined) continue;
-      const machine = formatMachineId(node);
-      const before = this.#latest.get(machine) ?? [];
-      this.#latest.set(machine, counts);
-      for (const [step, count] of counts.entries()) {
-        const rise = Math.max(0, count - (before[step] ?? 0));
-        this.#counts[step] = (this.#counts[step] ?? 0) + rise;
-      }
-    }
-  }
-
-  /** Undefined if no packet has left a queue. */
-  get summary(): RunRecord['lateness'] {
-    const packets = this.#counts.reduce((sum, count) => sum + count, 0);
-    if (packets === 0) return undefined;
-    return { packets, medianMs: this.#msAtRank(packets * 0.5), p99Ms: this.#msAtRank(packets * 0.99) };
-  }
-
-  #msAtRank(rank: number): number {
-    let packets = 0;
-    const step = this.#counts.findIndex((count) => {
-      packets += count;
-      return packets >= rank;
-    });
-    return latenessMsAt(step);
-  }
-}
 
 /** At most one warning of overload and one of late packets, each with the worst figures of the runs. */
 export function loadWarnings(runs: readonly Run[]): string[] {
@@ -98,4 +59,22 @@ function latenessWarning(runs: readonly Run[]): string[] {
 /** The words between a warning's claim and its figures. */
 function inRuns(count: number, runs: readonly Run[]): string {
   return runs.length === 1 ? ':' : ` in ${count} of ${runs.length} runs. At worst,`;
+}
+
+export function instanceWarnings(runs: readonly Pick<RunRecord, 'instances'>[]): string[] {
+  const all = runs.flatMap(({ instances = {} }) => Object.values(instances));
+  const burstable = new Set(all.flatMap(({ type }) => (/^t\d/.test(type) ? type : [])));
+  const steal = all.reduce((most, { cpuMs, stealMs }) => Math.max(most, stealMs / (cpuMs || 1)), 0);
+  const limits = new Set(
+    all.flatMap(({ exceeded }) => Object.keys(exceeded).filter((key) => exceeded[key]! > 0)),
+  );
+  return [
+    burstable.size > 0 &&
+      `Burstable instances (${[...burstable].join(', ')}) change their speed over time. For measurements, set ` +
+        'placement.instanceTypes to a type such as c7g.large.',
+    steal > MAX_STEAL_SHARE &&
+      `EC2 withheld up to ${Math.round(steal * 100)}% of an instance's CPU time. Use another instance type.`,
+    limits.size > 0 &&
+      `EC2 queued or dropped packets above its allowances (${[...limits].join(', ')}). Use larger instances or slower links.`,
+  ].filter((warning) => warning !== false);
 }

@@ -1,0 +1,14 @@
+import type { JournalEvent, RunRecord } from '@skep/contract';
+
+type Timed<Kind> = Pick<Extract<JournalEvent, { kind: Kind }>, 'data'> & { slot: string; atMs: number };
+
+/** The events that show whether the programs of a run have failed. */
+export interface ProgramEvidence {
+  /** The first program that failed, and the first Antithesis assertion that did. */
+  readonly failure: Timed<'program-failed'> | undefined;
+  readonly failedAssertion: Timed<'assertion-failed'> | undefined;
+  /** The assertions of the events `assertion-seen`, by their message. */
+  readonly assertions: ReadonlyMap<string, NonNullable<RunRecord['assertions']>[number]>;
+  /** The nodes whose programs had an unusual exit code after SIGTERM, by that code. */
+  readonly unusualExits: ReadonlyMap<number, ReadonlySet<string>>;
+}

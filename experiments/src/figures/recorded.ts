@@ -1,0 +1,128 @@
+/** Puts figures into a run's record, with the evidence that they lack. Studies read them from there. */
+import {
+  type Coverage,
+  isOwnMetric,
+  isTrafficMetric,
+  isUsageMetric,
+  messageMetrics,
+  type ParsedMetric,
+  parseMetric,
+  type RunRecord,
+  recordedName,
+  strategyLimits,
+  unitOf,
+} from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
+import { nameInGroup } from '../evidence/observations.ts';
+import { type Figure, type FigureEvidence, figureOf, otherNames } from './figure.ts';
+import { percentilesOf } from './observations.ts';
+
+/** The figures that a run records even if its scenario does not name them. */
+export function defaultMetrics({ nodes, observations, messages }: FigureEvidence): ParsedMetric[] {
+  const firstNames = (names: string[]) => [...new Set(names)].slice(0, strategyLimits.metrics);
+  const current = [...Map.groupBy(nodes.histories, ({ group }) => group)].flatMap(([group, own]) => {
+    // The figures of traffic would crowd each summary, so a scenario must name them.
+    const values = own
+      .flatMap((node) => Object.entries(node.values))
+      .filter(([name]) => !isTrafficMetric(name));
+    return firstNames(
+      values.map(([name, value]) => `${group}.${name}${typeof value === 'string' ? '.distinct' : ''}`),
+    );
+  });
+  const observedByGroup = Map.groupBy(observations?.names ?? [], (name) => parseMetric(name).group);
+  // A share is usually observed as 1 or 0. Its median would be 100 % even if almost half of the operations failed.
+  const observed = [...observedByGroup.values()]
+    .flatMap(firstNames)
+    .flatMap((name) =>
+      unitOf(name) === 'share' ? `${name}.mean` : [50, 90, 99].map((each) => `${name}.p${each}`),
+    );
+  return [...current, ...observed, ...(messages ? Object.keys(messageMetrics) : [])].map(parseMetric);
+}
+
+/** See `RunRecord.distributions`. */
+export function distributionsOf({ observations }: FigureEvidence): RunRecord['distributions'] {
+  const byName = [...Map.groupBy(observations?.series() ?? [], nameInGroup)];
+  return byName.length === 0
+    ? undefined
+    : Object.fromEntries(byName.map(([name, all]) => [name, percentilesOf(all)]));
+}
+
+/**
+ * Rule 5: a table needs one number, so a metric without a statistic takes the median of its nodes. It also has the last
+ * values of the nodes that have left, unless it compares the nodes with each other.
+ */
+function tableFigure(metric: ParsedMetric, evidence: FigureEvidence): Figure {
+  const { statistic = 'median' } = metric;
+  return figureOf({ ...metric, statistic }, evidence, { keepsLeft: statistic !== 'distinct' });
+}
+
+function numberIn({ metric, values: [first] }: Figure): number | undefined {
+  // A current value has no events, so a window could only show its value at the end of the run.
+  const hasWrongWindow =
+    metric.window !== undefined && metric.source !== 'messages' && metric.source !== 'observations';
+  return typeof first?.value === 'number' && !hasWrongWindow ? first.value : undefined;
+}
+
+/** Undefined if the figure lacks nothing. */
+function coverageOfFigure({ withValue, lacking, skipped, silent, old, gap }: Figure): Coverage | undefined {
+  const nodes = new Set([...withValue, ...lacking, ...skipped, ...silent]).size;
+  const notCurrent = new Set([...old.map(({ slot }) => slot), ...silent]).size;
+  if (withValue.length === nodes && notCurrent === 0 && gap === undefined) return undefined;
+  const counts = { skipped: skipped.length || undefined, old: notCurrent || undefined, gap };
+  return { withValue: withValue.length, nodes, ...defined(counts) };
+}
+
+/** Returns the record with these figures and their coverage. A figure without a value is left out. */
+export function withFigures<Part extends Pick<RunRecord, 'metrics' | 'coverage'>>(
+  record: Part,
+  wanted: readonly ParsedMetric[],
+  evidence: FigureEvidence,
+): Part {
+  const metrics = { ...record.metrics };
+  const coverage = { ...record.coverage };
+  for (const [name, metric] of new Map(wanted.map((each) => [recordedName(each), each]))) {
+    const figure = tableFigure(metric, evidence);
+    const value = numberIn(figure);
+    if (value !== undefined && value < Infinity) metrics[name] = value;
+    // Statistics tell a time that was not reached from an empty window by the reach of that window.
+    if (value === Infinity) {
+      const reach = { ...parseMetric('reach'), window: metric.window };
+      metrics[recordedName(reach)] = numberIn(figureOf(reach, evidence))!;
+    }
+    const lack = coverageOfFigure(figure);
+    const isWholeGroup = isOwnMetric(metric) && metric.window === undefined;
+    if (lack !== undefined && (value !== undefined || isWholeGroup)) coverage[name] = lack;
+  }
+  return { ...record, metrics, ...(Object.keys(coverage).length > 0 && { coverage }) };
+}
+
+/** A clause that says why `withFigures` leaves this figure out. Undefined if it has a value. */
+export function whyNoValue(written: ParsedMetric, evidence: FigureEvidence): string | undefined {
+  const figure = tableFigure(written, evidence);
+  const { source, group, name, statistic, window } = figure.metric;
+  if (numberIn(figure) !== undefined) return undefined;
+  if (figure.gap !== undefined) return figure.gap;
+  if (source === 'messages')
+    return evidence.messages ? 'there is no message to measure' : 'the run has no messages';
+  if (!isOwnMetric(figure.metric))
+    return window ? 'only messages and observations have windows' : 'the run has not measured it';
+  if (evidence.observations?.names.has(`${group}.${name}`))
+    return source === 'observations'
+      ? 'the window has no observation'
+      : `${name} is an observation, so it takes .mean, .count or a percentile such as .p50`;
+  const isCurrent = evidence.nodes.histories.some(
+    (node) => node.group === group && Object.hasOwn(node.values, name),
+  );
+  if (isCurrent && (window !== undefined || source === 'observations'))
+    return (
+      `${name} is a node's current value, and only observations have windows, percentiles and counts. ` +
+      'Print it with observe, or read its history from samples.ndjson'
+    );
+  if (isCurrent) return `no running node had a number for ${name} at the end`;
+  if (isUsageMetric(name) && statistic !== 'percentile')
+    return `Skep measures ${name} only if the scenario names it`;
+  const others = otherNames(figure.metric, evidence);
+  return others
+    ? `the nodes of ${group} have only ${others.join(', ')}`
+    : `no node of ${group} has printed a value`;
+}

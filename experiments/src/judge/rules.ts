@@ -1,0 +1,95 @@
+/**
+ * The rules for evidence. Every metric passes through `judgeFigure`, whatever its source and its window. Comments refer to
+ * the rules of docs/reference/verdicts.md by their numbers.
+ */
+import { isOwnMetric, type Reason } from '@skep/contract';
+import type { Figure } from '../figures/figure.ts';
+import type { Value } from '../figures/measurement.ts';
+import { type Criterion, isMet } from './criterion.ts';
+import { doubt, type Judgement } from './reasons.ts';
+
+/**
+ * Judges a figure. `ofValues` is the outcome that its values would have with complete evidence. By default, that is their
+ * comparison with the bounds.
+ */
+export function judgeFigure(criterion: Criterion, figure: Figure, ofValues?: Judgement): Judgement {
+  const lack = findLack(criterion, figure);
+  const ignored = lack === undefined ? figure.lacking : [];
+  const judgement = withAge(criterion, figure, lack ?? ofValues ?? compare(criterion, figure));
+  if (judgement.outcome === 'passed' && figure.gap !== undefined) return missingData(figure.gap);
+  if (!isOwnMetric(figure.metric)) return judgement;
+  const skipped = [...figure.skipped, ...ignored].filter((slot) => slot !== judgement.violation?.slot);
+  return { ...judgement, notes: { skipped, ended: [...figure.ended] } };
+}
+
+/** Missing data is Skep's problem, and missing values are the program's. With `missing: ignore`, one node's value is enough. */
+function findLack({ missing }: Criterion, figure: Figure): Judgement | undefined {
+  const { metric, atMs, values, gap, withValue, lacking, silent } = figure;
+  if (silent.length > 0) return doubt('silent-nodes', { slots: [...silent], atMs });
+  if (gap !== undefined && values.length === 0) return missingData(gap);
+  if (!isOwnMetric(metric))
+    return values.length === 0 || values[0]!.value === Infinity ? failure({ kind: 'no-value' }) : undefined;
+  if (withValue.length > 0 && (lacking.length === 0 || missing === 'ignore')) return undefined;
+  const isObserved = metric.source === 'observations' || undefined;
+  return failure({ kind: 'no-value', slots: [...lacking], atMs, isObserved }, lacking[0]);
+}
+
+/** A figure of the whole cluster or the whole run fails without a node and a time. */
+function compare(criterion: Criterion, { metric, values, atMs }: Figure): Judgement {
+  return findBreach(criterion, values, isOwnMetric(metric) ? atMs : undefined) ?? inBounds(values);
+}
+
+/** A broken bound says more than the age of a value, unless the node may still print a new one in time. */
+function withAge(criterion: Criterion, figure: Figure, judgement: Judgement): Judgement {
+  const problem = judgeAge(criterion, figure);
+  if (problem === undefined || (judgement.outcome === 'not-judged' && figure.silent.length > 0))
+    return judgement;
+  if (judgement.outcome === 'passed') return problem;
+  if (judgement.outcome === 'not-judged') return figure.gap === undefined ? problem : judgement;
+  return problem.outcome === 'undecided' ? { ...judgement, outcome: 'undecided' } : judgement;
+}
+
+/** Rule 2. Returns undefined if all values are current, and an undecided failure while a node still has time to print. */
+export function judgeAge({ missing, grows }: Criterion, { old, atMs }: Figure): Judgement | undefined {
+  // A counter that rises shows by itself that it is current.
+  const found =
+    missing === 'ignore' || grows ? undefined : (old.find(({ status }) => status === 'old') ?? old[0]);
+  if (found === undefined) return undefined;
+  const { status, ...facts } = found;
+  if (status === 'unseen') return doubt('silent-nodes', { slots: [found.slot], atMs });
+  if (status === 'interrupted') return doubt('near-deadline');
+  const expired = failure({ kind: 'old-value', ...facts, atMs }, found.slot);
+  return status === 'pending' ? { ...expired, outcome: 'undecided' } : expired;
+}
+
+/** Rule 1. A text is neither inside nor outside of bounds, so it breaks every expectation. */
+export function findBreach(
+  criterion: Criterion,
+  values: readonly Value[],
+  atMs?: number,
+): Judgement | undefined {
+  const mustBeInside = criterion.holds !== 'never';
+  const found = values.find(
+    ({ value }) => typeof value === 'string' || isMet(criterion, value) !== mustBeInside,
+  );
+  return found && failure({ kind: 'wrong-value', ...found, atMs }, found.slot);
+}
+
+export function failure(
+  reason: Extract<Reason, { kind: 'wrong-value' | 'no-value' | 'old-value' }>,
+  slot?: string,
+): Judgement {
+  const { atMs } = reason;
+  return { outcome: 'failed', reason, violation: atMs === undefined ? undefined : { atMs, slot } };
+}
+
+export function missingData(message: string): Judgement {
+  return { outcome: 'not-judged', reason: { kind: 'missing-data', message } };
+}
+
+function inBounds(values: readonly Value[]): Judgement {
+  const numbers = values.map(({ value }) => Number(value));
+  const range = { low: Math.min(...numbers), high: Math.max(...numbers), count: numbers.length };
+  const observations = values[0]?.observations;
+  return { outcome: 'passed', reason: { kind: 'in-bounds', range: { ...range, observations } } };
+}

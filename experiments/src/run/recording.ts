@@ -1,0 +1,158 @@
+/** Drives the recorders of a run, and puts their data together: as evidence for the judges, and as fields of the record. */
+import {
+  hasPrograms,
+  measureEntries,
+  metricOfEntry,
+  parseMetric,
+  type RunnerName,
+  type RunRecord,
+  recordedName,
+} from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
+import { defaultMetrics, distributionsOf, whyNoValue, withFigures } from '../figures/recorded.ts';
+import { workloadFigures } from '../figures/workload.ts';
+import type { RunEvidence } from '../judge/judge.ts';
+import { MetricHistory } from '../judge/metrics/history.ts';
+import { namedMetrics, worstNodeMetrics } from '../plan/named-metrics.ts';
+import { measurementsOf, runMetricsOf } from '../record/measurements.ts';
+import { MessageRecorder } from '../record/messages.ts';
+import type { Collector, Monitor } from '../record/monitor.ts';
+import { ObservationRecorder } from '../record/observations.ts';
+import type { Recorder } from '../record/recorder.ts';
+import { sampleOf } from '../record/sampled-metrics.ts';
+import type { Timeline } from './timeline/timeline.ts';
+import type { WorkloadRun } from './workload.ts';
+
+interface RecordingParts {
+  readonly monitor: Monitor;
+  readonly timeline: Timeline;
+  readonly workload: WorkloadRun | undefined;
+  readonly runner: RunnerName;
+  violations(): RunRecord['violations'];
+  /** Rejects when the run is interrupted. */
+  sleep(ms: number): Promise<void>;
+}
+
+/** Joins parts of a record. Each part may have some of the warnings. */
+export function joined(...parts: Partial<RunRecord>[]): Partial<RunRecord> {
+  return { ...Object.assign({}, ...parts), warnings: parts.flatMap(({ warnings = [] }) => warnings) };
+}
+
+export class Recording {
+  /** The time of the latest sample, and whether the timeline was done before it. */
+  sampled = { nowMs: 0, timelineDone: false };
+  readonly #parts: RecordingParts;
+  readonly #messages: MessageRecorder | undefined;
+  readonly #observations: ObservationRecorder | undefined;
+  readonly #histories: MetricHistory[];
+  readonly #recorders: Recorder[];
+
+  /** Create it before the monitor reads its first events. */
+  constructor(parts: RecordingParts) {
+    const { monitor, workload, sleep } = parts;
+    const { messages, cluster, expect } = monitor.plan;
+    this.#parts = parts;
+    this.#messages = messages && new MessageRecorder(messages, monitor);
+    this.#observations = hasPrograms(cluster) ? new ObservationRecorder(monitor, sleep) : undefined;
+    this.#histories = (expect.metrics ?? []).map((expectation) => new MetricHistory(expectation));
+    const all = [workload, this.#messages, this.#observations, ...this.#histories];
+    this.#recorders = all.filter((recorder) => recorder !== undefined);
+  }
+
+  /** Takes a sample, and gives it to all recorders. Returns false if the control API did not answer. */
+  async sample(): Promise<boolean> {
+    const { monitor, timeline } = this.#parts;
+    // Only a sample that began after the last action can show its result.
+    const timelineDone = timeline.isDone;
+    const nowMs = await monitor.sample();
+    if (nowMs === undefined) return false;
+    this.sampled = { nowMs, timelineDone };
+    const sample = sampleOf(monitor, nowMs);
+    await Promise.all(this.#recorders.map(async (recorder) => recorder.sample(sample, timelineDone)));
+    return true;
+  }
+
+  get isWorking(): boolean {
+    return this.#recorders.some((recorder) => recorder.isWorking?.());
+  }
+
+  async finish(): Promise<void> {
+    for (const recorder of this.#recorders) await recorder.finish?.();
+  }
+
+  get problem(): string | undefined {
+    return this.#recorders.map((recorder) => recorder.problem?.()).find(Boolean);
+  }
+
+  /** The state of the run at its latest sample. */
+  evidence(ending?: RunEvidence['ending']): RunEvidence {
+    const { monitor, timeline, runner, violations } = this.#parts;
+    const { nowMs, timelineDone } = this.sampled;
+    const { plan, downloads, healing, view } = monitor;
+    const { nodes, readingsOf, select } = sampleOf(monitor, nowMs);
+    const isOver = nowMs >= plan.limitMs;
+    const unfinished = (plan.waitFor ?? []).flatMap((group) => monitor.nodeValues.unfinished(group));
+    const isAtRest =
+      plan.recoveryMs === undefined
+        ? monitor.isAtRest
+        : monitor.recoveringMs(timelineDone) >= plan.recoveryMs;
+    const workload = this.#parts.workload?.evidence;
+    return {
+      plan,
+      runner,
+      ending,
+      nowMs,
+      timelineDone: timelineDone || isOver,
+      isSettled: isOver || (timelineDone && isAtRest && unfinished.length === 0 && !this.isWorking),
+      nodes,
+      readingsOf,
+      select,
+      histories: this.#histories,
+      observations: this.#observations?.evidence,
+      messages: this.#messages?.evidence,
+      workload,
+      programs: hasPrograms(plan.cluster) ? monitor.programs : undefined,
+      timeline: timeline.evidence,
+      actions: () => timeline.actions.records(),
+      unfinished,
+      downloads,
+      healing,
+      unhealthyReason: healing.unhealthyReason(view),
+      violations: violations(),
+      totals: () => ({ ...runMetricsOf(monitor), ...(workload && workloadFigures(workload)) }),
+    };
+  }
+
+  /** Passes on the tables of the run, and returns its measurements and its figures. */
+  save(evidence: RunEvidence, collector: Collector): Partial<RunRecord> {
+    const { plan, audit, programs } = this.#parts.monitor;
+    const { faults: _, ...nodes } = evidence.nodes;
+    const named = [...namedMetrics(plan), ...worstNodeMetrics(plan).map(parseMetric)];
+    // The totals already have the other named figures.
+    const wanted = named.filter(({ source }) => source !== 'run' && source !== 'workload');
+    const figures = withFigures(
+      { metrics: evidence.totals!() },
+      [...defaultMetrics(evidence), ...wanted],
+      evidence,
+    );
+    // An expectation says itself why its window has no value, so only an entry of `measure` needs a warning.
+    const emptyWindows = measureEntries(plan)
+      .map(metricOfEntry)
+      .filter((metric) => metric.window !== undefined && figures.metrics[recordedName(metric)] === undefined)
+      .flatMap((metric) => {
+        const reason = whyNoValue(metric, evidence);
+        return reason === undefined ? [] : `${recordedName(metric)} has no value: ${reason}.`;
+      });
+    const ignoredOutput = [...audit.ignoredOutput].map(([message, slot]) => `${slot}: ${message}`);
+    return joined(
+      measurementsOf(this.#parts.monitor),
+      figures,
+      defined({
+        nodes: nodes.histories.length === 0 ? undefined : structuredClone(nodes),
+        distributions: distributionsOf(evidence),
+      }),
+      ...this.#recorders.map((recorder) => recorder.save?.(collector) ?? {}),
+      { warnings: [...ignoredOutput, ...programs.warnings(), ...emptyWindows] },
+    );
+  }
+}
