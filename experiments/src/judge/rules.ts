@@ -34,9 +34,9 @@ function findLack({ missing }: Criterion, figure: Figure): Judgement | undefined
   return failure({ kind: 'no-value', slots: [...lacking], atMs, isObserved }, lacking[0]);
 }
 
-/** A figure of the whole cluster or the whole run fails without a node and a time. */
+/** Only a current value of a group's nodes breaks its bounds at one moment. */
 function compare(criterion: Criterion, { metric, values, atMs }: Figure): Judgement {
-  return findBreach(criterion, values, isOwnMetric(metric) ? atMs : undefined) ?? inBounds(values);
+  return findBreach(criterion, values, metric.source === 'nodes' ? atMs : undefined) ?? inBounds(values);
 }
 
 /** A broken bound says more than the age of a value, unless the node may still print a new one in time. */
