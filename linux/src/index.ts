@@ -5,6 +5,7 @@ export type { ShareFiles } from './files/overlay.ts';
 export { type Counters, type KernelTarget, type Nat, networkHelperCommand } from './network/target.ts';
 export type {
   GuardedMark,
+  ProcessLoad,
   ProcessUsage,
   Program,
   ProgramExit,

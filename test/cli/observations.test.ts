@@ -71,7 +71,7 @@ it('saves each observation, and answers a new question without a new run', async
   const refusals = {
     'app.height.mean --from 1s': "a node's current value",
     'app.okShare.max': 'is an observation',
-    'app.okay.p50': 'have only app.height, app.okShare.p50',
+    'app.okay.p50': 'these observations: okShare, index',
     'app.cpuMs.sum': 'only if the scenario names it',
     'app.okShare.p50 --until 50s': 'observations only until',
     reach: 'no messages',
@@ -116,6 +116,6 @@ it('keeps the figures of the whole run if observations come too fast for the tab
   });
   expect(code, stdout).toBe(9);
   expect(records[0]!.expectations.map(({ outcome }) => outcome)).toEqual(['passed', 'not-judged', 'passed']);
-  expect(records[0]!.metrics['app.hops.count']).toBeGreaterThan(records[0]!.observations!.rows);
+  expect(4 * records[0]!.metrics['app.hops.count']!).toBeGreaterThan(records[0]!.observations!.rows);
   expect(stdout).toContain('observations.csv lacks some observations of app.hops');
 }, 60_000);

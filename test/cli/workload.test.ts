@@ -19,7 +19,7 @@ describe.concurrent('a workload', { timeout: 300_000 }, () => {
   it('is a broken test if no add succeeds, and shows the command', async () => {
     const { code, said } = await test({ workload: { add: 'echo no such option >&2; exit 3', rate: 1 } });
     expect(said).toMatch(
-      /The test is broken.*The command is: echo no.*exited with 3, and printed "no such option"/s,
+      /The workload could not start.*The command is: echo no.*exited with 3, and printed "no such option"/s,
     );
     expect(code).toBe(9);
   });

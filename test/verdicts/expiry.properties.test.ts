@@ -185,7 +185,7 @@ it.each([
   [
     'grows',
     hangs,
-    'no recent rise on app-1 at 40 s, expected app.x to grow within 5s of the last fault’s end',
+    'no recent rise on app-1 at 40 s (not met since 8 s), expected app.x to grow within 5s of the last fault’s end',
   ],
   ['grows', steady, 'it rose again after 1.5 s'],
 ] as const)('explains the outcome of %s', (kind, program, text) => {

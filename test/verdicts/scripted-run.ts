@@ -8,6 +8,7 @@ import {
   type BundleTable,
   type ClusterSpec,
   type Fault,
+  type NodeLoad,
   OBSERVATION_SCALE,
   type RunRecord,
 } from '@skep/contract';
@@ -31,7 +32,7 @@ export interface Span {
   readonly forMs: number;
 }
 
-/** A program prints the metric `lagMs`, observes `getMs`, and sends a message to all others. */
+/** A program prints the metrics `lagMs` and `queued`, observes `getMs`, and sends a message to all others. */
 export interface ProgramScript {
   /** Its offset within the intervals of its prints and its reports. */
   readonly offsetMs: number;
@@ -44,6 +45,8 @@ export interface ProgramScript {
   readonly exitsAtMs?: number | undefined;
   /** It fails, which ends the run. */
   readonly failsAtMs?: number | undefined;
+  /** The load that its agent measures at this time. */
+  readonly load?: (Span & { readonly is: NodeLoad }) | undefined;
   /** Its reports do not arrive. Its events wait for the next report. */
   readonly lostReports?: Span | undefined;
   /** Its observations are missing from the journal. They were too many for the agent, or its events were lost. */
@@ -123,7 +126,7 @@ class ScriptedNode {
   #print(others: readonly ScriptedNode[]): void {
     const nowMs = this.#clock.now();
     const value = isIn(this.#script.slow, nowMs) ? values.bad : values.good;
-    this.#metrics = { lagMs: value };
+    this.#metrics = { lagMs: value, queued: value };
     this.#printedAtMs.metrics = nowMs;
     this.#watch(this.#metrics, this.#starts);
     if (!isIn(this.#script.idle, nowMs)) this.#observe(value);
@@ -167,6 +170,7 @@ class ScriptedNode {
       starts: this.#starts,
       appliedFaults: [...this.#faults],
       metrics: this.#metrics,
+      load: isIn(this.#script.load, nowMs) ? this.#script.load!.is : undefined,
       metricsAgeMs: ageOf(this.#printedAtMs.metrics),
       observedAgeMs: ageOf(this.#printedAtMs.observed),
       observed: histogram.totalCount === 0 ? undefined : { getMs },

@@ -57,6 +57,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'time to start, memory and processor time of idle nodes, compared with Mininet (needs root)',
     options: '[--nodes N,N] [--round-trip SCENARIO] [--against SKEP] [--json]',
   },
+  verdicts: {
+    description:
+      'how often the verdict on correct and broken programs is wrong, on an idle and on a busy computer',
+    options:
+      '[PROGRAM...] [--runners process,docker] [--loads idle,busy] [--repeats N] [--jobs N] [--skep FILE] [--out DIR]',
+  },
   sim: {
     description: 'speed and memory use of the simulator on one core',
     options: '[dht|swarm|all] [--nodes N] [--peers N] [--mib N] [--piece-mib N] [--neighbours N]',

@@ -190,8 +190,12 @@ function sectionsOf(topic: string): (string | undefined)[] {
 export function writeTopicPages(): void {
   for (const [topic, title] of Object.entries(topics))
     writePage(join(pagesFolder, `${topic}.md`), [`# ${title}`, ...sectionsOf(topic)]);
-  // `npm run conformance` writes the last page.
-  const pages = Object.entries({ ...topics, conformance: 'Eight BitTorrent clients under `skep check`' });
+  // The last two pages have the output of `npm run bench -- verdicts` and of `npm run conformance`.
+  const pages = Object.entries({
+    ...topics,
+    verdicts: 'How often a verdict is wrong',
+    conformance: 'Eight BitTorrent clients under `skep check`',
+  });
   writePage(join(pagesFolder, 'README.md'), [
     '# Results',
     wrap(

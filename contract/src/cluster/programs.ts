@@ -234,6 +234,25 @@ export const EntryLogSettings = z.strictObject({
   hasMessages: z.boolean().describe('Whether the lines with `sent` and `received` count.'),
 });
 
+/** A program's value counts as current for at least this time. See rule 2 of docs/reference/verdicts.md. */
+export const MIN_VALUE_AGE_MS = 5_000;
+
+const NodeLoad = z
+  .object({
+    forMs: z
+      .number()
+      .describe('The length of the period that the other fields cover. It ended just before the report.'),
+    waiting: z
+      .number()
+      .describe('The mean number of threads of the program and its workload that waited for a core.'),
+    ownCores: z.number().describe('The mean number of cores that the program used.'),
+    busyCores: z.number().describe('The same for all work on the computer.'),
+    cores: z.number().describe('The number of cores on which the node may run.'),
+    computer: z.string().max(40).describe('The same for all nodes that share a kernel.'),
+  })
+  .meta({ id: 'NodeLoad' });
+export type NodeLoad = z.infer<typeof NodeLoad>;
+
 export const ProgramStatus = z
   .object({
     state: ProgramState,
@@ -250,6 +269,7 @@ export const ProgramStatus = z
       .number()
       .optional()
       .describe('Time since the program last printed metrics or was scraped.'),
+    load: NodeLoad.optional().describe('Whether the program has got the processor time that it wanted.'),
     workload: WorkloadCounts.optional().describe('The operations that this node has finished.'),
     observedAgeMs: z.number().optional().describe('Time since it last printed an observation.'),
     observed: z

@@ -214,6 +214,10 @@ export const ExpectationOutcome = z.strictObject({
   /** The measurement, as text for the user. */
   detail: z.string(),
   ...reasonFields,
+  /** Set for a failure that no slowness can cause, such as wrong data or a crash. */
+  holdsUnderLoad: z.literal(true).optional(),
+  /** Set if the check saw a failure that does not count: the nodes were starved, or Skep was late. */
+  excuse: z.enum(['starved', 'late']).optional(),
   /** When the expectation was first broken, and on which node, if that is known. */
   violation: z.strictObject({ atMs: RunTimeMs, slot: SlotName.optional() }).optional(),
   /** Set for an expectation with `from: lastFault`. `tookMs` is absent if the metric did not recover. */
@@ -227,6 +231,8 @@ export type Verdict = z.infer<typeof Verdict>;
 
 /** The load of the computer during a run's timeline, including that of other work. */
 const RunLoad = z.strictObject({
+  /** The time that the shares cover. If the timeline never began, it is that of the whole run. */
+  forMs: z.number(),
   /** The share of the time for which the cores that Skep may use were busy, or that of a CPU quota if it is higher. */
   busyShare: z.number(),
   /** The share of the time for which some process waited for a core. Absent if the kernel does not count it. */
@@ -311,6 +317,8 @@ export const RunRecord = z
     observations: ObservationSummary.optional(),
     /** Only for local processes and containers. */
     load: RunLoad.optional(),
+    /** The times in which other work starved at least one program. */
+    starved: z.array(z.strictObject({ fromMs: RunTimeMs, untilMs: RunTimeMs })).optional(),
     /** With `nfqueue`: how much later than planned the delayed packets of the timeline were delivered. */
     lateness: z.strictObject({ packets: z.number(), medianMs: z.number(), p99Ms: z.number() }).optional(),
     /** The nodes with the event `delay-overflowed`. Absent if there are none. */

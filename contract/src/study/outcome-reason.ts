@@ -69,7 +69,7 @@ const Reason = z
     reason('workload', {
       problem: z.string(),
       message: z.string(),
-      /** Set if the check blames a successful read that has no values at all. */
+      /** Set if the check relies on a successful read that has no values at all. */
       isReadEmpty: z.boolean().optional(),
     }),
     reason('messages', { problem: z.enum(['unreached', 'too-few', 'none-received']), message: z.string() }),
@@ -86,8 +86,11 @@ export const reasonFields = {
   reason: Reason.optional(),
   /** For a metric: its bounds and times, such as `at most 0 at all times`. It leaves out `until`. */
   expected: z.string().optional(),
-  /** For a group's metric: the nodes that were left out, and those that count with their last values. */
+  /**
+   * For a group's metric: the nodes that were left out, and those that count with their last values. `sinceMs` is set for a
+   * failed recovery, whose reason describes the end of the run.
+   */
   notes: z
-    .strictObject({ skipped: slots, ended: slots, isSkippedAtTimes: z.boolean().optional() })
+    .strictObject({ skipped: slots, ended: slots, isSkippedAtTimes: z.boolean().optional(), sinceMs: atMs })
     .optional(),
 };

@@ -52,6 +52,7 @@ export function createStudyHandlers(
     },
     cancelRun: async ({ params }) => studies().cancelRun(params.run),
     listRunEvents: async ({ params, query }) => studies().events(params.run, query),
+    listLiveEvents: async ({ params, query }) => studies().liveEvents(params.run, query),
     listRunSamples: async ({ params, query }) => studies().samples(params.run, query),
     getRunLog: async ({ params }) => document('text/plain', await studies().log(params.run, params.slot)),
     getRunHistory: async ({ params }) =>

@@ -41,5 +41,7 @@ export interface Studies {
   /** The text of a file that only some bundles have, or an empty text. */
   data(run: string, file: string): Promise<string>;
   events(run: string, page: PageQuery): Promise<Page<RunEvent>>;
+  /** The events so far of a run in progress. */
+  liveEvents(run: string, page: PageQuery): Page<RunEvent>;
   samples(run: string, page: PageQuery): Promise<Page<RunSample>>;
 }

@@ -67,6 +67,7 @@ export class LoadMeter {
       return shareOf(end.usedMs - start.usedMs, end.allowedMs - start.allowedMs);
     });
     const load: RunLoad = {
+      forMs: Math.round(to.atMs - from.atMs),
       busyShare: Math.max(...shares),
       memoryShare: shareOf(this.#freeBytes - this.#leastBytes, this.#freeBytes),
       isRoot: process.getuid?.() === 0,

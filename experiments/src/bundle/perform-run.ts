@@ -1,6 +1,6 @@
 /** Every run that leaves a bundle passes through here: single runs, studies, hunts and the control API's queue. */
 
-import { type RunRecord, runnerAbilities, type ScenarioPlan } from '@skep/contract';
+import { type RunEvent, type RunRecord, runnerAbilities, type ScenarioPlan } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import { type GeneratedContentOptions, generatedContent } from '../cluster/generated-content.ts';
@@ -20,6 +20,8 @@ import { LoadMeter } from './load-meter.ts';
 export interface RunListener extends Required<Collector> {
   onProgress(progress: Partial<ExperimentProgress>, virtualMs?: number): void;
   onTrace?(entry: object): void;
+  /** Shows an event of a remote run at once. `onEvent` gets all events when that run has ended. `index` counts from 0. */
+  readonly onLiveEvent?: ((event: RunEvent, index: number) => void) | undefined;
 }
 
 export interface RunTask {
@@ -61,15 +63,21 @@ export async function performRun(task: RunTask): Promise<SavedRun> {
     return keeps(record) ? bundle.finish(record) : { record };
   };
   let partial: RunRecord | undefined;
-  let hasEvents = false;
+  const events = { saved: 0, shown: 0 };
   const listener: RunListener = {
     onProgress() {},
     ...watcher,
     onEvent(event) {
-      hasEvents = true;
+      events.saved += 1;
       bundle.event(event);
-      watcher?.onEvent?.(event);
+      if (events.saved > events.shown) watcher?.onEvent?.(event);
     },
+    onLiveEvent:
+      watcher?.onEvent &&
+      ((event, index) => {
+        events.shown = index + 1;
+        watcher.onEvent!(event);
+      }),
     onSample(sample) {
       bundle.sample(sample);
       watcher?.onSample?.(sample);
@@ -91,7 +99,7 @@ export async function performRun(task: RunTask): Promise<SavedRun> {
     const empty = inconclusiveRecord(study, run, messageOf(error));
     if (!signal?.aborted && task.tolerates?.(error)) return save(empty);
     // A simulator that was killed has sent events, but no record.
-    if (partial !== undefined || (signal?.aborted && hasEvents)) {
+    if (partial !== undefined || (signal?.aborted && events.saved > 0)) {
       const { path, record } = save({ ...empty, ...partial, ...interruption });
       if (path !== undefined) task.onInterrupted?.(path, record);
     }

@@ -90,7 +90,10 @@ describe('observations', () => {
   it('records the nodes without a value, and explains a window without one', () => {
     const metrics = ['app.hops.p50@5s-8s', 'app.hops.p50@7s-9s'].map(parseMetric);
     const { coverage } = withFigures(madeUpRun(1), metrics, evidence);
-    expect(coverage).toEqual({ 'app.hops.p50@5s-8s': { withValue: 1, nodes: 3, skipped: 1 } });
+    expect(coverage).toEqual({
+      'app.hops.p50@5s-8s': { withValue: 1, nodes: 3, skipped: 1 },
+      'app.hops.p50@7s-9s': { withValue: 0, nodes: 0, gap: expect.stringContaining('lacks some rows') },
+    });
     expect(whyNoValue(metrics[1]!, evidence)).toContain('lacks some rows');
   });
 

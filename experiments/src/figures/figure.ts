@@ -7,6 +7,7 @@ import {
   isOwnMetric,
   type NodeHistory,
   type ParsedMetric,
+  parseMetric,
   type RunRecord,
   type TimeWindow,
 } from '@skep/contract';
@@ -190,15 +191,23 @@ function windowCoverage(
   };
 }
 
-/** If no node of its group has the metric's name, it is probably misspelled. Returns the names that exist then. */
+/** The names of the current values and of the observations that the nodes of a group have. */
+export function namesIn(group: string | undefined, { nodes, observations }: FigureEvidence) {
+  const own = nodes.histories.filter((node) => node.group === group);
+  const observed = [...(observations?.names ?? [])].map(parseMetric).filter((each) => each.group === group);
+  return {
+    current: [...new Set(own.flatMap(({ values }) => Object.keys(values)))],
+    observed: observed.map(({ name }) => name),
+  };
+}
+
+/** If no node of its group has the metric's name, it is probably misspelled. Returns the metrics that exist then. */
 export function otherNames(
   { source, group, name }: ParsedMetric,
   evidence: FigureEvidence,
 ): string[] | undefined {
-  const own = evidence.nodes.histories.filter((node) => node.group === group);
-  const current = new Set(own.flatMap(({ values }) => Object.keys(values).map((each) => `${group}.${each}`)));
-  const observed = [...(evidence.observations?.names ?? [])].filter((each) => each.startsWith(`${group}.`));
-  const isKnown = (source === 'observations' ? new Set(observed) : current).has(`${group}.${name}`);
-  const all = [...current, ...observed.map((each) => `${each}.p50`)];
+  const { current, observed } = namesIn(group, evidence);
+  const isKnown = (source === 'observations' ? observed : current).includes(name);
+  const all = [...current, ...observed.map((each) => `${each}.p50`)].map((each) => `${group}.${each}`);
   return isKnown || all.length === 0 ? undefined : all;
 }

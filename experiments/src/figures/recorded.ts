@@ -14,7 +14,7 @@ import {
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { nameInGroup } from '../evidence/observations.ts';
-import { type Figure, type FigureEvidence, figureOf, otherNames } from './figure.ts';
+import { type Figure, type FigureEvidence, figureOf, namesIn } from './figure.ts';
 import { percentilesOf } from './observations.ts';
 
 /** The figures that a run records even if its scenario does not name them. */
@@ -56,11 +56,12 @@ function tableFigure(metric: ParsedMetric, evidence: FigureEvidence): Figure {
   return figureOf({ ...metric, statistic }, evidence, { keepsLeft: statistic !== 'distinct' });
 }
 
+/** A current value has no events, so a window could only show its value at the end of the run. */
+const hasWrongWindow = ({ window, source }: ParsedMetric) =>
+  window !== undefined && source !== 'messages' && source !== 'observations';
+
 function numberIn({ metric, values: [first] }: Figure): number | undefined {
-  // A current value has no events, so a window could only show its value at the end of the run.
-  const hasWrongWindow =
-    metric.window !== undefined && metric.source !== 'messages' && metric.source !== 'observations';
-  return typeof first?.value === 'number' && !hasWrongWindow ? first.value : undefined;
+  return typeof first?.value === 'number' && !hasWrongWindow(metric) ? first.value : undefined;
 }
 
 /** Undefined if the figure lacks nothing. */
@@ -90,8 +91,7 @@ export function withFigures<Part extends Pick<RunRecord, 'metrics' | 'coverage'>
       metrics[recordedName(reach)] = numberIn(figureOf(reach, evidence))!;
     }
     const lack = coverageOfFigure(figure);
-    const isWholeGroup = isOwnMetric(metric) && metric.window === undefined;
-    if (lack !== undefined && (value !== undefined || isWholeGroup)) coverage[name] = lack;
+    if (lack !== undefined && !hasWrongWindow(figure.metric)) coverage[name] = lack;
   }
   return { ...record, metrics, ...(Object.keys(coverage).length > 0 && { coverage }) };
 }
@@ -121,8 +121,12 @@ export function whyNoValue(written: ParsedMetric, evidence: FigureEvidence): str
   if (isCurrent) return `no running node had a number for ${name} at the end`;
   if (isUsageMetric(name) && statistic !== 'percentile')
     return `Skep measures ${name} only if the scenario names it`;
-  const others = otherNames(figure.metric, evidence);
-  return others
-    ? `the nodes of ${group} have only ${others.join(', ')}`
+  const { current, observed } = namesIn(group, evidence);
+  const known = [
+    ...(current.length > 0 ? [`these metrics: ${current.join(', ')}`] : []),
+    ...(observed.length > 0 ? [`these observations: ${observed.join(', ')}`] : []),
+  ];
+  return known.length > 0
+    ? `the nodes of ${group} have only ${known.join(', and ')}`
     : `no node of ${group} has printed a value`;
 }

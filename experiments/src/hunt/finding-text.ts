@@ -54,11 +54,33 @@ const variables: Record<string, string> = {
   SKEP_ADDRESS: "the node's IP address",
   SKEP_DATA: "the node's data folder, which is empty at first",
   SKEP_GENERATION: '1 at the first start of the program, 2 at the second, and so on',
+  SKEP_GROUP: "the name of the node's group",
   SKEP_INDEX: "the node's position in its group, from 0",
   SKEP_NEIGHBOURS: 'the addresses of the nodes that it can reach',
+  SKEP_NODES: 'the path of a JSON file with the name, the group and the address of each node',
   SKEP_PEERS: 'the addresses of all nodes of the group',
+  SKEP_REGION: "the node's region",
+  SKEP_SEED: 'a random number that is the same in each run',
   SKEP_SLOT: "the node's name, which is also its host name",
+  SKEP_START: 'the path of a file that appears when all nodes are ready',
 };
+
+/** Explains the variables that occur in these commands and scripts. */
+function variablesIn(texts: readonly string[], { cluster }: HuntPlan): string[] {
+  const ofGroups = programGroups(cluster).map(({ name }) => [
+    `SKEP_PEERS_${name.toUpperCase()}`,
+    `the addresses of all nodes of ${name}`,
+  ]);
+  const used = new Set(texts.join('\n').match(/\bSKEP_[A-Z0-9_]+/g));
+  const lines = [...Object.entries(variables), ...ofGroups]
+    .filter(([name]) => used.has(name!))
+    .map(([name, meaning]) => `- \`${name}\`: ${meaning}`);
+  if (lines.length === 0) return ['Each node has its own IP address.'];
+  return [
+    'Each node has its own IP address. Its commands use these environment variables:',
+    lines.join('\n'),
+  ];
+}
 
 const POWER_CUT = `A power cut loses the writes that the program has not synced. SIGKILL alone keeps them. To make one:
 
@@ -137,7 +159,8 @@ function commandLine(command: string | readonly unknown[]): string {
   return command.map(String).map(quoted).join(' ');
 }
 
-function setUpOf({ cluster, setup, network, workload, messages }: HuntPlan): string[] {
+function setUpOf(plan: HuntPlan, scripts: Iterable<string>): string[] {
+  const { cluster, setup, network, workload, messages } = plan;
   const groups = programGroups(cluster).flatMap(
     ({ name, count, command = [], env = {}, image, build, ready }) => {
       const names = count === 1 ? `${name}-1` : `${name}-1 to ${name}-${count}`;
@@ -158,12 +181,16 @@ function setUpOf({ cluster, setup, network, workload, messages }: HuntPlan): str
     },
   );
   if (groups.length === 0) return ['The file `scenario.yaml` beside this one describes the nodes.'];
-  const glossary = Object.entries(variables).map(([name, meaning]) => `- \`${name}\`: ${meaning}`);
+  const commands = [
+    ...groups,
+    workload?.add ?? '',
+    workload?.read ?? '',
+    JSON.stringify(plan.hunt.actions ?? []),
+  ];
   return [
     ...(setup ? ['Prepare the programs:', fenced(setup, 'sh')] : []),
     ...groups,
-    'Each node has its own IP address. Its commands get these environment variables:',
-    glossary.join('\n'),
+    ...variablesIn([...commands, ...scripts], plan),
     ...(network ? [`The network has these conditions: \`${JSON.stringify(network)}\``] : []),
     ...(messages
       ? [
@@ -231,7 +258,7 @@ export function findingReport(finding: Finding, facts: ReportFacts): string {
     `# ${targets.plan.name}: ${failure}${kinds.length > 0 ? `, after ${listed(kinds)}` : ''}`,
     findingInWords(finding, targets),
     '## Set-up',
-    ...setUpOf(targets.plan),
+    ...setUpOf(targets.plan, scripts.values()),
     '## Steps',
     stepsOf(finding, targets),
     '## Expected result',

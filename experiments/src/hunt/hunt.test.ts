@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type ExpectationOutcome,
+  Fault,
   huntFaultKinds,
   isProcessFault,
   numberOf,
@@ -10,6 +11,7 @@ import { RandomStream, randomInt } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { failedOutcome } from '../judge/reasons.ts';
+import { verdictOf } from '../judge/verdict.ts';
 import { scenarioWith } from '../plan/hunt/scenario-text.ts';
 import { faultsIn, lengthOf, Targets } from '../plan/hunt/targets.ts';
 import { longFaults, timelineOf } from '../plan/hunt/timelines.ts';
@@ -242,12 +244,14 @@ describe('a hunt', () => {
       { atMs: 1e9, slot },
     );
   };
-  const ofWorkload = (expectation: string, isReadEmpty = false): ExpectationOutcome => ({
+  const ofWorkload = (expectation: string, isWrongData = false): ExpectationOutcome => ({
     expectation,
     outcome: 'failed',
     detail: 'The read is wrong.',
-    reason: { kind: 'workload', problem: 'wrong', message: 'The read is wrong.', isReadEmpty },
+    reason: { kind: 'workload', problem: 'wrong', message: 'The read is wrong.' },
+    ...(isWrongData && { holdsUnderLoad: true }),
   });
+  const excused: ExpectationOutcome = { ...lost, outcome: 'not-judged', excuse: 'starved' };
   const has = ({ timeline }: Trial, kind: string, nodes = 1, forMs = 0) =>
     faultsIn(timeline).some(
       ({ fault }) => fault.kind === kind && fault.nodes.length >= nodes && lengthOf(fault) >= forMs,
@@ -256,6 +260,8 @@ describe('a hunt', () => {
   interface Options extends Partial<HuntOptions> {
     readonly jobs?: number;
     readonly hunt?: string;
+    /** Replaces the usual scenario. */
+    readonly text?: string;
     /** The number of nodes that get faults. */
     readonly count?: number;
     /** The number of runs that the budget allows. */
@@ -269,9 +275,18 @@ describe('a hunt', () => {
   /** `subject` returns the failure of a run, if any. */
   async function hunted(
     subject: (trial: Trial) => ExpectationOutcome | ExpectationOutcome[] | false,
-    { jobs = 1, hunt: settings, count, affordable = Infinity, facts, takesMs, ...options }: Options = {},
+    {
+      jobs = 1,
+      hunt: settings,
+      text,
+      count,
+      affordable = Infinity,
+      facts,
+      takesMs,
+      ...options
+    }: Options = {},
   ) {
-    const study = studyOf(programs(settings, '', count));
+    const study = studyOf(text ?? programs(settings, '', count));
     const trials: Trial[] = [];
     const runsBeforeAlarms: number[] = [];
     let started = 0;
@@ -283,7 +298,7 @@ describe('a hunt', () => {
       if (takesMs) await sleep(takesMs(trial));
       const record: RunRecord = {
         ...inconclusiveRecord(study, study.runs[0]!, ''),
-        verdict: failure ? 'failed' : 'passed',
+        verdict: failure ? verdictOf([failure].flat()) : 'passed',
         expectations: failure ? [failure].flat() : [],
         durationMs: 30_000,
         wasShared: jobs > 1 && !options.isRepeatable && trial.phase !== 'alone',
@@ -554,14 +569,93 @@ describe('a hunt', () => {
   const overloaded = { jobs: 3, facts: () => ({ wasOverloaded: true }) };
 
   it.each([
-    ['a value that nobody added', ofWorkload('integrity'), 1],
-    ['a stale read with values', ofWorkload('linearizable'), 1],
-    ['an empty read', ofWorkload('linearizable', true), 0],
-    ['a lost value', ofWorkload('durable'), 0],
+    ['wrong data', ofWorkload('durable', true), 1],
+    ['a value that one node lacks', ofWorkload('durable'), 0],
   ])('under overload, decides whether %s counts without a run alone', async (_, failure, count) => {
     const subject = (trial: Trial) => trial.phase !== 'alone' && has(trial, 'crash') && failure;
     const { findings, doubts } = await hunted(subject, { ...overloaded, runs: 2 });
     expect([findings.length, doubts.length]).toEqual([count, 1 - count]);
+  });
+
+  it.each([
+    ['is not starved', lost, [1, 0]],
+    ['is starved too', excused, [0, 1]],
+  ])('retries a starved failure, and decides by a run that %s', async (_, later, counts) => {
+    const subject = (trial: Trial) => has(trial, 'crash') && (isSearch(trial) ? excused : later);
+    const { findings, doubts } = await hunted(subject, { runs: 2 });
+    expect([findings.length, doubts.length]).toEqual(counts);
+  });
+
+  it('retries an alarm that is in doubt by the role of its node', async () => {
+    let primary = '';
+    // The search happens to hit the primary. In all later runs, another node has that role.
+    const facts = (trial: Trial) => {
+      const [named] = faultsIn(trial.timeline)[0]?.fault.nodes ?? [];
+      primary =
+        trial.phase === 'baseline'
+          ? ''
+          : isSearch(trial)
+            ? named!
+            : named === 'store-1'
+              ? 'store-2'
+              : 'store-1';
+      const roles = new Roles();
+      roles.add({
+        atMs: 0,
+        slot: primary,
+        generation: 1,
+        state: '',
+        torrents: [],
+        metrics: { isPrimary: Number(primary !== '') },
+      });
+      return { roles, wasOverloaded: true };
+    };
+    const subject = (trial: Trial) =>
+      (isSearch(trial) ? trial.phase === 'long' : faultsIn(trial.timeline).some(({ role }) => role)) && lost;
+    const { words } = await hunted(subject, { facts, jobs: 2, runs: 4, hunt: ', faults: [crash]' });
+    expect(words).toEqual([expect.stringMatching(/^the node with store.isPrimary was killed/)]);
+  });
+
+  describe('with one server and three clients', () => {
+    const text = programs(', faults: [crash]', '', 1)
+      .replace('nodes: store', 'nodes: [store, client]')
+      .replace('client: { command', 'client: { count: 3, command');
+    const kills = ({ timeline }: Trial, slot: string) =>
+      faultsIn(timeline).some(({ fault }) => fault.nodes.includes(slot));
+
+    it('does not widen a fault on the server to the clients', async () => {
+      const { words, trials } = await hunted((trial) => kills(trial, 'store-1') && lost, { text });
+      expect(words).toEqual([expect.stringMatching(/^store-1 was killed at \d+ s for 5 s$/)]);
+      const reruns = trials.filter(({ phase }) => phase === 'confirm');
+      expect(reruns.map(({ timeline }) => timeline.length)).toEqual([1, 1, 1, 1, 1]);
+    });
+
+    it('widens a fault on one client only to the other clients', () => {
+      const targets = targetsOf(text);
+      const fault = Fault.parse({ kind: 'crash', nodes: ['client-2'], forMs: 5_000 });
+      const forms = formsWithoutLuck(targets, [{ id: 0, atMs: 2_000, kind: 'crash', fault }]);
+      expect(forms.map((form) => timelineInWords(form, targets))).toEqual([
+        'each node of client was killed in turn from 2 s for 5 s',
+        'client-1, client-2 and client-3 were killed at 2 s for 5 s',
+      ]);
+    });
+  });
+
+  it('tries an early time before its proofs, even if shrinking has no time left', async () => {
+    const leaderEverywhere = { metrics: [], of: () => 'store.isLeader' } as unknown as Roles;
+    // The search fails at its last fault, which is on one node.
+    const subject = (trial: Trial) => {
+      const { atMs, fault } = faultsIn(trial.timeline).at(-1) ?? {};
+      return fault?.nodes.length === 1 && { ...lost, violation: { atMs: atMs! + 500 } };
+    };
+    const { trials } = await hunted(subject, {
+      shrinkRuns: 1,
+      hunt: ', faults: [crash]',
+      facts: () => ({ roles: leaderEverywhere }),
+    });
+    const [first, ...later] = trials.filter(({ phase }) => phase === 'shrink' || phase === 'confirm');
+    expect(first!.timeline[0]!.atMs).toBeGreaterThan(20_000);
+    expect(new Set(later.map(({ timeline }) => timeline[0]!.atMs))).toEqual(new Set([2_000]));
   });
 
   it('raises the alarm at once, and tries a dismissed timeline again when its symptom comes back', async () => {

@@ -1,8 +1,9 @@
 /** Searches for faults that break a scenario, shrinks them and confirms the result. It performs no I/O itself. */
 
+import { wasExcusedByLoad } from '../judge/excuses.ts';
 import { type HuntPlan, Targets } from '../plan/hunt/targets.ts';
 import { baselineTimeline, timelineOf } from '../plan/hunt/timelines.ts';
-import { formsWithoutLuck, type Step, stepsFrom } from './shrink.ts';
+import { byRole, earlyForm, formsWithoutLuck, type Step, stepsFrom } from './shrink.ts';
 import { type Symptom, symptomsOf } from './symptoms.ts';
 import { BudgetSpent, isSearch, type Trial, type TrialPort, type TrialResult, Trials } from './trials.ts';
 
@@ -14,10 +15,12 @@ export interface Alarm {
   readonly foundInRun: number;
 }
 
-/** An alarm that other runs on the same computer may have caused. */
+/** An alarm that other work on the same computer may have caused. */
 interface Doubt extends Alarm {
   /** The number of times that its timeline has run alone without this symptom. */
   runsAlone: number;
+  /** The number of its runs alone that had the symptom, but were starved too. */
+  starvedAlone: number;
 }
 
 export interface Finding extends Alarm {
@@ -214,10 +217,13 @@ export class Hunt {
     const awaited = run.phase === 'alone' ? this.#shows(run, this.#current!.symptom) : undefined;
     const symptom = awaited ?? symptoms.find((each) => !this.#isInDoubt(run, each)) ?? symptoms[0];
     if (symptom === undefined || run.phase === 'baseline') return;
+    // Otherwise a busy computer would make the hunt repeat its own repeats for ever.
+    if (symptom.outcome.excuse && !isSearch(run)) return;
     const alarm = { run, symptom, foundInRun: isSearch(run) ? run.number : this.#current!.foundInRun };
     const known = this.#findingOf(symptom);
     if (known !== undefined) {
-      if (isSearch(run) && !repeats(known) && known.alarms <= MAX_INVESTIGATIONS) this.#waiting.push(alarm);
+      if (isSearch(run) && !symptom.outcome.excuse && !repeats(known) && known.alarms <= MAX_INVESTIGATIONS)
+        this.#waiting.push(alarm);
     } else if (isSearch(run) || awaited || shown.length === 0) this.#raise(alarm);
   }
 
@@ -226,7 +232,7 @@ export class Hunt {
     this.#port.onAlarm(alarm, isInDoubt);
     this.#waiting.push(alarm);
     if (isInDoubt) {
-      this.doubts.push({ ...alarm, runsAlone: 0 });
+      this.doubts.push({ ...alarm, runsAlone: 0, starvedAlone: 0 });
       return;
     }
     this.doubts = this.doubts.filter(({ symptom }) => symptom.key !== alarm.symptom.key);
@@ -239,14 +245,21 @@ export class Hunt {
     return this.findings.find(({ symptom }) => symptom.key === key);
   }
 
+  /** An excused failure proves nothing, so it cannot shrink or confirm a finding. */
   #shows({ record }: TrialResult, symptom: Symptom): Symptom | undefined {
-    return symptomsOf(record, this.targets).find(({ key }) => key === symptom.key);
+    return symptomsOf(record, this.targets).find(
+      ({ key, outcome }) => key === symptom.key && !outcome.excuse,
+    );
   }
 
-  /** Other runs can starve a correct program. Its failure then counts only if it also happens alone. */
-  #isInDoubt(run: TrialResult, symptom: Symptom): boolean {
-    if (!run.record.wasShared || run.phase === 'alone' || symptom.isWrongData) return false;
-    return this.#options.hidesLoad ? symptom.dependsOnTime : run.wasOverloaded === true;
+  /**
+   * A failure that slowness can cause counts only in a run that was not starved. A hunt can afford more doubt than one run, so
+   * it also repeats such a failure if its own other runs may have slowed the programs down.
+   */
+  #isInDoubt(run: TrialResult, { outcome }: Symptom): boolean {
+    if (outcome.excuse === 'starved') return true;
+    if (outcome.holdsUnderLoad || !run.record.wasShared || run.phase === 'alone') return false;
+    return this.#options.hidesLoad === true || run.wasOverloaded === true;
   }
 
   /** The runs of this step can raise more alarms. Those remain findings, even if the hunt does not examine them. */
@@ -269,12 +282,17 @@ export class Hunt {
     const same = this.doubts.filter((each) => each.symptom.key === symptom.key);
     for (const doubt of new Set([same.find((each) => each.run === run)!, same[0]!])) {
       const take = (result: TrialResult) => {
-        doubt.runsAlone += 1;
+        if (wasExcusedByLoad(result.record)) doubt.starvedAlone += 1;
+        else doubt.runsAlone += 1;
         return hasFailed(result);
       };
+      const copies = this.#trials.copies(
+        'alone',
+        { ...doubt.run, timeline: byRole(this.targets, doubt.run) },
+        RUNS_ALONE,
+      );
       // A failure of these runs raises an alarm of its own, which is not in doubt.
-      if (await this.#trials.run(this.#trials.copies('alone', doubt.run, RUNS_ALONE), { take, jobs: 1 }))
-        return;
+      if (await this.#trials.run(copies, { take, jobs: 1 })) return;
     }
   }
 
@@ -324,15 +342,22 @@ export class Hunt {
       };
       // The generator of the control is empty after the first round.
       const trials = chain(control, this.#trials.numbered('shrink', steps));
-      const smaller = await this.#trials.run(trials, { take, isEnough: fails, goesOn });
+      const found = await this.#trials.run(trials, { take, isEnough: fails, goesOn });
+      // Each proof and each rerun waits for the faults, so an early time saves more than it costs. It has no time limit.
+      const early = earlyForm(this.targets, (found ?? current).timeline);
+      const earlySteps = early === undefined || tried.has(early.id) ? [] : [early];
+      for (const { id } of earlySteps) tried.add(id);
+      const smaller =
+        (await this.#trials.run(this.#trials.numbered('shrink', earlySteps), { take: fails })) ?? found;
       if (smaller === undefined) return failing;
-      if (!(await this.#holdsUp(smaller, stepOf(smaller), finding.symptom))) continue;
+      if (!(await this.#holdsUp(smaller, found ? stepOf(found) : early, finding.symptom))) continue;
       if (smaller.phase === 'control') {
         finding.reruns = undefined;
         this.#offer(finding, smaller);
         return [smaller];
       }
-      failing.unshift(smaller);
+      // The failure may be less reliable at the early time, so the reruns can go back to the late one.
+      failing.unshift(...new Set([smaller, found ?? smaller]));
       this.#offer(finding, smaller);
     }
   }

@@ -44,9 +44,9 @@ const keeping = (timeline: readonly Timed[]): Step => ({ id: JSON.stringify(time
  * A fault becomes one on the role that one of its nodes had, because another node may have that role in the next run.
  */
 function withRole(targets: Targets, each: TimedFault, roles: Roles | undefined): TimedFault[] {
-  if (each.role !== undefined || targets.nodes.length === 1) return [];
+  if (each.role !== undefined) return [];
   return each.fault.nodes.flatMap((slot) => {
-    const role = roles?.of(slot, each.atMs);
+    const role = targets.groupsOf([slot]).length > 1 ? roles?.of(slot, each.atMs) : undefined;
     const fault = role === undefined ? undefined : onOneNode(targets, each.fault, slot);
     return fault === undefined ? [] : { ...each, fault, role };
   });
@@ -97,27 +97,65 @@ function* allSteps(targets: Targets, failing: Failing, violationMs: number): Gen
   // A series can mix kinds, and then one of them is often enough.
   for (const ofKind of Map.groupBy(faultsIn(timeline), ({ kind }) => kind).values())
     if (ofKind.length > 1) yield keeping(ofKind);
+  // The same holds for groups. A fault on a client can even cure the failure that one on the server has caused.
+  const groupsHit = ({ fault }: TimedFault) => targets.groupsOf(fault.nodes).join();
+  for (const ofGroups of Map.groupBy(faultsIn(timeline), groupsHit).values())
+    yield keeping(ofGroups.length === 1 ? [{ ...ofGroups[0]!, turn: undefined }] : ofGroups);
   const units = unitsOf(timeline);
   yield keeping(units.filter(([first]) => first!.atMs <= violationMs).flat());
   for (const part of partsOf(units)) yield keeping(units.filter((unit) => !part.includes(unit)).flat());
   yield* reductions(timeline);
-  for (const [index, each] of timeline.entries()) {
-    const earlier = timeline.slice(0, index);
-    const quietMs = Math.max(FIRST_FAULT_MS, ...earlier.map((other) => targets.endOf(other) + 1_000));
-    const gapMs = each.atMs - targets.firstFreeTime({ ...each, atMs: quietMs }, earlier);
-    const moved = timeline.slice(index).map((other) => ({ ...other, atMs: other.atMs - gapMs }));
-    if (gapMs >= MIN_SAVING_MS) yield { id: `${each.id} earlier`, timeline: [...earlier, ...moved] };
-  }
+  for (let index = 1; index < timeline.length; index++) yield* movedForward(targets, timeline, index);
 }
 
-/** The number of nodes that a timeline may hit. */
-function reachOf(targets: Targets, timeline: readonly Timed[]): number {
-  return new Set(faultsIn(timeline).flatMap(({ fault, role }) => (role ? targets.nodes : fault.nodes))).size;
+/** The timeline without the quiet time before this entry. Empty if that would save little. */
+function movedForward(targets: Targets, timeline: readonly Timed[], index: number): Step[] {
+  const [each, earlier] = [timeline[index]!, timeline.slice(0, index)];
+  const quietMs = Math.max(FIRST_FAULT_MS, ...earlier.map((other) => targets.endOf(other) + 1_000));
+  const gapMs = each.atMs - targets.firstFreeTime({ ...each, atMs: quietMs }, earlier);
+  const moved = timeline.slice(index).map((other) => ({ ...other, atMs: other.atMs - gapMs }));
+  return gapMs >= MIN_SAVING_MS ? [{ id: `${each.id} earlier`, timeline: [...earlier, ...moved] }] : [];
+}
+
+/** The same timeline from the start of the run on. Undefined if it begins early anyway. */
+export function earlyForm(targets: Targets, timeline: readonly Timed[]): Step | undefined {
+  const steps = timeline.length === 0 ? [] : movedForward(targets, timeline, 0);
+  return steps.find((step) => targets.allows(step.timeline));
 }
 
 /**
- * Forms of a timeline that hit every node, the gentlest first. A timeline that names only some nodes may fail only in the
- * runs in which one of them is the leader. As a test, it would then pass by luck.
+ * Aims each fault on a single node at the role that this node had. Another node may have that role in the next run, and the
+ * same timeline would then miss it.
+ */
+export function byRole(targets: Targets, { timeline, roles }: Failing): readonly Timed[] {
+  let aimed = timeline;
+  for (const each of faultsIn(timeline)) {
+    // A series hits every node anyway.
+    const [changed] = each.fault.nodes.length === 1 && !each.turn ? withRole(targets, each, roles) : [];
+    const candidate = aimed.map((other) => (other === each ? (changed ?? each) : other));
+    if (targets.allows(candidate)) aimed = candidate;
+  }
+  return aimed;
+}
+
+/** The nodes that some faults may hit. */
+function nodesHitBy(targets: Targets, timeline: readonly Timed[]): string[] {
+  return [
+    ...new Set(
+      faultsIn(timeline).flatMap(({ fault, role }) => (role ? targets.groupsOf(fault.nodes) : fault.nodes)),
+    ),
+  ];
+}
+
+/** Only the nodes of one group can take each other's place. So faults need no luck if they hit their groups completely. */
+function hitsWholeGroups(targets: Targets, timeline: readonly Timed[]): boolean {
+  const hit = nodesHitBy(targets, timeline);
+  return hit.length === targets.groupsOf(hit).length;
+}
+
+/**
+ * Forms of a timeline that hit every node of its groups, the gentlest first. A timeline that names only some of them may fail only
+ * in the runs in which one of them is the leader. As a test, it would then pass by luck.
  */
 export function formsWithoutLuck(targets: Targets, timeline: readonly Timed[]): Timed[][] {
   const faults = faultsIn(timeline);
@@ -126,13 +164,15 @@ export function formsWithoutLuck(targets: Targets, timeline: readonly Timed[]): 
   if (losesDisks) return [];
   // Each kind counts alone, because a pause of the leader does not show a bug that needs its crash.
   const incomplete = [...Map.groupBy(faults, ({ kind }) => kind).values()].filter(
-    (ofKind) => reachOf(targets, ofKind) < targets.nodes.length,
+    (ofKind) => !hitsWholeGroups(targets, ofKind),
   );
   if (incomplete.length === 0) return [];
   // Several faults may have remained only because they hit the leader more often. One of them in turn is then enough.
-  const onEach = incomplete.map((ofKind) => {
+  const onEach = incomplete.flatMap((ofKind) => {
     const [longest] = ofKind.toSorted((one, other) => lengthOf(other.fault) - lengthOf(one.fault));
-    return inTurn(targets, { ...longest!, atMs: ofKind[0]!.atMs });
+    const group = targets.groupsOf(longest!.fault.nodes.slice(0, 1));
+    const hitsOneGroup = nodesHitBy(targets, ofKind).every((slot) => group.includes(slot));
+    return hitsOneGroup ? [inTurn(targets, { ...longest!, atMs: ofKind[0]!.atMs }, group)] : [];
   });
   const onAll = onAllNodes(targets, timeline, incomplete.flat());
   return [...onEach, onAll].filter((form) => form.length > 0 && targets.allows(form));
@@ -146,6 +186,8 @@ export function stepsFrom(targets: Targets, failing: Failing, violationMs = Infi
     .filter(({ timeline }) => timeline.length > 0 && targets.allows(timeline))
     .map((step) => ({
       ...step,
-      needsLuck: reachOf(targets, step.timeline) < reachOf(targets, failing.timeline),
+      needsLuck:
+        nodesHitBy(targets, step.timeline).length < nodesHitBy(targets, failing.timeline).length &&
+        !hitsWholeGroups(targets, step.timeline),
     }));
 }

@@ -2,15 +2,22 @@
 import {
   type ExpectationOutcome,
   faultWords,
-  memberOf,
   prefixOf,
   type RunRecord,
   scriptFields,
   scriptTitle,
 } from '@skep/contract';
 import { firstLineOf } from '@skep/contract/words';
+import { wasExcusedByLoad } from '../judge/excuses.ts';
 import { describeFinding, invariantOutcome } from '../judge/reasons.ts';
-import { allNodes, type Targets, type Timed, type TimedFault, unitsOf } from '../plan/hunt/targets.ts';
+import {
+  allNodes,
+  groupOf,
+  type Targets,
+  type Timed,
+  type TimedFault,
+  unitsOf,
+} from '../plan/hunt/targets.ts';
 import { patternOf } from './unusual-lines.ts';
 
 export interface Symptom {
@@ -19,24 +26,8 @@ export interface Symptom {
   /** A clause without a full stop. */
   readonly text: string;
   readonly atMs: number | undefined;
-  /** Whether a correct program could fail in this way only because it runs too slowly. */
-  readonly dependsOnTime: boolean;
-  /** True if a read returned values that a correct program never returns, under any load. */
-  readonly isWrongData: boolean;
   /** The failed check. */
   readonly outcome: ExpectationOutcome;
-}
-
-function dependsOnTime({ expectation, reason }: ExpectationOutcome): boolean {
-  if (reason?.kind === 'program') return reason.cause === 'not-ready';
-  if (reason?.kind === 'workload' && reason.problem === 'lost') return false;
-  return !['assertions', 'invariants', 'integrity', 'linearizable', 'ordered'].includes(expectation);
-}
-
-/** An empty read is no proof, because a command that times out may print nothing and still exit with 0. */
-function isWrongData({ expectation, reason }: ExpectationOutcome): boolean {
-  if (reason?.kind !== 'workload') return false;
-  return expectation === 'integrity' || (expectation === 'linearizable' && !reason.isReadEmpty);
 }
 
 /** Equal for the same crash, although that can have other addresses, numbers and ids in each run. */
@@ -68,11 +59,13 @@ function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
   return { key: `${expectation} ${expected} ${reason.kind}`, text };
 }
 
-/** The failures of a run, the earliest first. */
-export function symptomsOf({ verdict, expectations, violations }: RunRecord, targets: Targets): Symptom[] {
-  if (verdict !== 'failed') return [];
+/** The failures of a run, the earliest first. They include those that starvation has excused. */
+export function symptomsOf(record: RunRecord, targets: Targets): Symptom[] {
+  const { verdict, expectations, violations } = record;
+  if (verdict !== 'failed' && !wasExcusedByLoad(record)) return [];
   const failed = expectations.filter(
-    ({ expectation, outcome }) => outcome === 'failed' && expectation !== 'invariants',
+    ({ expectation, outcome, excuse }) =>
+      (outcome === 'failed' || excuse === 'starved') && expectation !== 'invariants',
   );
   return [...violations.map(invariantOutcome), ...failed]
     .map((outcome) => {
@@ -83,8 +76,6 @@ export function symptomsOf({ verdict, expectations, violations }: RunRecord, tar
         key,
         text: isOutside ? `${text}. This is a client, which got no faults itself` : text,
         atMs,
-        dependsOnTime: dependsOnTime(outcome),
-        isWrongData: isWrongData(outcome),
         outcome,
       };
     })
@@ -95,8 +86,8 @@ export function symptomsOf({ verdict, expectations, violations }: RunRecord, tar
 export const listed = (words: readonly string[]) => words.join(', ').replace(/, (?=[^,]+$)/, ' and ');
 
 function nodesInWords(nodes: readonly string[], { plan, nodes: pool }: Targets): string {
-  const groupOf = (slot: string) => memberOf(plan.cluster, slot)?.group ?? prefixOf(slot);
-  const isGroup = plan.hunt.nodes === groupOf(nodes[0]!) && nodes.length === pool.length && nodes.length > 1;
+  const isGroup =
+    plan.hunt.nodes === groupOf(plan, nodes[0]!) && nodes.length === pool.length && nodes.length > 1;
   if (isGroup) return `all ${nodes.length} nodes of ${plan.hunt.nodes}`;
   return listed(nodes.length > 4 ? [...nodes.slice(0, 3), `${nodes.length - 3} more`] : nodes);
 }
@@ -122,14 +113,21 @@ function effectInWords(fault: TimedFault['fault'], targets: Targets, isOfAnyNode
   return `${was} ${faultWords(fault)}${others}`;
 }
 
+function seriesInWords(faults: readonly TimedFault[], targets: Targets): string {
+  if (faults.length === targets.nodes.length) return 'each node';
+  const slots = faults.flatMap(({ fault }) => fault.nodes);
+  const group = targets.groupsOf(slots.slice(0, 1));
+  const isWholeGroup = group.length === slots.length && slots.every((slot) => group.includes(slot));
+  return isWholeGroup ? `each node of ${groupOf(targets.plan, slots[0]!)}` : `each of ${faults.length} nodes`;
+}
+
 function faultInWords(faults: readonly TimedFault[], targets: Targets): string {
   const { atMs, fault, role } = faults[0]!;
   const duration = 'forMs' in fault ? ` for ${fault.forMs! / 1_000} s` : '';
   const isSeries = faults.length > 1;
   const what = effectInWords(fault, targets, isSeries || role !== undefined);
   let subject = role ? `the node with ${role}` : nodesInWords(fault.nodes, targets);
-  if (isSeries)
-    subject = faults.length === targets.nodes.length ? 'each node' : `each of ${faults.length} nodes`;
+  if (isSeries) subject = seriesInWords(faults, targets);
   return `${subject} ${what}${isSeries ? ' in turn from' : ' at'} ${atMs / 1_000} s${duration}`;
 }
 

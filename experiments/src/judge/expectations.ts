@@ -3,8 +3,9 @@
  * undecided while its measurement lasts, so one node's false report cannot fail it early.
  */
 import { formatTime } from '@skep/contract';
+import type { Assessment } from './assessment.ts';
 import { mustAlwaysHold } from './criterion.ts';
-import type { Assessment, Judge, RunEvidence } from './judge.ts';
+import type { Judge, RunEvidence } from './judge.ts';
 import { judgeMetric } from './metrics/metrics.ts';
 import { invariantOutcome } from './reasons.ts';
 
@@ -74,8 +75,9 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
       if (wrong.length > 0) detail += `; ${wrong.length} have the wrong SHA-256, such as ${wrong[0]}`;
       if (share < 1) detail += `; ${Math.round(share * 100)} % required`;
       // Do not pass before the timeline is done, because it may still add leeches.
-      if (!timelineDone || downloads.length === 0 || isPending) return { outcome: 'undecided', detail };
-      return { outcome: all.length > 0 && !failed && wrong.length === 0 ? 'passed' : 'failed', detail };
+      const facts = { detail, ...(wrong.length > 0 && { holdsUnderLoad: true as const }) };
+      if (!timelineDone || downloads.length === 0 || isPending) return { outcome: 'undecided', ...facts };
+      return { outcome: all.length > 0 && !failed && wrong.length === 0 ? 'passed' : 'failed', ...facts };
     },
   };
 }

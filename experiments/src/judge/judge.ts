@@ -9,11 +9,13 @@ import type {
   RunnerName,
   RunRecord,
   ScenarioPlan,
+  TimeWindow,
 } from '@skep/contract';
 import type { DeliveryEvidence } from '../evidence/ledger.ts';
 import type { Sample } from '../evidence/nodes.ts';
 import type { ProgramEvidence } from '../evidence/programs.ts';
 import type { WorkloadEvidence } from '../evidence/workload/evidence.ts';
+import type { Assessment } from './assessment.ts';
 import type { MetricHistory } from './metrics/history.ts';
 import type { MetricEvidence } from './metrics/metrics.ts';
 
@@ -57,17 +59,9 @@ export interface RunEvidence extends MetricEvidence, Pick<Sample, 'readingsOf'> 
   readonly healing: MetricEvidence['healing'] & { healedAfterMs(nowMs: number): number | undefined };
   /** The reason why the cluster is unhealthy, or undefined if it is healthy. */
   readonly unhealthyReason: string | undefined;
+  /** See `RunRecord.starved`. */
+  readonly starved: readonly TimeWindow[];
   readonly violations: Readonly<RunRecord['violations']>;
-}
-
-/** The outcome that one check would have if the run were complete now. */
-export interface Assessment extends Omit<ExpectationOutcome, 'outcome'> {
-  /** `undecided` keeps the run going. It becomes a failure if the run reaches its limit first. */
-  readonly outcome: ExpectationOutcome['outcome'] | 'undecided';
-  /** True if nothing later could change the outcome. Only then does it count in a run that ends early. */
-  readonly isCertain?: boolean;
-  /** True for a failure after which the run should not go on. */
-  readonly endsRun?: boolean;
 }
 
 /** A judge whose work is slow may return nothing until the run ends. Its recorder then keeps the run going. */

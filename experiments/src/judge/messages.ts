@@ -6,7 +6,8 @@ import { countOfShare } from '../basics/quantiles.ts';
 import type { Message } from '../evidence/ledger.ts';
 import { type DeliveryEvidence, WANTED_MESSAGES } from '../evidence/ledger.ts';
 import { CUT_SHORT, isMeasured, missedBy } from '../figures/messages.ts';
-import type { Assessment, RunEvidence } from './judge.ts';
+import type { Assessment } from './assessment.ts';
+import type { RunEvidence } from './judge.ts';
 
 const time = (ms: number) => formatMetric(ms, 'ms');
 

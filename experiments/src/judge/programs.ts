@@ -1,7 +1,8 @@
 /** Judges that no program fails, and that none of their Antithesis assertions does. Either failure ends the run. */
 import { countOf } from '@skep/contract/words';
 import type { ProgramEvidence } from '../evidence/programs.ts';
-import type { Assessment, RunEvidence } from './judge.ts';
+import type { Assessment } from './assessment.ts';
+import type { RunEvidence } from './judge.ts';
 import { failedOutcome } from './reasons.ts';
 
 const fatal = { isCertain: true, endsRun: true };

@@ -36,8 +36,9 @@ export function describeFinding(
   name: string,
   { reason, notes }: Pick<Judgement, 'reason' | 'notes'>,
 ): string {
-  const { skipped = [], ended = [], isSkippedAtTimes } = notes ?? {};
+  const { skipped = [], ended = [], isSkippedAtTimes, sinceMs } = notes ?? {};
   let text = describeReason(name, reason);
+  if (sinceMs !== undefined) text += ` (not met since ${time(sinceMs)})`;
   if (skipped.length > 0)
     text += ` (skipped ${named(skipped)}${isSkippedAtTimes ? ' only at times without a value' : ''})`;
   if (ended.length > 0) text += ` (with the last values of ${named(ended)}, which exited or left)`;
@@ -143,7 +144,16 @@ export function failedOutcome(
   violation?: ExpectationOutcome['violation'],
 ): ExpectationOutcome {
   const expectation = `${reason.kind}s`;
-  return { expectation, outcome: 'failed', detail: describeReason(expectation, reason), reason, violation };
+  const detail = describeReason(expectation, reason);
+  const isSlowStart = reason.kind === 'program' && reason.cause === 'not-ready';
+  return {
+    expectation,
+    outcome: 'failed',
+    detail,
+    reason,
+    violation,
+    ...(!isSlowStart && { holdsUnderLoad: true }),
+  };
 }
 
 export function invariantOutcome({

@@ -1,7 +1,8 @@
 /** A script that fails ends the run. A part of the timeline that never happened fails a run that reaches its limit. */
 
+import type { Assessment } from './assessment.ts';
 import { describeCondition } from './criterion.ts';
-import type { Assessment, Judge } from './judge.ts';
+import type { Judge } from './judge.ts';
 export const judgeTimeline: Judge = ({ timeline: { scripts, awaited, isBusy }, ending }) => {
   const ofScripts = scripts.map((each) => ({ ...each, isCertain: true, endsRun: each.outcome === 'failed' }));
   if (ending !== 'complete') return ofScripts;

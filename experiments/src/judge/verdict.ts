@@ -1,7 +1,9 @@
 /** Asks all judges, and turns their assessments into the verdict of a run. */
 import type { ExpectationOutcome, Verdict } from '@skep/contract';
+import type { Assessment } from './assessment.ts';
+import { excuseStarvation } from './excuses.ts';
 import { judgeExpectations } from './expectations.ts';
-import type { Assessment, Judge, RunEvidence } from './judge.ts';
+import type { Judge, RunEvidence } from './judge.ts';
 import { judgeMessages } from './messages.ts';
 import { judgePrograms } from './programs.ts';
 import { judgeTimeline } from './timeline.ts';
@@ -23,10 +25,19 @@ export function outcomeOf(
   assessment: Assessment,
   ending: RunEvidence['ending'] = 'complete',
 ): ExpectationOutcome {
-  const { expectation, outcome, isCertain, endsRun: _, ...facts } = assessment;
+  const { expectation, outcome, isCertain, endsRun: _, failedAtMs: __, ...facts } = assessment;
   if (ending === 'early' && !isCertain)
     return { expectation, outcome: 'not-judged', detail: 'undecided, because the run was not completed' };
   return { expectation, outcome: outcome === 'undecided' ? 'failed' : outcome, ...facts };
+}
+
+/** The outcomes of a run that has ended. */
+export function outcomesOf(evidence: RunEvidence): ExpectationOutcome[] {
+  const { ending, starved, nowMs } = evidence;
+  return assess(evidence).map((assessment) => {
+    const { failedAtMs = assessment.violation?.atMs ?? nowMs } = assessment;
+    return excuseStarvation(outcomeOf(assessment, ending), starved, failedAtMs);
+  });
 }
 
 export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {

@@ -1,4 +1,5 @@
 import {
+  MIN_VALUE_AGE_MS,
   measureEntries,
   metricOfEntry,
   metricOfExpectation,
@@ -10,12 +11,6 @@ import {
   recordedName,
   type ScenarioPlan,
 } from '@skep/contract';
-
-/**
- * A window without an end lasts for at least this time, unless it begins with the timeline. A program that prints as rarely
- * as rule 2 of docs/reference/verdicts.md allows can then give evidence in it.
- */
-const MIN_OPEN_WINDOW_MS = 5_000;
 
 /** The figures that a scenario names in `measure` or judges in `expect`, most important first. */
 export function namedMetrics(plan: ScenarioPlan): ParsedMetric[] {
@@ -49,7 +44,8 @@ export function endOfWindows(plan: ScenarioPlan, data: 'messages' | 'observation
   const ends = metrics.map(({ source, window }) => {
     if (window === undefined || (source === 'messages') !== (data === 'messages')) return 0;
     if (window.untilMs < Infinity) return window.untilMs;
-    return window.fromMs === 0 ? 0 : window.fromMs + MIN_OPEN_WINDOW_MS;
+    // A program that prints as rarely as the rules allow must be able to give evidence in a late window.
+    return window.fromMs === 0 ? 0 : window.fromMs + MIN_VALUE_AGE_MS;
   });
   return Math.max(0, ...ends);
 }

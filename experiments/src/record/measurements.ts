@@ -32,6 +32,7 @@ export type Measurements = Pick<
   | 'shaping'
   | 'kernel'
   | 'lateness'
+  | 'starved'
   | 'instances'
   | 'downloadCounts'
 >;
@@ -67,6 +68,7 @@ export function measurementsOf(monitor: Monitor): Measurements {
     kernel: monitor.kernel,
     overflowed: monitor.overflowed.size === 0 ? undefined : [...monitor.overflowed],
     lateness: monitor.lateness.summary,
+    starved: monitor.starvation.times.length === 0 ? undefined : monitor.starvation.times,
     instances: monitor.instances.rises,
     faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
     redeployments,

@@ -36,6 +36,7 @@ import { LatenessWatch } from './packet-lateness.ts';
 import { ProgramEvents } from './program-events.ts';
 import { measure, type SampledCondition } from './sampled-metrics.ts';
 import { samplesOf } from './samples.ts';
+import { StarvationWatch } from './starvation.ts';
 import { Traffic } from './traffic.ts';
 
 /** Stores a run's data. The callbacks must return quickly. If one throws, the run is inconclusive. */
@@ -75,6 +76,7 @@ export class Monitor {
   readonly faults = new FaultLog();
   readonly programs = new ProgramEvents();
   readonly traffic = new Traffic();
+  readonly starvation = new StarvationWatch();
   readonly instances = new InstanceWatch();
   readonly attacks: AttackWatch = new AttackWatch(this);
   readonly groups: GroupWatch = new GroupWatch(this);
@@ -140,6 +142,7 @@ export class Monitor {
       this.traffic.update(view.nodes);
       this.instances.update(view.nodes);
       this.lateness.update(view.nodes);
+      this.starvation.update(view.nodes, atMs);
       this.faults.update(view.nodes, atMs);
       this.healing.update(view, atMs);
       if (this.measure({ metric: 'indexed' }) === 1) this.#indexedSinceMs ??= atMs;

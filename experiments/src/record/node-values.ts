@@ -3,6 +3,7 @@ import {
   isProgram,
   isRunning,
   lastMetricsOf,
+  MIN_VALUE_AGE_MS,
   type NodeHistory,
   type NodeSummary,
   type NodeView,
@@ -23,8 +24,8 @@ const programLives = {
   failed: 'down',
 } as const;
 
-/** A value counts as current for this time, or for some report intervals if that is longer. */
-const maxAge = { minMs: 5_000, reports: 3 };
+/** A value counts as current for this many report intervals, if that is longer than `MIN_VALUE_AGE_MS`. */
+const CURRENT_REPORTS = 3;
 
 export class NodeValues {
   /** The histograms of each program's observations, by slot and name. See `ProgramStatus.observed`. */
@@ -45,7 +46,7 @@ export class NodeValues {
     this.#audit = audit;
     this.#faults = faults;
     const intervalMs = peerReportIntervalMs(cluster, cluster.bootstrap + cluster.index + cluster.peers);
-    this.#maxAgeMs = Math.max(maxAge.minMs, maxAge.reports * intervalMs);
+    this.#maxAgeMs = Math.max(MIN_VALUE_AGE_MS, CURRENT_REPORTS * intervalMs);
   }
 
   /** Whether a fault has killed or paused this machine. Only the agent of a program can report such a fault itself. */

@@ -7,6 +7,7 @@ import type { Add, Read } from '../evidence/workload/checks.ts';
 const looks = {
   'acknowledged add': { lane: 0, colour: 'v5' },
   'add with unknown result': { lane: 1, colour: 'v1' },
+  'read without an answer': { lane: 2, colour: 'v1' },
   'failed read': { lane: 2, colour: 'faint' },
   read: { lane: 2, colour: 'v4' },
   'add that some nodes lack': { lane: 0, colour: 'doubt' },
@@ -45,6 +46,7 @@ type Columns = Map<Look, Mark[]>;
 
 function lookOf({ kind, code, mark }: Exclude<HistoryEntry, { kind: 'stop' }>): Look {
   if (mark !== undefined) return markedLooks[mark];
+  if (kind === 'read' && code === null) return 'read without an answer';
   if (kind === 'read') return code === 0 ? 'read' : 'failed read';
   return code === 0 ? 'acknowledged add' : 'add with unknown result';
 }

@@ -10,8 +10,9 @@ import {
 } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { FaultLog } from '../evidence/fault-log.ts';
+import type { Assessment } from '../judge/assessment.ts';
 import { judgeExpectations } from '../judge/expectations.ts';
-import type { Assessment, RunEvidence } from '../judge/judge.ts';
+import type { RunEvidence } from '../judge/judge.ts';
 import { outcomeOf, verdictOf } from '../judge/verdict.ts';
 import { minimumDistributionMs, slotRates } from '../plan/bound.ts';
 import { DownloadTracker, timeQuantile } from '../record/downloads.ts';

@@ -41,13 +41,15 @@ import { drawBySeed, lacksLeader } from '../basics/selectors.ts';
 import { type ContentPort, seedersOf } from '../cluster/content.ts';
 import { LogFollower } from '../cluster/logs.ts';
 import { FailedStart, InconclusiveRun, Subject } from '../cluster/subject.ts';
+import { describeExcuse, MIN_STARVED_SHARE } from '../judge/excuses.ts';
 import { watchesOf } from '../judge/metrics/crossings.ts';
-import { assess, outcomeOf, recoveryTimeOf, verdictOf } from '../judge/verdict.ts';
+import { assess, outcomesOf, recoveryTimeOf, verdictOf } from '../judge/verdict.ts';
 import { MACHINE_TIMEOUT_MS, type Shortage, shapingProblem, shortageIn } from '../record/audit.ts';
 import { causeOfFailure } from '../record/cause.ts';
 import { DetailRecorder, type ReadDetail } from '../record/details.ts';
 import { noMeasurements } from '../record/measurements.ts';
 import { type Collector, Monitor } from '../record/monitor.ts';
+import { starvedNodes } from '../record/starvation.ts';
 import { joined, Recording } from './recording.ts';
 import { Timeline } from './timeline/timeline.ts';
 import { WorkloadRun } from './workload.ts';
@@ -147,6 +149,8 @@ class Experiment {
   #startupMs: number | undefined;
   #images: RunRecord['images'];
   #startProblem: string | undefined;
+  /** The number of views before the timeline, and of those in which a node was starved. */
+  readonly #startLoad = { views: 0, starved: 0 };
   #cause: string | undefined;
   #outcomes: ExpectationOutcome[] = [];
   /** The fields of the record that the timeline has produced. */
@@ -181,7 +185,7 @@ class Experiment {
     try {
       const view = await this.#start();
       if (runnerAbilities[this.#options.runner]?.runsImages) this.#images = await this.#subject.images();
-      await this.#workload?.prepare(view);
+      await this.#workload?.prepare(view, () => this.#viewAtStart());
       await this.#proceed(await this.#prepareContent(view));
       const verdict = verdictOf(this.#outcomes);
       const hasPassed = verdict === 'passed';
@@ -199,19 +203,35 @@ class Experiment {
       const refusal = error instanceof InconclusiveRun && error.cause;
       if (refusal instanceof ApiError && refusal.problem?.code === 'no-free-address')
         onShortage?.({ reason: refusal.message, isFinal: true });
+      const starvedStart = this.#describeStarvedStart(error);
       if (!signal.aborted || this.#hasUserCode) await this.#saveLogEnds();
       if (signal.aborted) this.#parts.listener.onInterrupt?.(this.#record('The run was interrupted.'));
       signal.throwIfAborted();
-      if (error instanceof FailedStart) return { ...this.#record(error.message), failedStart: error.facts };
-      return this.#record(
-        error instanceof InconclusiveRun || error instanceof SelectorError
-          ? error.message
-          : `Unexpected error during the run: ${messageOf(error)}`,
-      );
+      const isExpected = error instanceof InconclusiveRun || error instanceof SelectorError;
+      const problem = isExpected ? error.message : `Unexpected error during the run: ${messageOf(error)}`;
+      const record = this.#record(starvedStart + problem);
+      return error instanceof FailedStart ? { ...record, failedStart: error.facts } : record;
     } finally {
       // A cluster that stays for debugging must not go on changing its data.
       if (this.#options.keeps && !this.#options.signal.aborted) await this.#workload?.stop();
     }
+  }
+
+  /** The first line of the problem, if a start has timed out while the nodes were starved. Otherwise an empty text. */
+  #describeStarvedStart(error: unknown): string {
+    const { views, starved } = this.#startLoad;
+    const isCrash = error instanceof FailedStart && error.facts!.cause !== 'not-ready';
+    const hasBegun = this.#measured.durationMs !== undefined;
+    if (hasBegun || isCrash || starved <= MIN_STARVED_SHARE * views) return '';
+    return 'Other work starved the nodes during their start, which can cause the problem below. Repeat the run on an idle computer.\n';
+  }
+
+  /** Reads the cluster before its timeline begins. */
+  async #viewAtStart(): Promise<ClusterView> {
+    const view = await this.#subject.view();
+    this.#startLoad.views += 1;
+    if (starvedNodes(view.nodes).length > 0) this.#startLoad.starved += 1;
+    return view;
   }
 
   /** Like `saveLogs`, but first waits for the lines that are still on their way. They often explain a crash. */
@@ -280,7 +300,7 @@ class Experiment {
     // The monitor must still see all events, so the start has its own position in the journal.
     const journal = this.#newSubject();
     for (;;) {
-      const view = await this.#subject.view();
+      const view = await this.#viewAtStart();
       if (hasPrograms(cluster) || view.nodes.some(hasHadTrouble)) {
         await journal.readEvents((event) => {
           if (event.kind === 'program-failed') throw new FailedStart(event);
@@ -374,7 +394,7 @@ class Experiment {
       throw error;
     } finally {
       const evidence = recording.evidence(ending);
-      this.#outcomes = assess(evidence).map((assessment) => outcomeOf(assessment, ending));
+      this.#outcomes = outcomesOf(evidence);
       if (ending === 'complete') this.#cause = causeOfFailure(monitor, this.#outcomes);
       this.#measured = recording.save(evidence, listener);
       ended.abort();
@@ -429,7 +449,10 @@ class Experiment {
     const { seed, runner, version } = this.#options;
     const violations = this.#violations();
     const judged = platformProblem === undefined ? verdictOf(this.#outcomes) : 'inconclusive';
-    const problem = platformProblem ?? 'An expectation could not be judged. See its detail.';
+    const problem =
+      platformProblem ??
+      describeExcuse(this.#outcomes, this.#measured.starved) ??
+      'An expectation could not be judged. See its detail.';
     const { warnings: found = [], ...measured } = this.#measured;
     const warnings = [...found];
     if (this.#builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));

@@ -3,6 +3,7 @@ import {
   hasPrograms,
   measureEntries,
   metricOfEntry,
+  metricOfExpectation,
   parseMetric,
   type RunnerName,
   type RunRecord,
@@ -10,6 +11,7 @@ import {
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { defaultMetrics, distributionsOf, whyNoValue, withFigures } from '../figures/recorded.ts';
+import { stallWarnings } from '../figures/stalls.ts';
 import { workloadFigures } from '../figures/workload.ts';
 import type { RunEvidence } from '../judge/judge.ts';
 import { MetricHistory } from '../judge/metrics/history.ts';
@@ -119,6 +121,7 @@ export class Recording {
       healing,
       unhealthyReason: healing.unhealthyReason(view),
       violations: violations(),
+      starved: monitor.starvation.times,
       totals: () => ({ ...runMetricsOf(monitor), ...(workload && workloadFigures(workload)) }),
     };
   }
@@ -143,6 +146,10 @@ export class Recording {
         const reason = whyNoValue(metric, evidence);
         return reason === undefined ? [] : `${recordedName(metric)} has no value: ${reason}.`;
       });
+    const stalls = stallWarnings(
+      [...named, ...(plan.expect.metrics ?? []).map(metricOfExpectation)],
+      evidence,
+    );
     const ignoredOutput = [...audit.ignoredOutput].map(([message, slot]) => `${slot}: ${message}`);
     return joined(
       measurementsOf(this.#parts.monitor),
@@ -152,7 +159,7 @@ export class Recording {
         distributions: distributionsOf(evidence),
       }),
       ...this.#recorders.map((recorder) => recorder.save?.(collector) ?? {}),
-      { warnings: [...ignoredOutput, ...programs.warnings(), ...emptyWindows] },
+      { warnings: [...ignoredOutput, ...programs.warnings(), ...emptyWindows, ...stalls] },
     );
   }
 }

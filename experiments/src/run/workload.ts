@@ -19,8 +19,8 @@ import {
 import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
 import type { Clock } from '@skep/host';
 import { FailedStart, InconclusiveRun, type Subject } from '../cluster/subject.ts';
-import { acknowledgedIn, addsIn, lastReads, staleReads } from '../evidence/workload/checks.ts';
-import { slotsOf, unstopped, usualAddMs, type WorkloadEvidence } from '../evidence/workload/evidence.ts';
+import { acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from '../evidence/workload/checks.ts';
+import { slotsOf, unstopped, usualMs, type WorkloadEvidence } from '../evidence/workload/evidence.ts';
 import { lossesOf } from '../figures/workload.ts';
 import { areAddsSettled, isSettled, startProblem } from '../judge/workload/findings.ts';
 import { workloadWarnings } from '../judge/workload/warnings.ts';
@@ -35,8 +35,13 @@ const POLL_MS = 250;
  */
 const FIRST_TRIES_MS = 2_000;
 const FINAL_TRIES_MS = 5_000;
-/** The final tries allow for this many times the usual time of an add. */
-const USUAL_ADDS = 3;
+/**
+ * The final adds and reads get this many times their usual time on top, and one more for each node. A node needs that to
+ * replace an operation that hangs, and a store may answer only one node at a time.
+ */
+const USUAL_TIMES = 5;
+/** Max wait for the reads that were still open at the end. Only the report needs them. */
+const OPEN_READS_MS = 5_000;
 /** An operation may stay open for this much longer than the longest fault, because a late answer can be the wrong one. */
 const PATIENCE_MS = 30_000;
 /** Extra time for the last entries of the nodes to arrive. */
@@ -80,8 +85,11 @@ export class WorkloadRun implements Recorder {
     this.#parts = parts;
   }
 
-  /** Starts the commands, and waits until they are known to work. Throws `InconclusiveRun` if they do not. */
-  async prepare(view: ClusterView): Promise<void> {
+  /**
+   * Starts the commands, and waits until they are known to work. Throws `InconclusiveRun` if they do not. `onWait` is called
+   * each time that they do not work yet.
+   */
+  async prepare(view: ClusterView, onWait?: () => Promise<unknown>): Promise<void> {
     const { clock, sleep } = this.#parts;
     const slots = view.nodes.filter(({ group }) => group === this.#plan.nodes).map(({ slot }) => slot);
     const giveUpAtMs = clock.now() + START_MS;
@@ -95,11 +103,14 @@ export class WorkloadRun implements Recorder {
       const views = new Map(slots.map((slot) => [slot, reads.get(slot)?.values]));
       const problem = startProblem(this.#plan, this.#history, views);
       if (problem === undefined) {
-        triedAtMs = Math.min(triedAtMs, clock.now() + FIRST_TRIES_MS + usualAddMs(this.#history));
+        triedAtMs = Math.min(triedAtMs, clock.now() + FIRST_TRIES_MS + usualMs(this.#history, 'add'));
         const haveAllAdded = slotsOf(acknowledgedIn(this.#history)).size === slots.length;
         if (haveAllAdded || clock.now() >= triedAtMs) return this.#enter('faults');
       } else if (clock.now() > giveUpAtMs)
-        throw new InconclusiveRun(`The test is broken: in ${START_MS / 1_000} s without faults, ${problem}`);
+        throw new InconclusiveRun(
+          `The workload could not start: in ${START_MS / 1_000} s without faults, ${problem}`,
+        );
+      else await onWait?.();
     }
   }
 
@@ -125,7 +136,7 @@ export class WorkloadRun implements Recorder {
       const { forMs, recoveryMs: ofScenario = 0 } = this.#scenario;
       if (monitor.recoveringMs(isTimelineDone) < Math.max(recoveryMs, ofScenario) || nowMs < forMs) return;
       this.#recoveredAtMs = nowMs;
-      this.#retryMs = Math.round(FINAL_TRIES_MS + USUAL_ADDS * usualAddMs(this.#history));
+      this.#retryMs = Math.round(FINAL_TRIES_MS + this.#allowanceMs('add'));
       await this.#enter('final-adds');
     }
     if (this.#phase === 'final-adds' && this.#areAddsOver(nowMs)) {
@@ -144,10 +155,26 @@ export class WorkloadRun implements Recorder {
     return this.#final === undefined;
   }
 
+  /** A node reports an open read only when it kills that. Without it, the report would not show why a node gave no answer. */
+  async finish(): Promise<void> {
+    if (this.#final === undefined) return;
+    const { history, running } = this.#final;
+    const { clock, sleep } = this.#parts;
+    const { unanswered } = finalReads(history, running);
+    const haveAllReported = () =>
+      slotsOf(this.#history.slice(history.length)).isSupersetOf(new Set(unanswered));
+    for (const giveUpAtMs = clock.now() + OPEN_READS_MS; !haveAllReported() && clock.now() < giveUpAtMs; ) {
+      await sleep(POLL_MS);
+      await this.#collect();
+    }
+  }
+
   /** Saves the history, with marks on the operations that went wrong. */
   save(collector: Collector): Partial<RunRecord> {
     const losses = lossesOf(this.evidence);
-    const stale = new Set<HistoryEntry>(staleReads(this.#history, losses.lost).map(({ read }) => read));
+    const stale = new Set<HistoryEntry>(
+      staleReads(this.evidence.history, losses.lost).map(({ read }) => read),
+    );
     const lost = new Set<HistoryEntry>(losses.lost);
     const missing = new Set<HistoryEntry>(losses.missing);
     const marked = this.#history.map((entry): HistoryEntry => {
@@ -157,6 +184,10 @@ export class WorkloadRun implements Recorder {
     });
     collector.onHistory?.(marked);
     return { warnings: this.#final ? workloadWarnings(this.#final) : [] };
+  }
+
+  #allowanceMs(kind: 'add' | 'read'): number {
+    return (USUAL_TIMES + this.evidence.running.length) * usualMs(this.#history, kind);
   }
 
   /** Each node ends its tries by itself. The run ends them earlier only if their results cannot matter. */
@@ -176,8 +207,9 @@ export class WorkloadRun implements Recorder {
       throw gapIn(incomplete);
     }
     this.#completeSinceMs = Math.min(this.#completeSinceMs, nowMs);
-    if (nowMs < this.#completeSinceMs + this.#plan.recoveryMs && !isSettled(evidence)) return;
-    this.#final = { ...evidence, status: 'complete' };
+    const dueMs = this.#completeSinceMs + this.#plan.recoveryMs + this.#allowanceMs('read');
+    if (nowMs < dueMs && !isSettled(evidence)) return;
+    this.#final = { ...evidence, history: [...evidence.history], status: 'complete' };
     await this.#enter('done');
   }
 

@@ -75,7 +75,10 @@ export function analyse(results: StudyResults): StudySummary {
     warnings: [
       ...causeWarnings(results),
       ...gapsOf(results),
-      ...runWarnings(results.variants.flatMap(countedRuns)),
+      ...runWarnings(
+        results.variants.flatMap(countedRuns),
+        results.variants.flatMap((each) => each.runs),
+      ),
       ...unfinishedWarning(results),
       ...lossWarning(results),
       ...lengthWarning(results, [...keyMetrics, ...(baseline.plan.expect.variants ?? []).map(nameOfEntry)]),
@@ -228,11 +231,14 @@ function unrecordedWarnings({ variants }: StudyResults, wanted: readonly string[
 
 const isWholeRunOfGroup = (metric: ParsedMetric) => isOwnMetric(metric) && metric.window === undefined;
 
-/** The doubts about these runs that do not change their verdicts. Single runs, studies and hunts show them. */
-export function runWarnings(runs: readonly RunRecord[]): string[] {
+/**
+ * The doubts about these runs that do not change their verdicts. Single runs, studies and hunts show them.
+ * `all` also has the runs without a result, because load may be the reason for that.
+ */
+export function runWarnings(runs: readonly RunRecord[], all = runs): string[] {
   return [
     ...instanceWarnings(runs),
-    ...loadWarnings(runs),
+    ...loadWarnings(all),
     ...overflowWarning(runs),
     ...assertionWarnings(runs),
     ...recordedWarnings(runs),

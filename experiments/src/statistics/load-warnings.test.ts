@@ -8,9 +8,8 @@ function node(generation: number, counts: Record<number, number>): NodeView {
   return { slot: 'app-1', generation, traffic: { lateness } } as NodeView;
 }
 
-const busy = (busyShare: number, durationMs = 10_000) => ({
-  durationMs,
-  load: { busyShare, waitShare: 0.6, memoryShare: 0 },
+const busy = (busyShare: number, forMs = 10_000) => ({
+  load: { forMs, busyShare, waitShare: 0.6, memoryShare: 0 },
 });
 const late = (packets: number, medianMs: number, p99Ms: number) => ({
   lateness: { packets, medianMs, p99Ms },
@@ -41,6 +40,16 @@ test.each([
   ['process', true, false],
   ['docker', false, false],
 ])('late packets on %s, with isRoot %s, lead to the advice to be root: %s', (runner, isRoot, isAdvised) => {
-  const run = { ...late(20, 15, 31), runner, load: { busyShare: 0.5, memoryShare: 0, isRoot } };
+  const run = {
+    ...late(20, 15, 31),
+    runner,
+    load: { forMs: 10_000, busyShare: 0.5, memoryShare: 0, isRoot },
+  };
   expect(loadWarnings([run])[0]!.includes('root')).toBe(isAdvised);
+});
+
+test('a run that never started gets the warning too, and a run on pods gets that of its nodes', () => {
+  expect(loadWarnings([busy(1, 60_000)])).toEqual([expect.stringContaining('was overloaded')]);
+  const starved = [{ fromMs: 2_000, untilMs: 9_000 }];
+  expect(loadWarnings([{ starved }])).toEqual([expect.stringContaining('during 7 s of the timeline')]);
 });

@@ -1,5 +1,6 @@
 /** Warns if a busy computer or EC2 may have distorted the times of some runs. */
 import type { RunLoad, RunRecord } from '@skep/contract';
+import { formatMetric } from '@skep/contract';
 
 /** A smaller share of stolen CPU time is normal. */
 const MAX_STEAL_SHARE = 0.05;
@@ -12,21 +13,33 @@ const MAX_LATE_MS = 10;
 /** With fewer packets, one short stall would decide the p99. The median decides about the warning then. */
 const MIN_PACKETS_FOR_P99 = 500;
 
-type Run = Pick<RunRecord, 'load' | 'lateness' | 'durationMs'> & { readonly runner?: string };
+type Run = Pick<RunRecord, 'load' | 'lateness' | 'starved'> & { readonly runner?: string };
 
 /** Whether the computer was so busy that it may have delayed the programs. */
-export const isOverload = ({ busyShare }: RunLoad): boolean => busyShare > OVERLOAD_SHARE;
+export const isOverload = ({ busyShare }: Pick<RunLoad, 'busyShare'>): boolean => busyShare > OVERLOAD_SHARE;
 
 /** At most one warning of overload and one of late packets, each with the worst figures of the runs. */
 export function loadWarnings(runs: readonly Run[]): string[] {
-  return [...overloadWarning(runs), ...latenessWarning(runs)];
+  const overload = overloadWarning(runs);
+  return [...(overload.length > 0 ? overload : starvationWarning(runs)), ...latenessWarning(runs)];
+}
+
+/** Only the nodes can measure the load of pods and instances. */
+function starvationWarning(runs: readonly Run[]): string[] {
+  const totalsMs = runs
+    .map(({ starved = [] }) => starved.reduce((sum, { fromMs, untilMs }) => sum + untilMs - fromMs, 0))
+    .filter((totalMs) => totalMs >= MIN_DURATION_MS);
+  if (totalsMs.length === 0) return [];
+  return [
+    `Other work starved the nodes${inRuns(totalsMs.length, runs)} they waited for a core during ` +
+      `${formatMetric(Math.max(...totalsMs), 'ms')} of the timeline. Measured times may be too long.`,
+  ];
 }
 
 function overloadWarning(runs: readonly Run[]): string[] {
   const loads = runs
-    .filter(({ durationMs = 0 }) => durationMs >= MIN_DURATION_MS)
     .flatMap(({ load }) => load ?? [])
-    .filter(isOverload);
+    .filter((load) => load.forMs >= MIN_DURATION_MS && isOverload(load));
   const [worst] = loads.toSorted((one, other) => other.busyShare - one.busyShare);
   if (worst === undefined) return [];
   const percent = (share: number) => `${Math.round(share * 100)}%`;

@@ -10,6 +10,7 @@ import {
   runMetricNames,
   runMetrics,
 } from '@skep/contract';
+import { wasExcusedByLoad } from '../judge/excuses.ts';
 import { ignoresMissing, isHealingMetric } from '../plan/named-metrics.ts';
 import type { StudyResults, VariantResults } from './results.ts';
 
@@ -64,15 +65,15 @@ export function metricOf(run: RunRecord, metric: RunMetricName): number | undefi
   return run.metrics[metric] ?? (endedWithout(run, metric) ? Infinity : undefined);
 }
 
+const hasNoDelivery = ({ expectations }: RunRecord) =>
+  expectations.some(({ reason }) => reason?.kind === 'messages' && reason.problem === 'none-received');
+
 /**
- * Whether the measurements of a run can be trusted. That holds for a failed run too. A run in which no message arrived is
- * inconclusive, because its program may not print its lines. But leaving it out would hide a study's worst runs.
+ * Whether the measurements of a run can be trusted. That holds for a failed run too. A run is inconclusive if no message
+ * arrived, or if it failed while it was starved. But leaving it out would hide a study's worst runs.
  */
-export function countsInStudy({ verdict, expectations }: RunRecord): boolean {
-  const hasNoDelivery = expectations.some(
-    ({ reason }) => reason?.kind === 'messages' && reason.problem === 'none-received',
-  );
-  return verdict !== 'inconclusive' || hasNoDelivery;
+export function countsInStudy(run: RunRecord): boolean {
+  return run.verdict !== 'inconclusive' || hasNoDelivery(run) || wasExcusedByLoad(run);
 }
 
 /** Whether the programs of a run have printed the metric as observations, and not as a current value. */
@@ -164,9 +165,14 @@ export function gapsOf(results: StudyResults): string[] {
     const { seed, problem = 'no expectation could be judged' } = leftOut[0];
     gaps.push(`${are(leftOut.length)} inconclusive and not in the statistics. Seed ${seed}: ${problem}`);
   }
-  if (kept.length > 0)
+  const { length: starved } = kept.filter(wasExcusedByLoad);
+  if (starved > 0)
     gaps.push(
-      `${are(kept.length)} inconclusive, because no message arrived. The statistics count a reach of 0.`,
+      `${are(starved)} inconclusive, because other work starved the nodes. The statistics keep those figures.`,
+    );
+  if (kept.length > starved)
+    gaps.push(
+      `${are(kept.length - starved)} inconclusive, because no message arrived. The statistics count a reach of 0.`,
     );
   return gaps;
 }

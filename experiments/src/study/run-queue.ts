@@ -10,6 +10,7 @@ import {
   type ApiClient,
   BUNDLE_LOGS,
   hasEnded,
+  type RunEvent,
   type RunRecord,
   type RunView,
   StudyRefusal,
@@ -50,6 +51,8 @@ export interface RunQueueOptions {
 /** The run itself may be what crashes the control API, for example by using all memory. */
 const MAX_ATTEMPTS = 3;
 const RETRY_MS = 5_000;
+/** A client gets any further events when the run has ended. */
+const MAX_LIVE_EVENTS = 10_000;
 
 /** `waiting` means that the runner has no room for the run's machines yet. */
 type Stage = 'starting' | 'waiting' | 'running';
@@ -79,6 +82,8 @@ interface ActiveRun {
   state: RunState;
   /** Only for clients. The queue's decisions depend on `state`. */
   progress: ExperimentProgress | undefined;
+  /** The first events of this attempt, for clients that follow it. */
+  readonly events: RunEvent[];
 }
 
 type Outcome = Pick<RunRecord, 'verdict' | 'problem' | 'warnings'>;
@@ -162,6 +167,11 @@ export class RunQueue {
     });
   }
 
+  /** The events so far of a run that has not ended. */
+  eventsOf(run: RunView): readonly RunEvent[] {
+    return this.#findActive(run)?.events ?? [];
+  }
+
   progressOf(run: RunView): ExperimentProgress | undefined {
     return hasEnded(run) ? undefined : this.#findActive(run)?.progress;
   }
@@ -202,7 +212,14 @@ export class RunQueue {
   #activate(next: Pick<ActiveRun, 'job' | 'run'>): void {
     const { promise: finished, resolve } = Promise.withResolvers<void>();
     const cancel = new AbortController();
-    const active: ActiveRun = { ...next, cancel, finished, state: { name: 'starting' }, progress: undefined };
+    const active: ActiveRun = {
+      ...next,
+      cancel,
+      finished,
+      state: { name: 'starting' },
+      progress: undefined,
+      events: [],
+    };
     this.#activeRuns.add(active);
     const work = this.#untilStop(this.#perform(active)).finally(() => {
       this.#activeRuns.delete(active);
@@ -319,6 +336,9 @@ export class RunQueue {
           ? this.#measure(active, planned, listener, signal)
           : inconclusiveRecord(study, planned, problem),
       watcher: {
+        onEvent(event) {
+          if (active.events.length < MAX_LIVE_EVENTS) active.events.push(event);
+        },
         onProgress: ({ phase, atMs = 0, nodes = 0, serving = 0, downloads = [], obstacle }) => {
           if (phase) this.#onProgress(active, { phase, atMs, nodes, serving, downloads, obstacle });
         },

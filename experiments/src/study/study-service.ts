@@ -182,6 +182,12 @@ export class StudyService {
     return readPage(await this.#bundleFile(id, bundleFiles.events), page);
   }
 
+  liveEvents(id: string, { cursor, limit }: PageQuery): Page<RunEvent> {
+    const all = this.#queue.eventsOf(this.#run(id));
+    const next = cursor + limit;
+    return { items: all.slice(cursor, next), ...(next < all.length && { next }) };
+  }
+
   async samples(id: string, page: PageQuery): Promise<Page<RunSample>> {
     return readPage(await this.#bundleFile(id, bundleFiles.samples), page);
   }

@@ -1,5 +1,5 @@
 /** Reads how much of its processor time this process's surroundings have used. */
-import { cpus } from 'node:os';
+import { type CpuInfo, cpus } from 'node:os';
 import { join } from 'node:path';
 import { cgroupFolders, type ReadFile, readOrEmpty } from './cgroups.ts';
 
@@ -14,16 +14,19 @@ export interface ProcessorUse {
  * may run, as under `taskset` or Slurm. The others are the quotas of its cgroups, as in a container with `--cpus`.
  */
 export function processorUse(read = readOrEmpty, cores = cpus(), nowMs = performance.now()): ProcessorUse[] {
-  const allowed = allowedCores(read);
-  const times = cores.filter((_, number) => allowed(number)).map((core) => core.times);
-  const allowedMs = times.flatMap(Object.values).reduce((sum, ms) => sum + ms, 0);
-  const idleMs = times.reduce((sum, { idle }) => sum + idle, 0);
   const accounts = cgroupFolders('cpuacct', read);
   const quotas = cgroupFolders('cpu', read).flatMap((folder, depth) => {
     const quota = coresOfQuota(folder, read);
     return quota > 0 ? { usedMs: usedMsOf(accounts[depth] ?? folder, read), allowedMs: quota * nowMs } : [];
   });
-  return [{ usedMs: allowedMs - idleMs, allowedMs }, ...quotas];
+  return [coreUse(cores, allowedCores(read)), ...quotas];
+}
+
+function coreUse(cores: readonly CpuInfo[], allowed: (core: number) => boolean): ProcessorUse {
+  const times = cores.filter((_, number) => allowed(number)).map((core) => core.times);
+  const allowedMs = times.flatMap(Object.values).reduce((sum, ms) => sum + ms, 0);
+  const idleMs = times.reduce((sum, { idle }) => sum + idle, 0);
+  return { usedMs: allowedMs - idleMs, allowedMs };
 }
 
 /** The kernel lists the cores as in `0-3,8`. Other systems allow all. */
@@ -44,4 +47,11 @@ function coresOfQuota(folder: string, read: ReadFile): number {
 function usedMsOf(folder: string, read: ReadFile): number {
   const [, microseconds] = /^usage_usec (\d+)/m.exec(read(join(folder, 'cpu.stat'))) ?? [];
   return microseconds ? Number(microseconds) / 1e3 : Number(read(join(folder, 'cpuacct.usage'))) / 1e6;
+}
+
+/** The use of the cores on which this process may run. `computer` is the same in all containers that share the kernel. */
+export function computerUse(): ProcessorUse & { readonly computer: string; readonly cores: number } {
+  const [all, allowed] = [cpus(), allowedCores(readOrEmpty)];
+  const computer = readOrEmpty('/proc/sys/kernel/random/boot_id').slice(0, 8);
+  return { ...coreUse(all, allowed), computer, cores: all.filter((_, number) => allowed(number)).length };
 }

@@ -21,7 +21,7 @@ import { closePipe, newPipe } from './pipes.ts';
 import {
   MAX_OUTPUT_BYTES,
   type NodeAccess,
-  type ProcessUsage,
+  type ProcessLoad,
   type Program,
   type ProgramExit,
   ProgramNotFound,
@@ -196,13 +196,12 @@ class Guard {
     return Boolean(await this.#ask(signal));
   }
 
-  async usage(): Promise<ProcessUsage[]> {
-    const entries = (await this.#ask('USAGE')).split(',').slice(0, -1);
+  async usage(request: 'USAGE' | 'LOAD'): Promise<ProcessLoad[]> {
+    const entries = (await this.#ask(request)).split(',').slice(0, -1);
     return entries.map((entry) => {
-      const [pid = 0, parent = 0, startTime = 0, ownMs = 0, childrenMs = 0, memoryBytes = 0] = entry
-        .split(' ')
-        .map(Number);
-      return { pid, parent, startTime, ownMs, childrenMs, memoryBytes };
+      const [pid = 0, parent = 0, startTime = 0, ownMs = 0, childrenMs = 0, memoryBytes = 0, waitMs = 0] =
+        entry.split(' ').map(Number);
+      return { pid, parent, startTime, ownMs, childrenMs, memoryBytes, waitMs };
     });
   }
 
@@ -256,7 +255,8 @@ function supervise(child: ChildProcess, output: Output, guard: Guard, spec: Prog
     output: () => tail.toString(),
     pause: () => guard.send('STOP'),
     resume: () => guard.send('CONT'),
-    usage: () => guard.usage(),
+    usage: () => guard.usage('USAGE'),
+    load: () => guard.usage('LOAD'),
     async stop(graceMs = 0) {
       isStopping = true;
       if (graceMs > 0 && (await guard.send('TERM'))) await waitAtMost(graceMs, exited);

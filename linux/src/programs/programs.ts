@@ -51,6 +51,8 @@ export interface Program {
   resume(): Promise<boolean>;
   /** Its current processes, parents first. Needs Linux. */
   usage(): Promise<ProcessUsage[]>;
+  /** Like `usage`, with their waits. It is much cheaper, but may miss a daemon that has left a running parent. */
+  load(): Promise<ProcessLoad[]>;
   /** Kills all its processes. With `graceMs`, first sends SIGTERM to them and waits up to that long. */
   stop(graceMs?: number): Promise<ProgramExit>;
 }
@@ -66,6 +68,11 @@ export interface ProcessUsage {
   readonly childrenMs: number;
   /** Its resident memory. */
   readonly memoryBytes: number;
+}
+
+export interface ProcessLoad extends ProcessUsage {
+  /** The time for which its current threads were ready to run, but had no core. */
+  readonly waitMs: number;
 }
 
 /** How an agent reaches a node from outside its namespaces. The methods throw if the node has ended. */

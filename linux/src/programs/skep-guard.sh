@@ -8,6 +8,7 @@
 # processes of another guard, and `LEAVE` ends that guard without a search. These two lines get no answer.
 #
 # The answer to `USAGE` is a line with `PID PARENT START OWN_MS CHILDREN_MS BYTES,` for each process.
+# The answer to `LOAD` also has `WAIT_MS` in each entry, but lacks the daemons that no search has found yet.
 #
 # A daemon leaves its parent and its process group, and may overwrite its environment, as Redis does. But it keeps
 # its resource limits. So the mark is a huge, random value of RLIMIT_RSS, which Linux does not enforce. Unlike a PID
@@ -73,18 +74,44 @@ freeze() {
   while send STOP; [ "$pids" != "$before" ]; do before=$pids; done
 }
 
+# Sets `entry` to the usage of the process `pid`, or fails if that has ended.
+read_usage() {
+  : "${page_kib:=$(awk '/^KernelPageSize/ { print $2; exit }' /proc/self/smaps)}"
+  read -r stat <"/proc/$pid/stat" || return
+  # shellcheck disable=SC2086 # Each field is an argument. See proc_pid_stat(5). A tick is 10 ms.
+  set -- ${stat##*) }
+  [ $# -ge 22 ] || return
+  entry="$pid $2 ${20} $(((${12} + ${13}) * 10)) $(((${14} + ${15}) * 10)) $((${22} * page_kib * 1024))"
+}
+
 # This starts no process while the list in /proc stays the same, so hundreds of guards can do it often.
 print_usage() {
-  : "${page_kib:=$(awk '/^KernelPageSize/ { print $2; exit }' /proc/self/smaps)}"
   set -- /proc/[0-9]*
   [ "$*" = "$searched" ] || send
   searched=$* usage=''
-  for pid in $pids; do
-    read -r stat <"/proc/$pid/stat" || continue
-    # shellcheck disable=SC2086 # Each field is an argument. See proc_pid_stat(5). A tick is 10 ms.
-    set -- ${stat##*) }
-    [ $# -ge 22 ] || continue
-    usage="$usage$pid $2 ${20} $(((${12} + ${13}) * 10)) $(((${14} + ${15}) * 10)) $((${22} * page_kib * 1024)),"
+  for pid in $pids; do read_usage && usage="$usage$entry,"; done 2>/dev/null
+  echo "$usage"
+}
+
+# A search would add to the load that this measures. So it only follows the children of the processes that are known.
+print_load() {
+  # shellcheck disable=SC2086 # Each ID is an argument.
+  set -- $groups $pids
+  seen=' ' usage=''
+  while [ $# -gt 0 ]; do
+    pid=$1 wait_ns=0
+    shift
+    case $seen in *" $pid "*) continue ;; esac
+    seen="$seen$pid "
+    read_usage || continue
+    for thread in "/proc/$pid"/task/*; do
+      read -r _ thread_wait_ns _ <"$thread/schedstat" && wait_ns=$((wait_ns + thread_wait_ns))
+      children=''
+      read -r children <"$thread/children"
+      # shellcheck disable=SC2086 # Each ID is an argument.
+      set -- "$@" $children
+    done
+    usage="$usage$entry $((wait_ns / 1000000)),"
   done 2>/dev/null
   echo "$usage"
 }
@@ -100,6 +127,10 @@ while read -r signal other_mark other_group; do
       ;;
     USAGE)
       print_usage
+      continue
+      ;;
+    LOAD)
+      print_load
       continue
       ;;
     LEAVE) exit ;;

@@ -1,4 +1,5 @@
 /** Prepares an agent on a real machine. The agent may have its own process, or share one. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FREEZER_PORT } from '@skep/contract/aws/instance';
@@ -7,6 +8,7 @@ import { type Files, HostError } from '@skep/host';
 import { createNodeHost, type NodeHost } from '@skep/host/node';
 import type { ProcessIdentity } from '@skep/host/process-identity';
 import type { KernelTarget, Nat } from '@skep/linux';
+import { computerUse } from '@skep/linux/computer';
 import { giveTo, loopDisk, separateWriters } from '@skep/linux/files';
 import { imagePrograms, localPrograms, type NodeAccess } from '@skep/linux/programs';
 import type { MachineParts } from '../ports/service.ts';
@@ -89,6 +91,7 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
   const { image, user, powerCuts, dataDirectory, hostsFile } = config;
   const common = {
     separateWriters,
+    computerUse,
     unpack,
     setHosts: hostsFile === undefined ? undefined : hostsWriter(hostsFile),
   };

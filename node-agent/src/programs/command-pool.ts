@@ -97,6 +97,10 @@ export class CommandPool {
     };
   }
 
+  get shells(): Program[] {
+    return [...this.#all].map(({ program }) => program);
+  }
+
   /** Kills all shells, and the commands that they run. Later commands get new shells. */
   killAll(): Promise<void> {
     return this.#kill([...this.#all]);

@@ -1,5 +1,7 @@
 /** Asks a running program whether it is ready, and reads its Prometheus endpoint. */
 import type { RunProgram } from '@skep/contract';
+import { MIN_VALUE_AGE_MS } from '@skep/contract/cluster/programs';
+import { messageOf } from '@skep/contract/unknown-values';
 import { readAtMost } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
 import type { ProgramSpec } from '@skep/linux';
@@ -20,7 +22,7 @@ export interface ProbeTarget {
   readonly signal: AbortSignal;
   /** Returns a command with the variables and the folders of the program. */
   specOf(command: RunProgram['command']): ProgramSpec;
-  /** Receives all scraped values. They replace the earlier ones. */
+  /** Receives all values of a successful scrape. They replace the earlier ones. */
   onScraped(values: Record<string, number>): void;
 }
 
@@ -33,11 +35,9 @@ export async function missingSign(target: ProbeTarget): Promise<string | undefin
     return `nothing listens at ${host}:${tcp}. Make it listen at $SKEP_ADDRESS`;
   const answer = http === undefined ? undefined : await get(target, http);
   if (answer !== undefined && answer.body === undefined)
-    return `${host}${http} ${answer.status === undefined ? 'did not answer' : `answered with the status ${answer.status}`}, and Skep waits for 2xx`;
-  if (endpoint !== undefined && !(await scrape(target)))
-    return `${scrapeHosts(target)
-      .map((each) => each + endpoint)
-      .join(' and ')} served no metrics. Check \`scrape\``;
+    return `${host}${http} ${answer.problem}, and Skep waits for 2xx`;
+  const problem = endpoint === undefined ? undefined : await scrape(target);
+  if (problem !== undefined) return `Skep got no metrics: ${problem}. Check \`scrape\``;
   return command && problemOf(target, command);
 }
 
@@ -45,19 +45,29 @@ export async function missingSign(target: ProbeTarget): Promise<string | undefin
 const scrapeHosts = ({ address }: ProbeTarget) =>
   address.startsWith('127.') ? [address] : [address, '127.0.0.1'];
 
-/** Returns false if the endpoint did not answer. Its metrics then have no value, because an old one would mislead. */
-export async function scrape(target: ProbeTarget): Promise<boolean> {
-  let text: string | undefined;
-  for (const address of scrapeHosts(target))
-    text ??= (await get({ ...target, address }, target.command.scrape!)).body;
-  const pause = () => sleep(target.context.host.clock, 0);
+/** Says why the endpoint gave no metrics, or returns undefined. After a failure, the earlier values stay and get old. */
+export async function scrape(target: ProbeTarget): Promise<string | undefined> {
+  const endpoint = target.command.scrape!;
+  const problems: string[] = [];
+  for (const address of scrapeHosts(target)) {
+    const { body, problem } = await get({ ...target, address }, endpoint, MIN_VALUE_AGE_MS);
+    if (body !== undefined) {
+      target.onScraped(await valuesIn(body, target));
+      return undefined;
+    }
+    problems.push(`${address}${endpoint} ${problem}`);
+  }
+  return problems.join(', and ');
+}
+
+async function valuesIn(text: string, { context, command }: ProbeTarget): Promise<Record<string, number>> {
+  const pause = () => sleep(context.host.clock, 0);
   const values: Record<string, number> = {};
-  for (const [name, series] of Object.entries(target.command.metrics ?? {})) {
-    const value = text === undefined ? undefined : await sumOfSeries(text, series, pause);
+  for (const [name, series] of Object.entries(command.metrics ?? {})) {
+    const value = await sumOfSeries(text, series, pause);
     if (value !== undefined) values[name] = value;
   }
-  target.onScraped(values);
-  return text !== undefined;
+  return values;
 }
 
 async function problemOf(target: ProbeTarget, command: RunProgram['command']): Promise<string | undefined> {
@@ -88,20 +98,19 @@ function accepts({ context, address }: ProbeTarget, port: number): Promise<boole
   });
 }
 
-/** Requests a port and path of this machine. `body` is absent after any error, and `status` if nothing answered. */
+/** Requests a port and path of this machine. `problem` continues a sentence that begins with the address. */
 async function get(
   { context, address, signal }: ProbeTarget,
   portAndPath: string,
-): Promise<{ status?: number; body?: string | undefined }> {
+  timeoutMs = HTTP_TIMEOUT_MS,
+): Promise<{ body?: string; problem?: string }> {
   try {
-    const url = `http://${address}${portAndPath}`;
-    const response = await context.host.http.fetch(url, { signal, timeoutMs: HTTP_TIMEOUT_MS });
+    const response = await context.host.http.fetch(`http://${address}${portAndPath}`, { signal, timeoutMs });
     const body = await readAtMost(response.body, MAX_SCRAPE_BYTES);
-    return {
-      status: response.status,
-      body: response.ok ? body && new TextDecoder().decode(body) : undefined,
-    };
-  } catch {
-    return {};
+    if (!response.ok) return { problem: `answered with the status ${response.status}` };
+    if (body === undefined) return { problem: `answered with more than ${MAX_SCRAPE_BYTES / 2 ** 20} MiB` };
+    return { body: new TextDecoder().decode(body) };
+  } catch (error) {
+    return { problem: `did not answer (${messageOf(error).replace(/\.$/, '')})` };
   }
 }

@@ -1,29 +1,22 @@
 /**
  * This node's part of a workload. It runs the user's two commands beside the program, and sends each result to the
- * journal. The run judges the history, in experiments/src/workload.
+ * journal. The run judges the history, in experiments/src/judge/workload.
  */
 import type { WorkloadCounts, WorkloadState } from '@skep/contract';
 import { differenceOf, makeValue, type NodeEntry, valuesInText } from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
-import type { ProgramSpec } from '@skep/linux';
+import type { Program, ProgramSpec } from '@skep/linux';
 import type { MachineContext } from '../ports/service.ts';
 import { ClockOffset } from './clock-offset.ts';
 import { CommandPool, type CommandResult } from './command-pool.ts';
 import type { ListedProgram } from './node-lists.ts';
+import { type Kind, Pace } from './workload-pace.ts';
 
-type Kind = 'add' | 'read';
-
-/** While this many operations of a kind are open, a node starts only one more per `OVERDUE_MS`. */
-const busyAt = { add: 3, read: 1 };
-const OVERDUE_MS = 1_000;
-/** The limit during faults. It ends with them, because the open operations may never get an answer. */
-const maxOpen = { add: 10, read: 4 };
 const ADDS_PER_READ = 3;
-/** The longest interval between adds while a node tries to get one acknowledged. A shard accepts only some values. */
-const RETRY_MS = 200;
-const FINAL_READ_MS = 500;
+/** Short sleeps let a node with a low rate notice the next phase, or the end of an operation, in time. */
+const POLL_MS = 100;
 const FLUSH_MS = 500;
 const OUTPUT_CHARACTERS = 120;
 /** The longest text that an event can have. */
@@ -52,6 +45,7 @@ export class Workload {
   readonly #prefix: string;
   readonly #offset = new ClockOffset();
   readonly #open = new Set<Operation>();
+  readonly #paces = { add: new Pace('add'), read: new Pace('read') };
   readonly #closing = new AbortController();
   readonly #running: Promise<unknown>;
   #command: ListedProgram;
@@ -59,6 +53,8 @@ export class Workload {
   #valuesUsed = 0;
   #hasPower = true;
   #phaseSinceMs: number;
+  /** When the node ended its adds, and began its final reads. */
+  #stoppedMs: number | undefined;
   /** The start of the newest add that was acknowledged. */
   #acknowledgedSinceMs = -Infinity;
   /** Lines of the history that are not in an event yet. */
@@ -90,6 +86,11 @@ export class Workload {
     if (this.#state.phase === 'done') this.#closing.abort();
   }
 
+  /** The shells in which the commands run. */
+  get shells(): Program[] {
+    return this.#pool.shells;
+  }
+
   /** Without power, the node runs no commands. Resolves when the open ones have been killed. */
   async setPower(hasPower: boolean): Promise<void> {
     this.#hasPower = hasPower;
@@ -117,19 +118,16 @@ export class Workload {
       return (1_000 * Math.max(1, nodes.filter((node) => node.group === group).length)) / this.#state.rate;
     };
     await Promise.all([
-      this.#repeat(
-        'add',
-        () => (this.#isRetrying() ? Math.min(RETRY_MS, addEveryMs()) : addEveryMs()),
-        isAdding,
-      ),
+      this.#repeat('add', addEveryMs, isAdding),
       this.#repeat('read', () => ADDS_PER_READ * addEveryMs(), isAdding),
     ]);
     const stoppedMs = clock.now();
+    this.#stoppedMs = stoppedMs;
     await this.#killAll();
     this.#record({ kind: 'stop', ...this.#timing(stoppedMs, clock.now()) });
     await this.#repeat(
       'read',
-      () => FINAL_READ_MS,
+      () => Infinity,
       () => true,
     );
     await this.#killAll();
@@ -151,29 +149,35 @@ export class Workload {
     return this.#isRetrying() && this.#context.host.clock.now() < this.#phaseSinceMs + retryMs;
   }
 
+  /** The run needs reads to start and to end. A node cannot know whether its reads are good enough for that. */
+  #needs(kind: Kind): boolean {
+    if (kind === 'add') return this.#isRetrying();
+    return this.#state.phase === 'first-adds' || this.#stoppedMs !== undefined;
+  }
+
   async #repeat(kind: Kind, intervalMs: () => number, goesOn: () => boolean): Promise<void> {
     const { clock, random } = this.#context.host;
-    let lastMs = -Infinity;
+    const pace = this.#paces[kind];
     let jitter = 1;
-    const waitMs = () => lastMs + jitter * intervalMs() - clock.now();
-    // Short sleeps let a node with a low rate notice the next phase in time.
-    while ((await this.#sleep(Math.min(RETRY_MS, waitMs()))) && goesOn()) {
+    const waitMs = () => {
+      const phaseSinceMs = this.#stoppedMs ?? this.#phaseSinceMs;
+      const demand = {
+        phase: this.#state.phase,
+        phaseSinceMs,
+        isNeeded: this.#needs(kind),
+        intervalMs: jitter * intervalMs(),
+      };
+      return this.#hasPower ? pace.dueAtMs(demand) - clock.now() : Infinity;
+    };
+    while ((await this.#sleep(Math.min(POLL_MS, waitMs()))) && goesOn()) {
       if (waitMs() > 0) continue;
-      lastMs = clock.now();
       // The intervals vary, so that the nodes do not act in step.
       jitter = 0.5 + random.float();
-      if (!this.#hasPower || !this.#hasRoom(kind)) continue;
       const operation: Operation = { kind, sinceMs: clock.now(), kill: new AbortController() };
+      pace.start(operation.sinceMs);
       this.#open.add(operation);
       operation.finished = this.#perform(operation).finally(() => this.#open.delete(operation));
     }
-  }
-
-  #hasRoom(kind: Kind): boolean {
-    const open = [...this.#open].filter((each) => each.kind === kind);
-    if (open.length < busyAt[kind]) return true;
-    if (open.length >= maxOpen[kind] && this.#state.phase === 'faults') return false;
-    return this.#context.host.clock.now() - open.at(-1)!.sinceMs > OVERDUE_MS;
   }
 
   async #perform({ kind, sinceMs, kill }: Operation): Promise<void> {
@@ -188,6 +192,7 @@ export class Workload {
       })
       .catch((error): CommandResult => ({ code: null, stdout: '', stderr: messageOf(error) }));
     timeout.cancel();
+    this.#paces[kind].end(sinceMs, clock.now(), code === 0);
     const result = { ...this.#timing(beganMs, clock.now()), code, output: excerptOf(stdout, stderr) };
     if (kind === 'add') {
       this.counts[code === 0 ? 'acknowledged' : 'unknown'] += 1;

@@ -1,13 +1,14 @@
 """A store for the tests of the workload: a list of values in one file, which store-1 owns.
 
 The other nodes pass all requests on to store-1, so the correct store is linearizable, but needs store-1 to
-be up. $BUG plants one bug.
+be up. $BUG plants one bug. With $SLOW, the store is correct, but each request takes over a second.
 """
 
 import os
 import socket
 import socketserver
 import threading
+import time
 
 BUG = os.environ.get("BUG")
 NODE = os.environ["SKEP_SLOT"]
@@ -23,10 +24,20 @@ def ask(host: str, request: str) -> str:
         return connection.makefile().read()
 
 
+def work_slowly() -> None:
+    """A part of the time is processor time, so a busy computer makes it longer."""
+    time.sleep(0.9)
+    until = time.thread_time() + 0.25
+    while time.thread_time() < until:
+        pass
+
+
 def own(value: str) -> str:
     if BUG == "deadlock" and HAS_RESTARTED:
         lock.acquire()
     with lock, open(PATH, "a+") as file:
+        if os.environ.get("SLOW"):
+            work_slowly()
         if value:
             print(value, file=file)
             return "ok"

@@ -421,6 +421,33 @@ class NodeTally(TypedDict):
     honestBans: float
 
 
+class NodeLoad(TypedDict):
+    forMs: float
+    """
+    The length of the period that the other fields cover. It ended just before the report.
+    """
+    waiting: float
+    """
+    The mean number of threads of the program and its workload that waited for a core.
+    """
+    ownCores: float
+    """
+    The mean number of cores that the program used.
+    """
+    busyCores: float
+    """
+    The same for all work on the computer.
+    """
+    cores: float
+    """
+    The number of cores on which the node may run.
+    """
+    computer: str
+    """
+    The same for all nodes that share a kernel.
+    """
+
+
 NodeState: TypeAlias = Literal[
     'launching', 'joined', 'serving', 'stopping', 'dead', 'failed', 'stopped'
 ]
@@ -500,6 +527,10 @@ class ProgramStatus(TypedDict):
     metricsAgeMs: NotRequired[float]
     """
     Time since the program last printed metrics or was scraped.
+    """
+    load: NotRequired[NodeLoad]
+    """
+    Whether the program has got the processor time that it wanted.
     """
     workload: NotRequired[ProgramStatusWorkload]
     """
@@ -784,10 +815,16 @@ class RunRecordMessages(TypedDict):
 
 
 class RunRecordLoad(TypedDict):
+    forMs: float
     busyShare: float
     waitShare: NotRequired[float]
     memoryShare: float
     isRoot: NotRequired[bool]
+
+
+class RunRecordStarvedItem(TypedDict):
+    fromMs: float
+    untilMs: float
 
 
 class RunRecordLateness(TypedDict):
@@ -1719,6 +1756,7 @@ class RunRecordExpectationNotes(TypedDict):
     skipped: NotRequired[list[SlotName]]
     ended: NotRequired[list[SlotName]]
     isSkippedAtTimes: NotRequired[bool]
+    sinceMs: NotRequired[float]
 
 
 class RunRecordExpectationViolation(TypedDict):
@@ -1954,6 +1992,8 @@ class RunRecordExpectation(TypedDict):
     reason: NotRequired[Reason]
     expected: NotRequired[str]
     notes: NotRequired[RunRecordExpectationNotes]
+    holdsUnderLoad: NotRequired[Literal[True]]
+    excuse: NotRequired[Literal['starved', 'late']]
     violation: NotRequired[RunRecordExpectationViolation]
     recovery: NotRequired[RunRecordExpectationRecovery]
 
@@ -1997,6 +2037,7 @@ class RunRecord(TypedDict):
     messages: NotRequired[RunRecordMessages]
     observations: NotRequired[RunRecordObservations]
     load: NotRequired[RunRecordLoad]
+    starved: NotRequired[list[RunRecordStarvedItem]]
     lateness: NotRequired[RunRecordLateness]
     overflowed: NotRequired[list[SlotName]]
     logs: NotRequired[list[SlotName]]

@@ -90,7 +90,7 @@ export function createHuntBoard(
       ),
     );
     note(`  report        ${join(run.bundle!, studyFiles.report)}`);
-    if (isInDoubt) note('  The other runs may have slowed it down, so it must also fail alone.');
+    if (isInDoubt) note('  Other work may have slowed it down, so it must also fail alone.');
   };
   const settle = () => {
     if (output.progress.isTTY) board.show([]);

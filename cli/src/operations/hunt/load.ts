@@ -9,7 +9,7 @@ const TARGET_SHARE = 0.7;
 /** The runs together may take this share of the free memory. */
 const MEMORY_SHARE = 0.7;
 
-interface Load extends RunLoad {
+interface Load extends Omit<RunLoad, 'forMs'> {
   /** The mean number of the hunt's runs during this one, with itself. @default 1 */
   readonly runs?: number;
 }

@@ -1,6 +1,7 @@
 /** Decides from the arguments of `skep hunt` what to hunt in, where, and for how long. */
 
 import { join } from 'node:path';
+import { hasPrograms } from '@skep/contract';
 import { planStudy, runSizeOf, type StudyPlan } from '@skep/experiments';
 import { type HuntPlan, longFaults, scenarioWith, Targets, type Trial } from '@skep/experiments/hunt';
 import { version } from '@skep/host/version';
@@ -71,7 +72,8 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
     (timeline) => runnerIssues(runner, planOf({ timeline }).variants[0]!.plan, flags)[0]?.message,
   );
   const isRepeatable = runner.abilities.simulates === true;
-  const { hidesLoad } = runner.abilities;
+  // The agents of programs measure their load themselves.
+  const hidesLoad = runner.abilities.hidesLoad && !hasPrograms(plan.cluster);
   const shrinkRuns = runner.billing && PAID_SHRINK_RUNS;
   const search = {
     seed,

@@ -8,7 +8,7 @@ const run = (verdict: string, entry: object, phase = 'long') => ({
   phase,
   bundle: 'run',
   timeline: [entry],
-  record: { verdict, metrics: { acknowledged: 40 } },
+  record: { verdict, expectations: [], metrics: { acknowledged: 40 } },
 });
 
 function summaryOf(results: object[], settings: object = {}, more: object = {}): string[] {
@@ -68,10 +68,23 @@ it('counts the runs outside the search too', () => {
 it('reports a crash at the start once, with its count', () => {
   const failedStarts = [1, 2].map((number) => {
     const failedStart = { slot: `app-${number}`, crash: `panic: peer ${number}` };
-    return { ...run('', {}), record: { verdict: 'inconclusive', problem: 'It died.', failedStart } };
+    return {
+      ...run('', {}),
+      record: { verdict: 'inconclusive', expectations: [], problem: 'It died.', failedStart },
+    };
   });
   const lines = summaryOf([run('passed', { action: 0 }), failedStarts[1]!], {}, { failedStarts });
   expect(lines.filter((line) => line.includes('It died'))).toEqual([
     'A program failed at its start in 2 runs, before any fault had happened. It died.',
   ]);
+});
+
+it('does not say "No finding" after it has set a failure aside, and warns that load hides bugs', () => {
+  const overloaded = { ...run('passed', { atMs: 0, kind: 'stop', fault: {} }), wasOverloaded: true };
+  const symptom = { key: 'converges', text: 'app-2 lacks 3 values' };
+  const doubts = [{ run: overloaded, symptom, runsAlone: 0, starvedAlone: 2 }];
+  const text = summaryOf([overloaded, overloaded], {}, { doubts }).join('\n');
+  expect(text).toContain('2 runs alone failed too, but other work also starved those nodes.');
+  expect(text).toMatch(/^1 possible failure in 2 runs/m);
+  expect(text).toContain('2 of 2 runs were overloaded. Load can also hide bugs');
 });

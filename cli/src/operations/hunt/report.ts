@@ -10,7 +10,7 @@ import {
   workloadCommands,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { runWarnings, shellCommand } from '@skep/experiments';
+import { runWarnings, shellCommand, wasExcusedByLoad } from '@skep/experiments';
 import {
   crashKey,
   type Finding,
@@ -57,6 +57,9 @@ const MAX_SCRIPT_BYTES = 16 * 1024;
 
 const OVERLOAD =
   'This computer was overloaded during that run, which can cause a failure. Repeat it on an idle one.';
+
+const LOAD_HIDES_BUGS =
+  'Load can also hide bugs, because the programs do less work. Hunt again on an idle computer.';
 
 const UNSYNCED =
   'A crash keeps the writes that a program has not synced. To lose them, add `power` to hunt.faults.';
@@ -153,7 +156,10 @@ export class HuntReport {
     const verdict = isComplete || findings.length > 0 ? this.verdict : 'inconclusive';
     const unfinished = results.filter(
       (each) =>
-        each.record.verdict === 'inconclusive' && !broken.includes(each) && !failedStarts.includes(each),
+        each.record.verdict === 'inconclusive' &&
+        !wasExcusedByLoad(each.record) &&
+        !broken.includes(each) &&
+        !failedStarts.includes(each),
     );
     const found = findings.map((finding) => {
       const file = this.#files.get(finding)!;
@@ -274,14 +280,14 @@ export class HuntReport {
   }
 
   #whyBroken({ record }: TrialResult): string {
-    const reason = symptomsOf(record, this.#hunt.targets)[0]?.text ?? record.problem!;
+    const reason = record.problem ?? symptomsOf(record, this.#hunt.targets)[0]!.text;
     return record.verdict === 'inconclusive'
       ? `The run without faults could not be completed, so the hunt did not start.\n  ${reason}`
       : `The test is broken, because it does not pass without faults. Correct it with \`skep run\`.\n  ${reason}`;
   }
 
   #tried(): string[] {
-    const { findings, results, targets, failedStarts, otherRuns } = this.#hunt;
+    const { findings, results, targets, failedStarts, otherRuns, doubts } = this.#hunt;
     const started = results.filter((each) => !failedStarts.includes(each));
     const count = (phase: string) => started.filter((each) => each.phase === phase).length;
     const completed = results.filter(({ record }) => record.verdict !== 'inconclusive');
@@ -307,7 +313,14 @@ export class HuntReport {
       ({ phase, timeline }) => phase !== 'baseline' && timeline.some((each) => 'action' in each),
     );
     const actions = `  actions       among the faults of ${countOf(withActions.length, 'run')}`;
-    const outcome = findings.length > 0 ? countOf(findings.length, 'finding') : 'No finding';
+    const possible = new Set(doubts.map(({ symptom }) => symptom.key)).size;
+    const outcomes = [
+      ...(findings.length > 0 ? [countOf(findings.length, 'finding')] : []),
+      ...(possible > 0 ? [countOf(possible, 'possible failure')] : []),
+    ];
+    const outcome = listed(outcomes) || 'No finding';
+    const { length: overloaded } = results.filter(({ wasOverloaded }) => wasOverloaded);
+    const mayHideBugs = findings.length === 0 && overloaded > results.length / 2;
     const advice = results.every(({ record }) => record.verdict === 'passed')
       ? ['Other faults may still break the system. Hunt longer with --for, or use another --seed.']
       : [];
@@ -319,6 +332,7 @@ export class HuntReport {
       ...(targets.plan.hunt.actions ? [actions] : []),
       ...(targets.plan.workload ? [`  adds          ${adds} acknowledged`] : []),
       ...(sparesWrites ? [UNSYNCED] : []),
+      ...(mayHideBugs ? [`${overloaded} of ${results.length} runs were overloaded. ${LOAD_HIDES_BUGS}`] : []),
       ...advice,
     ];
   }
@@ -331,20 +345,24 @@ function luckWarning({ reruns }: Finding): string[] {
   ];
 }
 
-function doubtInWords({ run, symptom, runsAlone }: Hunt['doubts'][number]): string {
+function doubtInWords({ run, symptom, runsAlone, starvedAlone }: Hunt['doubts'][number]): string {
   const place = run.wasOverloaded ? 'on an overloaded computer' : 'beside other runs';
-  const alone =
-    runsAlone > 0
-      ? `That did not happen in ${countOf(runsAlone, 'run')} alone.`
-      : 'The hunt ended before it ran alone.';
+  const retries = [
+    ...(runsAlone > 0 ? [`That did not happen in ${countOf(runsAlone, 'run')} alone.`] : []),
+    ...(starvedAlone > 0
+      ? [`${countOf(starvedAlone, 'run')} alone failed too, but other work also starved those nodes.`]
+      : []),
+  ];
+  const alone = retries.join(' ') || 'The hunt ended before it ran alone.';
   return `The result of ${labelOf(run)} is inconclusive. It failed ${place}: ${symptom.text}. ${alone}`;
 }
 
 function placesOf({ bundle, record, wasOverloaded }: TrialResult): string[] {
+  const isProven = record.expectations.some(({ holdsUnderLoad }) => holdsUnderLoad);
   return [
     `  report        ${join(bundle!, studyFiles.report)}`,
     ...(record.logs ? [`  log           ${join(bundle!, MERGED_LOG)}`] : []),
     ...(record.keptData ? [`  data          ${join(bundle!, BUNDLE_DATA)}`] : []),
-    ...(wasOverloaded ? [`  ! ${OVERLOAD}`] : []),
+    ...(wasOverloaded && !isProven ? [`  ! ${OVERLOAD}`] : []),
   ];
 }

@@ -22,7 +22,10 @@ export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as co
 export function summaryLines(record: RunRecord): string[] {
   const { scenario, seed, runner, verdict, problem, cause } = record;
   const changes = describeChanges([record]);
-  const failure = printable(describeFirstFailure(record));
+  // An excused failure is the main news of its run, so it comes first, as a failure does.
+  const isExcused =
+    verdict === 'inconclusive' && record.expectations.some(({ excuse }) => excuse !== undefined);
+  const failure = printable(isExcused ? problem! : describeFirstFailure(record));
   return [
     `${scenario}  ${runner}, seed ${seed}`,
     ...(failure === '' ? [] : wrapParts(failure.split(' '))),
@@ -37,7 +40,7 @@ export function summaryLines(record: RunRecord): string[] {
     ...(cause === undefined ? [] : [`  cause         ${cause}`]),
     ...runWarnings([record]).map((warning) => `  ! ${printable(warning)}`),
     ...(record.traceHash === undefined ? [] : [`  trace         ${record.traceHash}`]),
-    ...(problem === undefined ? [] : [`  ${problem}`]),
+    ...(problem === undefined || isExcused ? [] : [`  ${problem}`]),
     verdict,
   ].flatMap(splitLines);
 }

@@ -45,13 +45,18 @@ export function unstopped(history: History, slots: Iterable<string>): string[] {
   return [...new Set(slots).difference(slotsOf(history.filter(({ kind }) => kind === 'stop')))];
 }
 
-/** The time that an add usually takes on the slowest node. The median ignores the adds that a fault has held up. */
-export function usualAddMs(history: History): number {
-  const byNode = Map.groupBy(acknowledgedIn(history), ({ slot }) => slot);
-  const medianOf = (adds: Add[]) =>
+/** The time that an operation usually takes on the slowest node. The median ignores those that a fault has held up. */
+export function usualMs(history: History, kind: 'add' | 'read'): number {
+  const answered = history.filter((each) => each.kind === kind && each.code === 0);
+  const medianOf = (own: History) =>
     quantile(
-      adds.map(({ beganMs, endedMs }) => endedMs - beganMs),
+      own.map(({ beganMs, endedMs }) => endedMs - beganMs),
       0.5,
     );
-  return Math.max(0, ...byNode.values().map(medianOf));
+  return Math.max(
+    0,
+    ...Map.groupBy(answered, ({ slot }) => slot)
+      .values()
+      .map(medianOf),
+  );
 }

@@ -53,7 +53,9 @@ export class MetricHistory {
   /** For `always`, `never` and `onAverage`: the first failure and the first silence that a sample has shown. */
   sampledFailure: Judgement | undefined;
   sampledSilence: Judgement | undefined;
-  /** For the same three: the nodes that were left out of a sample. */
+  /** For `always` and `never`: the latest sample that has broken the bounds. */
+  lastBreachMs = -Infinity;
+  /** For `always`, `never` and `onAverage`: the nodes that were left out of a sample. */
   readonly skipped = new Set<string>();
   /** For `onAverage`: the totals by node. A combination has one total, without a node. */
   readonly totals = new Map<string | undefined, { sum: number; count: number }>();
@@ -63,6 +65,8 @@ export class MetricHistory {
   firstPass: { readonly judgement: Judgement; readonly atMs: number } | undefined;
   /** For `within`: the sample at which the metric last entered its bounds. Undefined while it is outside. */
   passingSinceMs: number | undefined;
+  /** The same for the sample at which it last left them. */
+  failingSinceMs: number | undefined;
 
   readonly #growth: Growth | undefined;
   #crossingsRead = 0;
@@ -95,6 +99,7 @@ export class MetricHistory {
     if (criterion.withinMs !== undefined) {
       this.now = judgeFigure(criterion, sampledFigure(metric, readings, atMs));
       this.passingSinceMs = this.now.outcome === 'passed' ? (this.passingSinceMs ?? atMs) : undefined;
+      this.failingSinceMs = this.now.outcome === 'passed' ? undefined : (this.failingSinceMs ?? atMs);
     }
     if (atMs < this.fromMs || atMs > this.untilMs) return;
     this.last = { readings, atMs };
@@ -180,7 +185,9 @@ export class MetricHistory {
     // An average allows single values outside of the bounds, but no texts.
     const bounded = criterion.holds === 'onAverage' ? values.filter(isText) : values;
     if (silent.length > 0) this.sampledSilence ??= doubt('silent-nodes', { slots: [...silent], atMs });
-    else this.sampledFailure ??= findBreach(criterion, bounded, atMs);
+    const breach = silent.length > 0 ? undefined : findBreach(criterion, bounded, atMs);
+    this.sampledFailure ??= breach;
+    if (breach !== undefined) this.lastBreachMs = atMs;
     for (const { slot, value } of values) {
       const key = criterion.metric.statistic === undefined ? slot : undefined;
       const { sum = 0, count = 0 } = this.totals.get(key) ?? {};

@@ -5,9 +5,8 @@
 import {
   type ActionRecord,
   followsSamples,
-  formatTime,
-  MAX_LATE_MS,
   type MetricExpectation,
+  metricNamed,
   parseMetric,
 } from '@skep/contract';
 import { isPresent, type Sample } from '../../evidence/nodes.ts';
@@ -18,11 +17,13 @@ import {
   sampledFigure,
   withRealSource,
 } from '../../figures/figure.ts';
-import { type Criterion, describeEnd, describeExpectation } from '../criterion.ts';
+import type { Assessment } from '../assessment.ts';
+import { type Criterion, describeEnd, describeExpectation, mustAlwaysHold } from '../criterion.ts';
 import { describeFinding, type Judgement, undecided } from '../reasons.ts';
 import { findBreach, judgeFigure, missingData } from '../rules.ts';
 import { explainGrowth } from './growth.ts';
 import type { MetricHistory } from './history.ts';
+import { describeLateness, findLateCause, findMissedFault } from './lateness.ts';
 import { judgeSamples, type RunProgress } from './samples.ts';
 
 export interface MetricEvidence extends RunProgress, Pick<Sample, 'select'> {
@@ -30,15 +31,46 @@ export interface MetricEvidence extends RunProgress, Pick<Sample, 'select'> {
   actions(): readonly ActionRecord[];
 }
 
-export function judgeMetric(history: MetricHistory, evidence: MetricEvidence) {
-  const { expectation } = history;
+export function judgeMetric(
+  history: MetricHistory,
+  evidence: MetricEvidence,
+): Omit<Assessment, 'expectation'> {
+  const { expectation, untilMs } = history;
   const name = expectation.metric;
   const judgement = withOtherNames(judge(history, evidence), expectation, evidence);
-  const late = judgement.outcome === 'passed' ? findLateFault(expectation, evidence) : undefined;
-  if (late !== undefined) return { outcome: 'not-judged', detail: late } as const;
   const expected = describeExpectation(expectation, '').trimStart();
   const detail = `${describeFinding(name, judgement)}, expected ${name} ${expected}${describeEnd(expectation)}`;
-  return { ...judgement, detail, expected };
+  const assessment = { ...judgement, detail, expected };
+  if (judgement.outcome === 'passed') {
+    const missed = findMissedFault(expectation, evidence.actions());
+    return missed === undefined ? assessment : { outcome: 'not-judged', detail: missed };
+  }
+  if (judgement.outcome !== 'failed' && judgement.violation === undefined) return assessment;
+  const isOfEvents =
+    withRealSource(history.criterion.metric, evidence).source !== 'nodes' && history.criterion.metric.window;
+  const late = findLateCause(history, Boolean(isOfEvents), evidence.actions());
+  if (late !== undefined && judgement.outcome === 'failed')
+    return {
+      ...assessment,
+      outcome: 'not-judged',
+      excuse: 'late',
+      detail: `${detail} (${describeLateness(late)})`,
+    };
+  // The rest of the window may still show a violation that no lateness explains.
+  if (late !== undefined) return { ...assessment, violation: undefined };
+  const failedAtMs = judgement.violation?.atMs ?? Math.min(untilMs, evidence.nowMs);
+  return {
+    ...assessment,
+    failedAtMs,
+    ...(isBrokenInvariant(expectation, judgement) && { holdsUnderLoad: true }),
+  };
+}
+
+/** Slowness can break `always` and `never` only for a time, or by leaving a node without a current value. */
+function isBrokenInvariant(expectation: MetricExpectation, { reason }: Judgement): boolean {
+  const isTime =
+    metricNamed(expectation.metric).unit === 'ms' || /seconds$/i.test(parseMetric(expectation.metric).name);
+  return mustAlwaysHold(expectation) && reason.kind === 'wrong-value' && !isTime;
 }
 
 function judge(history: MetricHistory, evidence: MetricEvidence): Judgement {
@@ -68,25 +100,6 @@ function withOtherNames(
     return judgement;
   const otherMetrics = otherNames(withRealSource(parseMetric(expectation.metric), evidence), evidence);
   return { ...judgement, reason: { ...reason, otherMetrics } };
-}
-
-/** A pass says nothing about a fault that should have happened in the expectation's window, but came too late for it. */
-function findLateFault(
-  { fromMs = 0, untilMs }: MetricExpectation,
-  evidence: MetricEvidence,
-): string | undefined {
-  if (untilMs === undefined || fromMs === 'lastFault') return undefined;
-  /** The result is negative if the fault lies outside the window. */
-  const overlapMs = (startMs: number, forMs: number) =>
-    Math.min(untilMs, startMs + forMs) - Math.max(fromMs, startMs);
-  const moved = evidence.actions().find(({ atMs, lateMs, forMs }) => {
-    if (forMs === undefined || atMs - lateMs >= untilMs) return false;
-    const [planned, real] = [overlapMs(atMs - lateMs, forMs), overlapMs(atMs, forMs)];
-    return planned >= 0 && (real < 0 || planned - real > MAX_LATE_MS);
-  });
-  if (moved === undefined) return undefined;
-  const { action, entry, atMs } = moved;
-  return `the ${action} of ${entry} was late, and came at ${formatTime(atMs)}, so the window until ${formatTime(untilMs)} missed some or all of it`;
 }
 
 /** Whether the condition of a `when` holds for the nodes of a group. A combination takes the values that exist. */

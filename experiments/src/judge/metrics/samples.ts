@@ -218,7 +218,9 @@ function judgeRecovery(history: MetricHistory, run: RunProgress): Judgement {
   const dueMs = Math.round(lastEndMs + criterion.withinMs!);
   if (passingSinceMs === undefined || now.reason.kind !== 'in-bounds') {
     if (reportedUntilMs <= dueMs) return { ...now, outcome: 'undecided', violation: undefined, recovery: {} };
-    return { ...now, violation: { ...now.violation, atMs: dueMs }, recovery: {} };
+    const sinceMs = Math.max(dueMs, history.failingSinceMs ?? dueMs);
+    const notes = now.outcome === 'failed' ? { ...now.notes, sinceMs } : now.notes;
+    return { ...now, notes, violation: { ...now.violation, atMs: sinceMs }, recovery: {} };
   }
   // The value may have left its bounds between two samples that passed. The recovery then counts from the end of that spike.
   const window = { fromMs: Math.max(passingSinceMs, lastEndMs), untilMs: Infinity, reportedUntilMs };

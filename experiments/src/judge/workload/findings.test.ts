@@ -258,3 +258,33 @@ it.each([
   const evidence = evidenceOf(['durable'], [...adds, ...stops, '3 8 stop', ...reads]);
   expect(detailOf({ ...evidence, running: ['store-1', 'store-2', 'store-3'] }, 'durable')).toContain(words);
 });
+
+it.each([
+  ['a lost value', ['1 -1 add 1', '1 2 add 2', '1 3 stop', '2 3 stop', '1 4 read 1', '2 4 read 1'], true],
+  [
+    'a lost value, if one read is empty',
+    ['1 -1 add 1', '1 2 add 2', '1 3 stop', '2 3 stop', '1 4 read 1', '2 4 read'],
+    undefined,
+  ],
+  [
+    'a value that one node lacks',
+    ['1 -1 add 1', '1 2 add 2', '1 3 stop', '2 3 stop', '1 4 read 1 2', '2 4 read 1'],
+    undefined,
+  ],
+])('knows whether %s can come from load', (_, lines, holdsUnderLoad) => {
+  const durable = judgeHistory(evidenceOf(['durable'], lines)).find(
+    ({ expectation }) => expectation === 'durable',
+  )!;
+  expect([durable.outcome, durable.holdsUnderLoad]).toEqual(['failed', holdsUnderLoad]);
+});
+
+it.each([
+  ['during it', '1 2-3 add 2', true],
+  ['after its end', '1 2-19 add 2', false],
+])('says that a node was cut off only if it acknowledged the add at that time: %s', (_, add, isNamed) => {
+  const faults = new FaultLog();
+  faults.begin({ kind: 'partition', nodes: ['store-1'], way: 'both', forMs: 8_000 }, [], 1_000);
+  const lines = ['1 -1 add 1', add, '1 20 stop', '2 20 stop', '1 21 read 1', '2 21 read 1'];
+  const outcomes = judgeHistory({ ...evidenceOf(['durable'], lines), faults: faults.all });
+  expect(outcomes.at(-1)!.detail.includes('while it was cut off')).toBe(isNamed);
+});

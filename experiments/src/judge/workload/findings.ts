@@ -31,7 +31,8 @@ import {
   unstopped,
   type WorkloadEvidence,
 } from '../../evidence/workload/evidence.ts';
-import type { Assessment, Judge } from '../judge.ts';
+import type { Assessment } from '../assessment.ts';
+import type { Judge } from '../judge.ts';
 
 /** A failure: its kind, one sentence, and the operations whose output the user should see. The last one gets the blame. */
 interface Problem {
@@ -50,6 +51,8 @@ type Finals = ReturnType<typeof finalReads>;
 /** A text is a pass. Undefined means that the check lacks a part of the history. */
 type Check = (evidence: WorkloadEvidence, finals: Finals) => Problem | string | undefined;
 
+/** A correct store has these problems if it is slow enough. All others are wrong data. */
+const slowProblems = ['no-add', 'node-refuses', 'no-read', 'diverged', 'missing'];
 const MAX_NAMED = 8;
 
 function named(slots: Iterable<string>): string {
@@ -71,14 +74,18 @@ function describeOperation(operation: Add | Read, withTime = true): string {
   return `${kind} on ${slot}${withTime ? ` at ${time(beganMs)}` : ''} ${ending}, and printed ${printed}`;
 }
 
-/** For example ", while it was cut off". It names only a fault that hit this node during the operation. */
-function during({ slot, beganMs, endedMs }: Add | Read, { faults }: WorkloadEvidence): string {
+/**
+ * For example ", while it was cut off". The sentences give the end of an add and the start of a read, so this names only a
+ * fault that the node had at that time.
+ */
+function during({ kind, slot, beganMs, endedMs }: Add | Read, { faults }: WorkloadEvidence): string {
+  const atMs = kind === 'add' ? endedMs : beganMs;
   const hit = faults.find(
     (each) =>
       stateDuring(each.fault) !== undefined &&
       each.hits(slot) &&
-      each.startOn(slot) < endedMs &&
-      beganMs < each.endOn(slot),
+      each.startOn(slot) < atMs &&
+      atMs < each.endOn(slot),
   );
   return hit === undefined ? '' : `, while it was ${stateDuring(hit.fault)}`;
 }
@@ -346,6 +353,8 @@ function countSuccesses(history: History): string {
   return `${countOf(acknowledgedIn(history).length, 'add')} and ${countOf(reads.length, 'read')}`;
 }
 
+/** These need no final reads. */
+const earlyChecks = { integrity, linearizable, ordered };
 const checks = { recovers, converges, integrity, durable, linearizable, ordered };
 
 /** No other promise makes sense for a store that loses values, so each one includes `durable`. */
@@ -378,7 +387,7 @@ export function judgeHistory(evidence: WorkloadEvidence): ExpectationOutcome[] {
 
 /** The same for a history that has not ended. The checks that need the final reads are not judged. */
 export function judgeSoFar(evidence: WorkloadEvidence): ExpectationOutcome[] {
-  return judge(evidence, { integrity, linearizable, ordered });
+  return judge(evidence, earlyChecks);
 }
 
 function judge(evidence: WorkloadEvidence, usable: Partial<typeof checks>): ExpectationOutcome[] {
@@ -399,11 +408,15 @@ function judge(evidence: WorkloadEvidence, usable: Partial<typeof checks>): Expe
     const { problem, sentence, shown = [], atMs, slot } = result;
     const lines = evidenceLines(result, evidence, finals);
     const advice = pipeAdvice(shown.at(-1), evidence);
+    const reliedOn = problem === 'lost' ? finals.finals.map(({ read }) => read) : shown.slice(-1);
+    const isReadEmpty = reliedOn.some((read) => isEmptyRead(read, evidence.history));
+    // A command that times out may print nothing and still exit with 0, so an empty read proves nothing under load.
+    const holdsUnderLoad = !slowProblems.includes(problem) && !isReadEmpty;
     const reason = {
       kind: 'workload',
       problem,
       message: [sentence, ...advice].join(' '),
-      ...(isEmptyRead(shown.at(-1), evidence.history) && { isReadEmpty: true }),
+      ...(isReadEmpty && { isReadEmpty }),
     } as const;
     return {
       expectation,
@@ -411,6 +424,7 @@ function judge(evidence: WorkloadEvidence, usable: Partial<typeof checks>): Expe
       detail: [sentence, ...lines, ...advice].join('\n'),
       reason,
       violation: { atMs, slot },
+      ...(holdsUnderLoad && { holdsUnderLoad }),
     };
   });
 }
@@ -443,13 +457,18 @@ export function startProblem(
 }
 
 /** The final reads tell lost values from stale reads, so even a broken promise lets the run go on. */
-export const judgeWorkload: Judge = ({ workload, ending }) => {
+export const judgeWorkload: Judge = ({ workload, ending, nowMs }) => {
   if (workload === undefined || ending === undefined) return [];
   const detail = 'the run ended before the final reads: increase limit';
   const unfinished: Assessment = { expectation: 'workload', outcome: 'not-judged', detail };
   if (workload.status === 'has-gap') return [unfinished];
   const outcomes = workload.status === 'complete' ? judgeHistory(workload) : judgeSoFar(workload);
-  const assessments = outcomes.map((each) => ({ ...each, isCertain: each.outcome === 'failed' }));
+  const isAboutEnd = ({ expectation }: ExpectationOutcome) => !Object.hasOwn(earlyChecks, expectation);
+  const assessments = outcomes.map((each) => ({
+    ...each,
+    isCertain: each.outcome === 'failed',
+    failedAtMs: isAboutEnd(each) ? nowMs : undefined,
+  }));
   if (workload.status === 'complete' || ending === 'early') return assessments;
   return [...assessments.filter(({ isCertain }) => isCertain), unfinished];
 };

@@ -21,6 +21,7 @@ import {
   otherSideOf,
   PROGRAM_STOP_MS,
   peerNames,
+  prefixOf,
   roleOf,
   runsProgram,
   type ScenarioIssue,
@@ -88,6 +89,9 @@ interface Outage {
 
 /** Time for a program's processes to exist again, and for the control API to know that. */
 const PROGRAM_START_MS = 2_000;
+
+export const groupOf = ({ cluster }: ScenarioPlan, slot: string): string =>
+  memberOf(cluster, slot)?.group ?? prefixOf(slot);
 
 /** The nodes that exist when the run starts. */
 export function allNodes({ cluster }: ScenarioPlan): string[] {
@@ -198,6 +202,12 @@ export class Targets {
       (fault && stateDuring({ kind: fault.kind }) === 'down' && faultDurationMs(fault) === 0);
     const untilMs = staysDown ? Infinity : fromMs + entryLength(this.plan, entry) + this.#startMs;
     return { nodes, fromMs, untilMs, areGone: leave !== undefined };
+  }
+
+  /** The nodes of the hunt that are in a group with one of `slots`. Without a group, a node's role counts. */
+  groupsOf(slots: readonly string[]): string[] {
+    const groups = new Set(slots.map((slot) => groupOf(this.plan, slot)));
+    return this.nodes.filter((slot) => groups.has(groupOf(this.plan, slot)));
   }
 
   /** Whether the initial topology lets `slot` reach any of the `others`. */

@@ -162,11 +162,15 @@ export function onOneNode(targets: Targets, fault: Fault, slot: string): Fault |
 }
 
 /** A series with this fault on each node in turn. Empty if the fault does not allow that, or the nodes are too many. */
-export function inTurn(targets: Targets, { atMs: firstMs, kind, fault: original }: TimedFault): Timed[] {
-  if (targets.nodes.length > MAX_IN_TURN) return [];
+export function inTurn(
+  targets: Targets,
+  { atMs: firstMs, kind, fault: original }: TimedFault,
+  slots: readonly string[],
+): Timed[] {
+  if (slots.length > MAX_IN_TURN) return [];
   const timeline: Timed[] = [];
   let atMs = firstMs;
-  for (const [id, slot] of targets.nodes.entries()) {
+  for (const [id, slot] of slots.entries()) {
     const fault = onOneNode(targets, original, slot);
     if (fault === undefined || !append(targets, timeline, { id, atMs, kind, fault, turn: 'pass 1' }))
       return [];
@@ -176,7 +180,7 @@ export function inTurn(targets: Targets, { atMs: firstMs, kind, fault: original 
 }
 
 /**
- * The timeline with the `chosen` faults on all nodes. Later entries wait until their nodes are back.
+ * The timeline with the `chosen` faults on all nodes of their groups. Later entries wait until their nodes are back.
  * Empty if that is impossible.
  */
 export function onAllNodes(
@@ -191,7 +195,7 @@ export function onAllNodes(
   for (const each of original) {
     const isChosen = 'fault' in each && chosen.includes(each);
     const entry = isChosen
-      ? { ...each, turn: undefined, fault: { ...each.fault, nodes: [...targets.nodes] } }
+      ? { ...each, turn: undefined, fault: { ...each.fault, nodes: targets.groupsOf(each.fault.nodes) } }
       : each;
     if (!append(targets, timeline, { ...entry, atMs: each.atMs + delayMs })) return [];
     delayMs = timeline.at(-1)!.atMs - each.atMs;

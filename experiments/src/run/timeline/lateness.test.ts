@@ -2,7 +2,7 @@
 import { type ApiClient, ApiError, type Fault, type RunRecord, Scenario } from '@skep/contract';
 import { createVirtualHost } from '@skep/control-api/testing';
 import { sleep } from '@skep/host/timing';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { type ExperimentComponents, runExperiment } from '../experiment.ts';
 
 interface Story {
@@ -12,11 +12,11 @@ interface Story {
   readonly addMs?: number;
   /** The time from which app-1 leads. */
   readonly leaderFromMs?: number;
-  /** The value of the metric `lost`. */
-  readonly lost?: number;
+  /** The value of the metric `lost` at a time. */
+  readonly lost?: (nowMs: number) => number;
 }
 
-async function run(fields: object, { applyMs = 0, addMs = 0, leaderFromMs = 0, lost = 0 }: Story) {
+async function run(fields: object, { applyMs = 0, addMs = 0, leaderFromMs = 0, lost = () => 0 }: Story) {
   const { host, until } = createVirtualHost();
   const { clock, compute } = host;
   const cluster = { bootstrap: 0, peers: 2, groups: { app: { count: 2, command: 'app' } } };
@@ -26,7 +26,10 @@ async function run(fields: object, { applyMs = 0, addMs = 0, leaderFromMs = 0, l
   const node = (slot: string) => {
     const ages = appliedAtMs.map((atMs, at) => [String(at + 1), clock.now() - atMs] as const);
     const faultAgesMs = Object.fromEntries(ages.filter(([, ageMs]) => ageMs >= 0));
-    const metrics = { lost, isLeader: Number(slot === 'app-1' && clock.now() >= leaderFromMs) };
+    const metrics = {
+      lost: lost(clock.now()),
+      isLeader: Number(slot === 'app-1' && clock.now() >= leaderFromMs),
+    };
     const program = { state: 'ready', starts: 1, appliedFaults: [], metrics, metricsAgeMs: 0 };
     const facts = {
       group: 'app',
@@ -103,8 +106,26 @@ it.each([3_000, 8_000])(
   },
 );
 
-it('still reports a violation in that window', async () => {
-  expect(outcomeIn(await run(inWindow, { applyMs: 8_000, lost: 1 }))?.outcome).toBe('failed');
+describe('a failure after a late fault', () => {
+  const timeline = [{ at: '2s', fault: partition() }];
+  const lostUntil = (untilMs: number) => (nowMs: number) => Number(nowMs < untilMs);
+  const always = { holds: 'always', from: '4s', until: '15s' };
+
+  it.each([
+    ['does not count at a deadline soon after it', { until: '6s' }, 3_000, Infinity, 'not-judged'],
+    ['counts if the fault was on time', { until: '6s' }, 100, Infinity, 'failed'],
+    ['counts at a deadline long after it', { until: '19s' }, 1_200, Infinity, 'failed'],
+    ['counts at the end, which waits for the fault', {}, 3_000, Infinity, 'failed'],
+    ['does not count if the bounds hold once the window is as late', always, 3_000, 6_000, 'not-judged'],
+    ['counts if the bounds are broken for longer', always, 3_000, 10_000, 'failed'],
+    ['counts if the bounds must hold from the start', { holds: 'always' }, 3_000, 2_500, 'failed'],
+  ])('%s', async (_, times, applyMs, lostUntilMs, outcome) => {
+    const metrics = [{ metric: 'app.lost', atMost: 0, ...times }];
+    const record = await run({ timeline, expect: { metrics } }, { applyMs, lost: lostUntil(lostUntilMs) });
+    expect(outcomeIn(record)?.outcome).toBe(outcome);
+    if (outcome === 'not-judged')
+      expect(record.problem).toMatch(/^Skep was late.* 1 on app-1.* came 3 s late/);
+  });
 });
 
 it('does not count the wait for a leader', async () => {

@@ -58,6 +58,7 @@ async function runOnce(
       onLive?.({ server, cluster });
       listener.onProgress(progress);
     },
+    onLiveEvent: listener.onLiveEvent,
     onFinish: async (run) => {
       record = await remote.download(run, listener);
       // After Ctrl-C, `follow` rejects even if the run has just finished.

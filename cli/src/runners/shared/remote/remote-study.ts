@@ -34,6 +34,8 @@ export interface RemoteStudyComponents {
 
 export interface RunFollower {
   onProgress(run: RunView): void;
+  /** Gets the events of each attempt while it runs. Without it, they are not fetched. */
+  readonly onLiveEvent?: RunListener['onLiveEvent'];
   /** Called once for each finished run. */
   onFinish(run: RunView): Promise<void>;
   /** Called when all runs have ended, also after Ctrl-C. */
@@ -49,6 +51,8 @@ export class RemoteStudy {
   readonly #parts: RemoteStudyComponents;
   readonly #id: string;
   readonly #seen = new Map<string, RunView>();
+  /** The number of live events that the follower has got, by run. */
+  readonly #eventsShown = new Map<string, number>();
   readonly #showObstacle = obstacleNotes((text) => this.#parts.note(text));
 
   constructor(components: RemoteStudyComponents, id: string) {
@@ -165,9 +169,21 @@ export class RemoteStudy {
       }
       this.#showObstacle(run.progress?.obstacle);
       if (run.state === 'running' || (run.state === 'queued' && run.postponed)) follower.onProgress(run);
+      if (run.state !== 'running' || run.attempts !== before?.attempts) this.#eventsShown.delete(run.id);
+      if (run.state === 'running') await this.#showEvents(run, follower);
       if (run.state === 'finished' && before?.state !== 'finished') await follower.onFinish(run);
     }
     return [...this.#seen.values()].every(hasEnded);
+  }
+
+  async #showEvents({ id }: RunView, { onLiveEvent }: RunFollower): Promise<void> {
+    if (onLiveEvent === undefined) return;
+    const cursor = this.#eventsShown.get(id) ?? 0;
+    const { items } = await this.#call((api) =>
+      api.listLiveEvents({ params: { run: id }, query: { cursor, limit: LIMIT } }),
+    );
+    for (const [at, event] of items.entries()) onLiveEvent(event, cursor + at);
+    this.#eventsShown.set(id, cursor + items.length);
   }
 
   async *#items<T>(read: (api: ApiClient, query: { cursor: number; limit: number }) => Promise<Page<T>>) {

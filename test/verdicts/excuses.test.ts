@@ -1,0 +1,99 @@
+/** A run fails only if the program is to blame. These runs are scripted, so the load is exactly known. */
+import type { NodeLoad } from '@skep/contract';
+import { describe, expect, it } from 'vitest';
+import { countsInStudy } from '../../experiments/src/statistics/values.ts';
+import { type ProgramScript, scriptedRun } from './scripted-run.ts';
+
+const always = { fromMs: 0, forMs: Infinity };
+const busy = { forMs: 2_000, waiting: 0.9, busyCores: 2, cores: 2, computer: 'one' };
+const starved: NodeLoad = { ...busy, ownCores: 0.1 };
+const spinning: NodeLoad = { ...busy, ownCores: 0.9 };
+
+async function runWith(script: Omit<ProgramScript, 'offsetMs'>, expectation: object) {
+  const scripts = [0, 300].map((offsetMs) => ({ offsetMs, ...script }));
+  return (await scriptedRun(scripts, { for: '40s', expect: { metrics: [expectation] } })).record;
+}
+
+const atEnd = { metric: 'app.lagMs', atMost: '200ms' };
+
+describe('slow programs', () => {
+  it.each([
+    ['on an idle computer', undefined, 'failed'],
+    ['that other work starves', { ...always, is: starved }, 'inconclusive'],
+    ['that take the cores from each other', { ...always, is: spinning }, 'failed'],
+    [
+      'that do not have to wait on a busy computer',
+      { ...always, is: { ...starved, waiting: 0.1 } },
+      'failed',
+    ],
+    ['that were starved only long before', { fromMs: 0, forMs: 8_000, is: starved }, 'failed'],
+    [
+      'that were starved just before the end',
+      { fromMs: 34_000, forMs: Infinity, is: starved },
+      'inconclusive',
+    ],
+  ])('%s', async (_, load, verdict) => {
+    expect((await runWith({ slow: always, load }, atEnd)).verdict).toBe(verdict);
+  });
+
+  it('name the load and the failure, and keep their figures for a study', async () => {
+    const record = await runWith({ slow: always, load: { ...always, is: starved } }, atEnd);
+    expect(record.problem).toMatch(
+      /^Other work starved the nodes between .* app.lagMs failed: 900 ms on app-1/,
+    );
+    expect([countsInStudy(record), record.metrics['app.lagMs.max']]).toEqual([true, 900]);
+  });
+});
+
+describe('starved programs', () => {
+  const load = { ...always, is: starved };
+
+  it.each([
+    ['pass if they are quick enough', {}, atEnd, 'passed'],
+    ['fail if they crash', { failsAtMs: 20_000 }, atEnd, 'failed'],
+    [
+      'fail if a count breaks always',
+      { slow: always },
+      { metric: 'app.queued', atMost: 200, holds: 'always' },
+      'failed',
+    ],
+    ['are excused if a time breaks always', { slow: always }, { ...atEnd, holds: 'always' }, 'inconclusive'],
+    [
+      'are excused if they print nothing',
+      { hang: { fromMs: 9_000, forMs: Infinity } },
+      atEnd,
+      'inconclusive',
+    ],
+  ])('%s', async (_, script, expectation, verdict) => {
+    expect((await runWith({ ...script, load }, expectation)).verdict).toBe(verdict);
+  });
+});
+
+it('dates a failed recovery in its sentence as in its marker', async () => {
+  const { record } = await scriptedRun([{ offsetMs: 0 }, { offsetMs: 0, slow: always }], {
+    timeline: [{ at: '2s', fault: { kind: 'crash', nodes: 'app-1', for: '1s' } }],
+    for: '30s',
+    expect: { metrics: [{ ...atEnd, from: 'lastFault', within: '5s' }] },
+  });
+  expect(record.expectations[0]).toMatchObject({
+    detail: expect.stringContaining('(not met since 8 s)'),
+    violation: { atMs: 8_000 },
+  });
+});
+
+it.each([
+  [
+    'stop',
+    { fromMs: 9_000, forMs: Infinity },
+    [expect.stringMatching(/^app-2 observed getMs steadily, but not from 8.5 s to 3/)],
+  ],
+  ['pause for 9 s', { fromMs: 9_000, forMs: 9_000 }, [expect.stringContaining('from 8.5 s to 18 s')]],
+  ['pause for 3 s', { fromMs: 9_000, forMs: 3_000 }, undefined],
+])('warns if the observations of a node %s while it prints its metrics', async (_, idle, warnings) => {
+  const metrics = [{ metric: 'app.getMs.p99.9', atMost: '200ms', from: '5s' }];
+  const { record } = await scriptedRun([{ offsetMs: 0 }, { offsetMs: 0, idle }], {
+    for: '32s',
+    expect: { metrics },
+  });
+  expect(record.warnings).toEqual(warnings);
+});

@@ -1,0 +1,123 @@
+/**
+ * Measures how often Skep's verdict is wrong. It runs correct and broken programs under faults, on an idle computer and beside
+ * busy loops. It needs etcd, Redis and Python, and Docker for that runner.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { availableParallelism, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { parseArgs } from 'node:util';
+import type { RunRecord } from '@skep/contract';
+import { firstLineOf } from '@skep/contract/words';
+import { BASE_IMAGE, productImage } from '../../test/containers/image.ts';
+import { root } from '../current-build.ts';
+import { dockerfile, knownPrograms } from './verdicts/programs.ts';
+
+const LOOPS_PER_CORE = 8;
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    runners: { type: 'string', default: 'process,docker' },
+    loads: { type: 'string', default: 'idle,busy' },
+    repeats: { type: 'string', default: '4' },
+    jobs: { type: 'string', default: '1' },
+    skep: { type: 'string', default: join(root, 'cli/bin/skep.js') },
+    out: { type: 'string' },
+  },
+});
+const names = positionals.length > 0 ? positionals : Object.keys(knownPrograms);
+const unknown = names.find((name) => !Object.hasOwn(knownPrograms, name));
+if (unknown) throw new Error(`There is no program ${unknown}. Use ${Object.keys(knownPrograms).join(', ')}.`);
+
+const folder = mkdtempSync(join(tmpdir(), 'skep-bench-verdicts-'));
+const loops: ChildProcess[] = [];
+process.on('exit', () => {
+  stopLoops();
+  rmSync(folder, { recursive: true, force: true });
+});
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130));
+
+/** Each loop has its own session. Otherwise Linux may give them all together only the share of one process. */
+function startLoops(): void {
+  for (let number = 0; number < LOOPS_PER_CORE * availableParallelism(); number++)
+    loops.push(
+      spawn('sh', ['-c', `while kill -0 ${process.pid}; do :; done`], { detached: true, stdio: 'ignore' }),
+    );
+}
+
+function stopLoops(): void {
+  for (const loop of loops.splice(0)) loop.kill('SIGKILL');
+}
+
+/** A run that leaves no record counts as inconclusive. */
+async function perform(
+  name: string,
+  runner: string,
+  load: string,
+  seed: number,
+): Promise<RunRecord['verdict']> {
+  const out = join(values.out ?? folder, `${load}-${runner}-${name}-${seed}`);
+  const image = runner === 'docker' ? ['--image', productImage()] : [];
+  const args = [
+    'run',
+    join(folder, `${name}.yaml`),
+    '--runner',
+    runner,
+    ...image,
+    '--seed',
+    String(seed),
+    '--out',
+    out,
+    '--json',
+  ];
+  const env = { ...process.env, SKEP_STATE: mkdtempSync(join(folder, 'state-')) };
+  const child = spawn(process.execPath, [values.skep, ...args], { env });
+  const [output, errors] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);
+  const record: Partial<RunRecord> = JSON.parse(output || '{}');
+  const { verdict = 'inconclusive', expectations = [], problem } = record;
+  const failure = expectations.find(({ outcome }) => outcome === 'failed');
+  const reason = record.verdict ? (problem ?? failure?.detail ?? '') : errors.trim().split('\n').at(-1)!;
+  console.error(`${load} ${runner} ${name} ${seed}: ${verdict}. ${firstLineOf(reason)}`);
+  return verdict;
+}
+
+cpSync(join(root, 'test/cli/stores'), folder, { recursive: true });
+mkdirSync(join(folder, 'image'));
+writeFileSync(join(folder, 'image/Dockerfile'), dockerfile(BASE_IMAGE));
+for (const name of names)
+  writeFileSync(join(folder, `${name}.yaml`), JSON.stringify({ name, ...knownPrograms[name]!.scenario }));
+
+const runners = values.runners.split(',');
+const seeds = Array.from({ length: Number(values.repeats) }, (_, at) => at + 1);
+// The image must exist before the loops start, or its build would take most of the time.
+if (runners.includes('docker')) productImage();
+const rows: string[] = [];
+for (const load of values.loads.split(',')) {
+  if (load === 'busy') startLoops();
+  const runs = runners.flatMap((runner) =>
+    names.flatMap((name) => seeds.map((seed) => ({ runner, name, seed }))),
+  );
+  const results: { runner: string; name: string; verdict: string }[] = [];
+  const waiting = runs.values();
+  const work = async () => {
+    for (const { runner, name, seed } of waiting)
+      results.push({ runner, name, verdict: await perform(name, runner, load, seed) });
+  };
+  await Promise.all(Array.from({ length: Number(values.jobs) }, work));
+  stopLoops();
+  for (const runner of runners)
+    for (const name of names) {
+      const own = results.filter((each) => each.runner === runner && each.name === name);
+      const counts = ['passed', 'inconclusive', 'failed'].map(
+        (wanted) => own.filter(({ verdict }) => verdict === wanted).length,
+      );
+      const truth = knownPrograms[name]!.isCorrect ? 'correct' : 'broken';
+      rows.push(`| ${[load, runner, name, truth, ...counts].join(' | ')} |`);
+    }
+}
+console.log('| Computer | Runner | Program | It is | Passed | Inconclusive | Failed |');
+console.log('| --- | --- | --- | --- | ---: | ---: | ---: |');
+console.log(rows.join('\n'));
