@@ -44,6 +44,8 @@ interface Effect {
   readonly slot: string;
   readonly kind: string;
   readonly deadlineMs: number;
+  /** If a report after this time does not show the fault, no later one will. */
+  readonly lastChanceMs?: number;
   readonly isSeen: (node: NodeView) => boolean;
 }
 
@@ -159,7 +161,8 @@ export class Audit {
 
   /** Agents apply network, disk and clock faults and all faults of programs. They confirm each by its `id`. */
   expectConfirmation(fault: Fault, id: string, nodes: readonly NodeView[], nowMs: number): void {
-    const deadlineMs = nowMs + (('forMs' in fault && fault.forMs) || 0) + MACHINE_TIMEOUT_MS;
+    const forMs = ('forMs' in fault && fault.forMs) || 0;
+    const deadlineMs = nowMs + forMs + MACHINE_TIMEOUT_MS;
     if (isProgramFault(fault)) {
       const isSeen = ({ program }: NodeView) => program?.appliedFaults.includes(id) === true;
       for (const slot of nodesHitIn('program', fault.nodes))
@@ -175,7 +178,9 @@ export class Audit {
         node.generation > before.generation ||
         !isRunning(node) ||
         (this.isSilent(node) && !this.isSilent(before));
-      this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
+      // An agent that hears of a fault after its end does not apply it.
+      const lastChanceMs = forMs > 0 ? nowMs + forMs + this.#silenceMs(before) + SLACK_MS : deadlineMs;
+      this.#effects.push({ slot, kind: fault.kind, deadlineMs, lastChanceMs, isSeen });
     }
   }
 
@@ -196,7 +201,10 @@ export class Audit {
     this.#effects = this.#effects.filter(
       ({ slot, isSeen }) => present.has(slot) && !isSeen(present.get(slot)!),
     );
-    const late = this.#effects.find(({ deadlineMs }) => nowMs > deadlineMs);
+    const late = this.#effects.find(
+      ({ slot, deadlineMs, lastChanceMs = Infinity }) =>
+        nowMs > deadlineMs || (this.#slots.get(slot)?.heardAtMs ?? 0) > lastChanceMs,
+    );
     if (late !== undefined) this.flag(noEffect(late));
   }
 

@@ -321,6 +321,14 @@ describe('a sabotaged run', () => {
     expect((await run(faulty, dropFaults)).verdict).toMatch(/did not take effect on peer-1/);
   });
 
+  it('ends soon after a node has missed a short fault', async () => {
+    const fault = { kind: 'degrade', delay: '50ms', nodes: 'peer-1', for: '2s' };
+    const timeline = [scenario.timeline[0], { at: '2s', fault }];
+    const { record, verdict } = await run({ ...scenario, timeline, limit: '10m' }, dropFaults);
+    expect(verdict).toMatch(/did not take effect on peer-1/);
+    expect(record.durationMs).toBeLessThan(30_000);
+  });
+
   it.each<[string, Partial<SimRunOptions>, RegExp]>([
     ['a node never reports', withNode('peer-3', { state: 'launching' }), /peer-3 never reported/],
     ['samples are stale', withNode('peer-2', { heardAgoMs: 5_000 }), /peer-2 stopped reporting/],
