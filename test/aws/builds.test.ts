@@ -7,6 +7,7 @@ import { createNodeHost } from '@skep/host/node';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { expectSlowStoreNotToFail } from '../cli/planted-store.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
@@ -134,6 +135,8 @@ describe('a group with build on AWS', { timeout: STEP_MS }, () => {
   });
 
   it('runs the Redis example', () => runRedis(onAws, { builds: true }));
+
+  it('does not blame a slow store', () => expectSlowStoreNotToFail(onAws));
 
   it('runs the gossipsub example with its topology', () => runGossipsub(onAws));
 

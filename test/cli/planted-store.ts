@@ -10,6 +10,8 @@ type Run = (args: string[]) => Promise<{ code: number | null; stdout: string; st
 
 export interface StoreOptions {
   readonly bug?: string;
+  /** Each request then takes over a second. */
+  readonly isSlow?: boolean;
   /** An image with Bash and Python. */
   readonly image?: string;
   readonly workload?: object;
@@ -17,15 +19,16 @@ export interface StoreOptions {
   readonly timeline?: readonly object[];
 }
 
-export async function runStore(run: Run, { bug = '', image, workload, groups, timeline }: StoreOptions = {}) {
+export async function runStore(run: Run, options: StoreOptions = {}) {
+  const { bug = '', isSlow, image, workload, groups, timeline } = options;
   const folder = mkdtempSync(join(tmpdir(), 'skep-store-'));
   const files = ['store.py', 'ask.sh'];
   const store = {
-    count: 2,
+    count: isSlow ? 1 : 2,
     image,
     files,
     command: ['python3', 'store.py'],
-    env: { BUG: bug },
+    env: { BUG: bug, SLOW: isSlow ? '1' : '' },
     ready: { tcp: 7000 },
   };
   const scenario = {
@@ -76,4 +79,11 @@ export async function expectLossToBeFound(run: Run, image?: string): Promise<voi
   });
   expect(failed, said).toEqual(['durable']);
   expect(history.filter(({ mark }) => mark === 'lost')).toHaveLength(record.metrics.lost!);
+}
+
+/** A correct store that serves one request at a time has no room for load that the scenario did not ask for. */
+export async function expectSlowStoreNotToFail(run: Run): Promise<void> {
+  const workload = { promises: ['durable', 'ordered'], rate: 0.3, recovery: '8s' };
+  const { record, said } = await runStore(run, { isSlow: true, workload });
+  expect(['passed', record.starved?.length && 'inconclusive'], said).toContain(record.verdict);
 }

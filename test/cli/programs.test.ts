@@ -265,7 +265,19 @@ it('scrapes 127.0.0.1, and says early that it waits for that', async () => {
     expect: { metrics: [{ metric: 'app.up', atLeast: 1 }] },
   });
   expect(code, said).toBe(0);
-  expect(said).toMatch(/Skep waits for app-1: .* and 127\.0\.0\.1:90\/metrics served no metrics/);
+  expect(said).toMatch(/Skep waits for app-1: .* and 127\.0\.0\.1:90\/metrics did not answer/);
+});
+
+it('keeps the scraped values while a few scrapes fail, and logs why they fail', async () => {
+  const answer = `count++; out.statusCode = count > 4 && count < 9 ? 503 : 200; out.end('up 1')`;
+  const server = `let count = 0; require('http').createServer((_, out) => { ${answer} }).listen(90)`;
+  const app = { command: ['node', '-e', server], scrape: ':90/metrics', metrics: { up: 'up' } };
+  const { code, said, read } = await run('gap', app, {
+    for: '10s',
+    expect: { metrics: [{ metric: 'app.up', atLeast: 1, holds: 'always' }] },
+  });
+  expect(code, said).toBe(0);
+  expect(read('app-1.log')).toMatch(/A scrape failed.* the status 503.*Scrapes work again/s);
 });
 
 it.each([

@@ -107,6 +107,8 @@ it('deletes the cluster of a cancelled study, and skips its other runs', async (
   await api.createStudy({ body: { id: 'b', scenario: ENDLESS, repeats: 3, only: [1, 3] } });
   const processes = await processesOf('b-1');
   await reaches('b-1', { progress: { phase: 'running' } });
+  const live = await api.listLiveEvents({ params: { run: 'b-1' } });
+  expect(live.items.map(({ kind }) => kind)).toContain('cluster-serving');
   expect(await api.cancelRun({ params: { run: 'b-3' } })).toMatchObject({ state: 'cancelled' });
   await api.cancelStudy({ params: { study: 'b' } });
   await reaches('b-1', { state: 'cancelled' });

@@ -1,12 +1,13 @@
 /**
  * Hunts in the examples that have a known failure, with the default options. The first seed gets a whole hunt. The other
  * seeds run only until their first alarm. Each example's README says what it needs. Run this on an idle computer.
+ * An argument may also be the absolute path of any scenario with `hunt`.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
@@ -26,17 +27,21 @@ const known = [
 ];
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { seeds: { type: 'string', default: '3' }, minutes: { type: 'string', default: '15' } },
+  options: {
+    seeds: { type: 'string', default: '3' },
+    minutes: { type: 'string', default: '15' },
+    skep: { type: 'string', default: join(root, 'cli/bin/skep.js') },
+  },
 });
 
 /** The times are in seconds. `alarm` is Infinity if the hunt has found nothing. */
 async function hunt(example: string, seed: number, isWhole: boolean) {
-  const file = join(root, 'examples', example.endsWith('.yaml') ? example : `${example}/scenario.yaml`);
+  const file = resolve(root, 'examples', example.endsWith('.yaml') ? example : `${example}/scenario.yaml`);
   const foundFiles = () => globSync(file.replace(/\.yaml$/, '.found-*.yaml'));
   const earlier = foundFiles();
   const out = mkdtempSync(join(tmpdir(), 'skep-bench-hunt-'));
   const args = ['hunt', file, '--seed', String(seed), '--for', `${values.minutes}m`, '--out', out, '--json'];
-  const child = spawn(process.execPath, [join(root, 'cli/bin/skep.js'), ...args]);
+  const child = spawn(process.execPath, [values.skep, ...args]);
   const startedAtMs = performance.now();
   const seconds = () => Math.round((performance.now() - startedAtMs) / 1_000);
   let alarm = Infinity;

@@ -141,6 +141,8 @@ export const FaultRecord = z.strictObject({
   words: z.string(),
   nodes: z.array(z.string()),
   forMs: z.number(),
+  /** How long after `atMs` a crash or pause hit its first program, if that is over a second. `forMs` includes it. */
+  lateMs: z.number().optional(),
   cutsPower: z.literal(true).optional(),
   losesDisk: z.literal(true).optional(),
   /** The parts of the kernel that made a network fault. Absent if the agents or the runner made it. */

@@ -42,3 +42,13 @@ it.each<[string, Step[], number[]]>([
   expect(log.records().map(({ atMs, forMs }) => atMs + forMs)).toEqual(ends);
   expect(log.lastEndMs).toBe(Math.max(...ends));
 });
+
+it.each([
+  ['crash', 5_000, 4_000],
+  ['crash', 1_200, undefined],
+  ['stop', 5_000, undefined],
+])('says if a %s that hit its program at %d ms was late', (kind, atMs, lateMs) => {
+  const log = new FaultLog();
+  for (const step of [inject(1_000, kind, 2_000), event(atMs, 'program-stopped')]) step(log);
+  expect(log.records()[0]!.lateMs).toBe(lateMs);
+});

@@ -12,6 +12,7 @@ import {
   isProcessFault,
   type JournalEvent,
   type KernelFacts,
+  MAX_LATE_MS,
   type NodeView,
 } from '@skep/contract';
 
@@ -148,10 +149,10 @@ export class FaultLog {
   /** When the fault had reached all of its nodes, as far as the control API and the nodes have told. */
   effectMsOf(logged: LoggedFault): number {
     const { id = '', atMs, fault, generations } = logged;
-    // After SIGTERM, a program may take seconds to end. That time is its own.
-    const isImmediate = fault.kind === 'crash' || fault.kind === 'pause';
     const times = [...generations].map(([slot, generation]) =>
-      isImmediate ? logged.startOn(slot) : (this.#appliedMs.get(`${id} ${slot}@${generation}`) ?? atMs),
+      isImmediate(fault)
+        ? logged.startOn(slot)
+        : (this.#appliedMs.get(`${id} ${slot}@${generation}`) ?? atMs),
     );
     return Math.max(atMs, this.#acceptedMs.get(id) ?? atMs, ...times);
   }
@@ -165,10 +166,13 @@ export class FaultLog {
 
   /** The faults as a bundle has them. `kernel` is set if the kernel shapes the network. */
   records(kernel?: KernelFacts): FaultRecord[] {
-    return this.#faults.map(({ fault, kind, atMs, forMs }) => {
+    return this.#faults.map((logged) => {
+      const { fault, kind, atMs, forMs } = logged;
       const madeWith = kernel && kernelMeans(fault, kernel);
       const words = kind === 'upgrade' ? 'upgraded' : faultWords(fault);
       const record: FaultRecord = { atMs: Math.floor(atMs), kind, words, nodes: fault.nodes, forMs };
+      const lateMs = Math.round(Math.min(...fault.nodes.map((slot) => logged.startOn(slot))) - atMs);
+      if (isImmediate(fault) && lateMs > MAX_LATE_MS) record.lateMs = lateMs;
       if (cutsPower(fault)) record.cutsPower = true;
       if ('disk' in fault && fault.disk === 'lose') record.losesDisk = true;
       if (madeWith) record.madeWith = madeWith;
@@ -176,6 +180,9 @@ export class FaultLog {
     });
   }
 }
+
+/** After SIGTERM, a program may take seconds to end. That time is its own, so a stop is not immediate. */
+const isImmediate = ({ kind }: Fault) => kind === 'crash' || kind === 'pause';
 
 function kernelMeans(fault: Fault, { delay }: KernelFacts): string[] | undefined {
   if (fault.kind !== 'degrade') return fault.kind === 'partition' ? ['nftables'] : undefined;

@@ -1,5 +1,11 @@
 /** Says what went wrong first. Reports and summaries begin with it. */
-import { type FaultRecord, formatMetric, type RunRecord, type WorkloadMetricName } from '@skep/contract';
+import {
+  type FaultRecord,
+  formatMetric,
+  type RunRecord,
+  type TimeWindow,
+  type WorkloadMetricName,
+} from '@skep/contract';
 import { failuresOf } from '@skep/contract/events/node-rows';
 import { firstLineOf } from '@skep/contract/words';
 import { invariantOutcome } from '../judge/reasons.ts';
@@ -39,7 +45,7 @@ export function faultsBeforeFailure(run: RunRecord): FaultRecord[] {
   const { reason, atMs = Infinity } = firstFailureOf(run) ?? {};
   // A loss has the time of its last add. A later fault can have destroyed the values.
   const isLoss = reason?.kind === 'workload' && reason.problem === 'lost';
-  return run.faults.filter((fault) => isLoss || fault.atMs <= atMs);
+  return run.faults.filter((fault) => isLoss || periodOf(fault).fromMs <= atMs);
 }
 
 /** Names the first broken rule, its node, its time and the fault before it. Empty unless the run failed. */
@@ -55,7 +61,7 @@ export function describeFirstFailure(run: RunRecord): string {
   // The sentence of a workload already has its nodes, its times and its fault.
   if (expectations.some((each) => each.detail === detail && each.reason?.kind === 'workload'))
     return `${expectation} failed: ${finding}.`;
-  const fault = hasTime ? faults.findLast((each) => each.atMs <= atMs) : undefined;
+  const fault = hasTime ? faults.findLast((each) => periodOf(each).fromMs <= atMs) : undefined;
   const before = fault ? ` The last fault before it: ${describeFault(fault)}.` : '';
   // The sentence about messages has its nodes and its times, but not the fault.
   return `${expectation} failed${first.reason?.kind === 'messages' ? '' : place}: ${finding}.${before}`;
@@ -67,10 +73,16 @@ export function faultTitle({ nodes, words }: FaultRecord): string {
   return `${targets} ${nodes.length > 1 ? 'were' : 'was'} ${words}`;
 }
 
+/** When a fault really held its nodes. It can begin later than Skep sent it. */
+export function periodOf({ atMs, forMs, lateMs = 0 }: FaultRecord): TimeWindow {
+  return { fromMs: atMs + lateMs, untilMs: atMs + Math.max(forMs, lateMs) };
+}
+
 /** For example "app-1 was paused at 2 s for 500 ms". */
 export function describeFault(fault: FaultRecord): string {
-  const length = fault.forMs > 0 ? ` for ${time(fault.forMs)}` : '';
-  return `${faultTitle(fault)} at ${time(fault.atMs)}${length}`;
+  const { fromMs, untilMs } = periodOf(fault);
+  const length = untilMs > fromMs ? ` for ${time(untilMs - fromMs)}` : '';
+  return `${faultTitle(fault)} at ${time(fromMs)}${length}`;
 }
 
 /** The same for the first failed run of a study. The finding of a hunt has its own sentence. */

@@ -850,6 +850,7 @@ class RunRecordFault(TypedDict):
     words: str
     nodes: list[str]
     forMs: float
+    lateMs: NotRequired[float]
     cutsPower: NotRequired[Literal[True]]
     losesDisk: NotRequired[Literal[True]]
     madeWith: NotRequired[list[str]]

@@ -1,6 +1,6 @@
 import { clusterKindOf, formatMetric, type RunRecord } from '@skep/contract';
 import { h } from 'preact';
-import { faultTitle } from '../../statistics/first-failure.ts';
+import { faultTitle, periodOf } from '../../statistics/first-failure.ts';
 import type { StudyResults } from '../../statistics/results.ts';
 import { countedRuns } from '../../statistics/values.ts';
 import { type Chart, valueCell } from '../chart.ts';
@@ -15,8 +15,8 @@ const MAX_FAULTS = 100;
 /** The faults of a run, timed from `originMs`. */
 export function faultPeriods(run: RunRecord, originMs = 0): Period[] {
   return run.faults.map((fault) => ({
-    from: fault.atMs - originMs,
-    to: fault.atMs + fault.forMs - originMs,
+    from: periodOf(fault).fromMs - originMs,
+    to: periodOf(fault).untilMs - originMs,
     title: faultTitle(fault),
     colour: FAULT_COLOUR,
   }));
