@@ -33,23 +33,27 @@ const unknown = names.find((name) => !Object.hasOwn(knownPrograms, name));
 if (unknown) throw new Error(`There is no program ${unknown}. Use ${Object.keys(knownPrograms).join(', ')}.`);
 
 const folder = mkdtempSync(join(tmpdir(), 'skep-bench-verdicts-'));
-const loops: ChildProcess[] = [];
+const children = new Set<ChildProcess>();
 process.on('exit', () => {
-  stopLoops();
+  for (const child of children) child.kill('SIGINT');
   rmSync(folder, { recursive: true, force: true });
 });
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130));
 
-/** Each loop has its own session. Otherwise Linux may give them all together only the share of one process. */
-function startLoops(): void {
-  for (let number = 0; number < LOOPS_PER_CORE * availableParallelism(); number++)
-    loops.push(
-      spawn('sh', ['-c', `while kill -0 ${process.pid}; do :; done`], { detached: true, stdio: 'ignore' }),
-    );
-}
-
-function stopLoops(): void {
-  for (const loop of loops.splice(0)) loop.kill('SIGKILL');
+/**
+ * Linux shares the cores among sessions, and all containers together count as one session. So each loop has its own session,
+ * or beside containers its own container. Returns a function that ends the loops. They also end with this process.
+ */
+function startLoops(runner: string): () => void {
+  const loop = ['sh', '-c', 'while :; do :; done & cat; kill $!'];
+  const container = ['docker', 'run', '--rm', '--interactive', '--network', 'none', BASE_IMAGE];
+  const [command, ...args] = runner === 'docker' ? [...container, ...loop] : loop;
+  const loops = Array.from({ length: LOOPS_PER_CORE * availableParallelism() }, () =>
+    spawn(command!, args, { detached: true, stdio: ['pipe', 'ignore', 'inherit'] }),
+  );
+  return () => {
+    for (const { stdin } of loops) stdin.end();
+  };
 }
 
 /** A run that leaves no record counts as inconclusive. */
@@ -74,8 +78,10 @@ async function perform(
     '--json',
   ];
   const env = { ...process.env, SKEP_STATE: mkdtempSync(join(folder, 'state-')) };
-  const child = spawn(process.execPath, [values.skep, ...args], { env });
+  const child = spawn(process.execPath, [values.skep, ...args], { env, detached: true });
+  children.add(child);
   const [output, errors] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);
+  children.delete(child);
   const record: Partial<RunRecord> = JSON.parse(output || '{}');
   const { verdict = 'inconclusive', expectations = [], problem } = record;
   const failure = expectations.find(({ outcome }) => outcome === 'failed');
@@ -95,29 +101,25 @@ const seeds = Array.from({ length: Number(values.repeats) }, (_, at) => at + 1);
 // The image must exist before the loops start, or its build would take most of the time.
 if (runners.includes('docker')) productImage();
 const rows: string[] = [];
-for (const load of values.loads.split(',')) {
-  if (load === 'busy') startLoops();
-  const runs = runners.flatMap((runner) =>
-    names.flatMap((name) => seeds.map((seed) => ({ runner, name, seed }))),
-  );
-  const results: { runner: string; name: string; verdict: string }[] = [];
-  const waiting = runs.values();
-  const work = async () => {
-    for (const { runner, name, seed } of waiting)
-      results.push({ runner, name, verdict: await perform(name, runner, load, seed) });
-  };
-  await Promise.all(Array.from({ length: Number(values.jobs) }, work));
-  stopLoops();
-  for (const runner of runners)
+for (const load of values.loads.split(','))
+  for (const runner of runners) {
+    const stopLoops = load === 'busy' ? startLoops(runner) : undefined;
+    const waiting = seeds.flatMap((seed) => names.map((name) => ({ name, seed }))).values();
+    const results: { name: string; verdict: string }[] = [];
+    const work = async () => {
+      for (const { name, seed } of waiting)
+        results.push({ name, verdict: await perform(name, runner, load, seed) });
+    };
+    await Promise.all(Array.from({ length: Number(values.jobs) }, work));
+    stopLoops?.();
     for (const name of names) {
-      const own = results.filter((each) => each.runner === runner && each.name === name);
       const counts = ['passed', 'inconclusive', 'failed'].map(
-        (wanted) => own.filter(({ verdict }) => verdict === wanted).length,
+        (wanted) => results.filter((each) => each.name === name && each.verdict === wanted).length,
       );
       const truth = knownPrograms[name]!.isCorrect ? 'correct' : 'broken';
       rows.push(`| ${[load, runner, name, truth, ...counts].join(' | ')} |`);
     }
-}
+  }
 console.log('| Computer | Runner | Program | It is | Passed | Inconclusive | Failed |');
 console.log('| --- | --- | --- | --- | ---: | ---: | ---: |');
 console.log(rows.join('\n'));
