@@ -2,6 +2,7 @@
 import type { RunProgram } from '@skep/contract';
 import { MIN_VALUE_AGE_MS } from '@skep/contract/cluster/programs';
 import { messageOf } from '@skep/contract/unknown-values';
+import { HostError } from '@skep/host';
 import { readAtMost } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
 import type { ProgramSpec } from '@skep/linux';
@@ -111,6 +112,8 @@ async function get(
     if (body === undefined) return { problem: `answered with more than ${MAX_SCRAPE_BYTES / 2 ** 20} MiB` };
     return { body: new TextDecoder().decode(body) };
   } catch (error) {
+    if (error instanceof HostError && error.code === 'timeout')
+      return { problem: `did not answer within ${timeoutMs / 1_000} s` };
     return { problem: `did not answer (${messageOf(error).replace(/\.$/, '')})` };
   }
 }
