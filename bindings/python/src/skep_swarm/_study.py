@@ -74,8 +74,8 @@ class Run:
         module = _import(library)
         summary = self.record.get("observations")
         for gap in summary["gaps"] if summary else []:
-            period = f"from {gap['fromMs']} to {gap['untilMs']} ms"
-            warnings.warn(f"{self.path.name} lacks observations of {gap['metric']} {period}.", stacklevel=2)
+            where = f"on {gap['node']} from {gap['fromMs']} to {gap['untilMs']} ms"
+            warnings.warn(f"{self.path.name} lacks observations of {gap['name']} {where}.", stacklevel=2)
         has_rows = summary is not None and summary["rows"] > 0
         table = self.path / "observations.csv" if has_rows else io.BytesIO(b"atMs,node,name,value\n")
         number, text = (module.Float64, module.String) if library == "polars" else (float, str)
