@@ -8,7 +8,7 @@ import { OwnValue } from '../cluster/strategy.ts';
 
 const period = { fromMs: z.number(), untilMs: z.number() };
 
-/** What one program or strategy has reported during a run. */
+/** The reports of one program or strategy during a run. */
 export const NodeHistory = z.strictObject({
   slot: SlotName,
   group: z.string(),

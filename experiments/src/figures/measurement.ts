@@ -12,7 +12,7 @@ export interface Value {
   readonly byValue?: { value: OwnValue; slots: string[] }[];
 }
 
-/** What a source has found in its data. It does not say whether that is enough for a verdict. */
+/** The values from one source. The rules for evidence decide if they are enough for a verdict. */
 export interface Measurement {
   /** One value for each node, or a single one for all. Empty if there is nothing to measure. */
   readonly values: readonly Value[];

@@ -1,5 +1,5 @@
 /**
- * The rules for evidence. Every metric passes through `judgeFigure`, whatever its source and its window. Comments refer to
+ * The rules for evidence. `judgeFigure` applies them to every metric, with any source and any window. Comments refer to
  * the rules of docs/reference/verdicts.md by their numbers.
  */
 import { isOwnMetric, type Reason } from '@skep/contract';
