@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
-import { nodePrograms } from './local-programs.ts';
+import { guardedPrograms, nodePrograms } from './local-programs.ts';
 import { MAX_OUTPUT_BYTES, ProgramNotFound } from './programs.ts';
 import { execScript, exportsOf } from './shell.ts';
 
@@ -163,4 +163,23 @@ it('lets other work run during a flood of output, and loses none of it', async (
   await expect.poll(() => bytesByTurn.values().reduce((sum, each) => sum + each, 0)).toBe(200_000);
   await program.stop();
   expect(Math.max(...bytesByTurn.values())).toBeLessThan(20_000);
+});
+
+it('lets other work run between the starts of several processes', async () => {
+  let isBlocked = false;
+  const programs = guardedPrograms({
+    isLocal: true,
+    run(script, mark, stdio) {
+      expect(isBlocked).toBe(false);
+      isBlocked = true;
+      setImmediate(() => {
+        isBlocked = false;
+      });
+      return spawn('sh', [join(import.meta.dirname, script), String(mark), 'true'], {
+        stdio,
+        detached: true,
+      });
+    },
+  });
+  await Promise.all([1, 2, 3].map(async () => (await programs.start(shell(''))).exited));
 });

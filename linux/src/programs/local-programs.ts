@@ -59,9 +59,21 @@ export interface Shell {
 
 type Output = Record<'stdout' | 'stderr', Readable>;
 
+let lastTurn: Promise<unknown> = Promise.resolve();
+
+/**
+ * Gives each start of a process its own turn of the event loop. A start blocks the thread, on a busy computer for a good part of
+ * a second. Several in a row would keep all agents in this thread from reporting, and from applying a fault in time.
+ */
+function ownTurn(): Promise<unknown> {
+  lastTurn = lastTurn.then(() => setImmediate());
+  return lastTurn;
+}
+
 export function guardedPrograms(shell: Shell): Programs {
   async function newGuard(): Promise<Guard> {
     const mark = newMarkValue();
+    await ownTurn();
     const child = await spawned(shell.run('skep-guard.sh', mark, 'pipe'));
     return new Guard(child as ChildProcessWithoutNullStreams, mark);
   }
@@ -70,6 +82,7 @@ export function guardedPrograms(shell: Shell): Programs {
     const pipes = [await newPipe(), await newPipe()];
     try {
       const stdio: StdioOptions = [spec.hasInput ? 'pipe' : 'ignore', ...pipes.map(({ write }) => write)];
+      await ownTurn();
       const child = await spawned(shell.run('start.sh', mark, stdio, spec));
       for (const { write } of pipes) closeSync(write);
       const [stdout, stderr] = pipes.map(({ read }) => new Socket({ fd: read, writable: false }));

@@ -60,6 +60,8 @@ export class CommandPool {
   readonly #specOf: (script: string) => ProgramSpec;
   readonly #all = new Set<Shell>();
   readonly #idle = new Set<Shell>();
+  /** Resolves when the shell that is starting now has started or failed. */
+  #starting: Promise<void> | undefined;
 
   /** `specOf` gives a script the current variables and folders of the program. */
   constructor(programs: Programs, specOf: (script: string) => ProgramSpec) {
@@ -72,6 +74,9 @@ export class CommandPool {
    * aborts, it kills the command with all its processes. Rejects if no shell can start.
    */
   async run(name: string, value: string, signal: AbortSignal, onStart: () => void): Promise<CommandResult> {
+    // A start is costly on a busy computer, and a shell may become idle meanwhile. So the pool grows by one at a time.
+    while (this.#idle.size === 0 && this.#starting !== undefined) await this.#starting;
+    if (signal.aborted) return { code: null, stdout: '', stderr: '' };
     const shell = await this.#take();
     const streams = { stdout: new Capture(), stderr: new Capture() };
     const { promise: isComplete, resolve } = Promise.withResolvers<boolean>();
@@ -128,7 +133,12 @@ export class CommandPool {
     }
     const onOutput: ProgramSpec['onOutput'] = (chunk, stream) => shell?.onOutput?.(chunk, stream);
     let shell: Shell | undefined;
-    shell = { env, program: await this.#programs.start({ ...spec, hasInput: true, onOutput }) };
+    const started = this.#programs.start({ ...spec, hasInput: true, onOutput });
+    const endStart = () => {
+      this.#starting = undefined;
+    };
+    this.#starting = started.then(endStart, endStart);
+    shell = { env, program: await started };
     this.#all.add(shell);
     void shell.program.exited.then(() => {
       this.#forget(shell);
