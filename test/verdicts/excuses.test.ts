@@ -1,6 +1,8 @@
 /** A run fails only if the program is to blame. These runs are scripted, so the load is exactly known. */
 import type { NodeLoad } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
+import { analyse } from '../../experiments/src/statistics/analyse.ts';
+import { resultsOfRun } from '../../experiments/src/statistics/results.ts';
 import { countsInStudy } from '../../experiments/src/statistics/values.ts';
 import { type ProgramScript, scriptedRun } from './scripted-run.ts';
 
@@ -43,6 +45,15 @@ describe('slow programs', () => {
     );
     expect([countsInStudy(record), record.metrics['app.lagMs.max']]).toEqual([true, 900]);
   });
+
+  it('have a report that leads with the load and the failure', async () => {
+    const scripts = [{ offsetMs: 0, slow: always, load: { ...always, is: starved } }];
+    const metrics = [atEnd, { metric: 'app.queued', atMost: 1_000 }];
+    const { scenario, record } = await scriptedRun(scripts, { for: '40s', expect: { metrics } });
+    const { failure, expectations } = analyse(resultsOfRun(scenario, record));
+    expect(failure).toBe(record.problem);
+    expect(expectations.map(({ outcome }) => outcome)).toEqual(['not-judged', 'passed', 'passed']);
+  });
 });
 
 describe('starved programs', () => {
@@ -67,6 +78,20 @@ describe('starved programs', () => {
   ])('%s', async (_, script, expectation, verdict) => {
     expect((await runWith({ ...script, load }, expectation)).verdict).toBe(verdict);
   });
+});
+
+it.each([
+  [starved, /^Other work starved the nodes between .*\n.*app-1/],
+  [spinning, /^(?!Other work).*app-1/],
+])('says whether the nodes were starved when Skep lost touch with one', async (is, problem) => {
+  const lostReports = { fromMs: 5_000, forMs: Infinity };
+  const scripts = [
+    { offsetMs: 0, lostReports },
+    { offsetMs: 0, load: { ...always, is: { ...is, ownCores: is.ownCores * 2 } } },
+  ];
+  const timeline = [{ at: '6s', fault: { kind: 'crash', nodes: 'app-1', for: '1s' } }];
+  const { record } = await scriptedRun(scripts, { timeline, for: '20s', expect: { metrics: [atEnd] } });
+  expect(record.problem).toMatch(problem);
 });
 
 it('dates a failed recovery in its sentence as in its marker', async () => {

@@ -12,7 +12,12 @@ export const workloadMetrics = {
     'lower',
     'Reads that lack a value which was acknowledged before they began.',
   ),
-  longestOutage: metric('Longest outage', 'ms', 'lower', 'Longest time in which no add was acknowledged.'),
+  longestOutage: metric(
+    'Longest outage',
+    'ms',
+    'lower',
+    'Longest time in which the nodes tried adds, and none was acknowledged.',
+  ),
   addMedian: metric(
     'Median add',
     'ms',

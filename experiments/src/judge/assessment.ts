@@ -8,6 +8,8 @@ export interface Assessment extends Omit<ExpectationOutcome, 'outcome'> {
   readonly isCertain?: boolean;
   /** The time by which a failure was decided. By default, that of its violation, or else the end of the run. */
   readonly failedAtMs?: number | undefined;
+  /** The time that the program may take, if Skep has tried again until `failedAtMs`. */
+  readonly allowedMs?: number | undefined;
   /** True for a failure after which the run should not go on. */
   readonly endsRun?: boolean;
 }

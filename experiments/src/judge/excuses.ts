@@ -10,7 +10,7 @@ const MIN_PERIOD_MS = 10_000;
 export const MIN_STARVED_SHARE = 1 / 3;
 
 /** Whether the nodes were starved for a large part of some period that ends at `atMs`. */
-function wasStarvedBefore(starved: readonly TimeWindow[], atMs: number): boolean {
+export function wasStarvedBefore(starved: readonly TimeWindow[], atMs: number): boolean {
   return starved.some((first) => {
     const sinceMs = Math.max(0, Math.min(first.fromMs, atMs - MIN_PERIOD_MS));
     const overlapsMs = starved.map(
@@ -21,15 +21,27 @@ function wasStarvedBefore(starved: readonly TimeWindow[], atMs: number): boolean
   });
 }
 
-/** Makes a failure inconclusive if slowness can cause it, and the nodes were starved before `failedAtMs`. */
+/**
+ * Makes a failure inconclusive if slowness can cause it, and the nodes were starved before `failedAtMs`. There is no excuse if
+ * the program has had the whole `allowedMs` since the starvation ended.
+ */
 export function excuseStarvation(
   outcome: ExpectationOutcome,
   starved: readonly TimeWindow[],
   failedAtMs: number,
+  allowedMs = Infinity,
 ): ExpectationOutcome {
   if (outcome.outcome !== 'failed' || outcome.holdsUnderLoad || !wasStarvedBefore(starved, failedAtMs))
     return outcome;
+  const endedAtMs = starved.findLast(({ fromMs }) => fromMs < failedAtMs)!.untilMs;
+  if (failedAtMs - endedAtMs >= Math.max(allowedMs, MIN_PERIOD_MS)) return outcome;
   return { ...outcome, outcome: 'not-judged', excuse: 'starved' };
+}
+
+/** For example "between 2 s and 30 s". The list must not be empty. */
+export function describeSpan(starved: readonly TimeWindow[]): string {
+  const [from, until] = [starved[0]!.fromMs, starved.at(-1)!.untilMs].map((ms) => formatMetric(ms, 'ms'));
+  return `between ${from} and ${until}`;
 }
 
 /** The `problem` of a run with an excused failure. It names what the run has seen. Undefined for any other run. */
@@ -41,8 +53,7 @@ export function describeExcuse(
   if (excused === undefined) return undefined;
   const seen = `${excused.expectation} failed: ${firstLineOf(excused.detail).replace(/\.$/, '')}.`;
   if (excused.excuse === 'late') return `Skep was late, so this does not count. ${seen}`;
-  const [from, until] = [starved[0]!.fromMs, starved.at(-1)!.untilMs].map((ms) => formatMetric(ms, 'ms'));
-  return `Other work starved the nodes between ${from} and ${until}, so this does not count. ${seen} Repeat the run on an idle computer.`;
+  return `Other work starved the nodes ${describeSpan(starved)}, so this does not count. ${seen} Repeat the run on an idle computer.`;
 }
 
 /** Whether the run saw a failure that starvation has excused. */

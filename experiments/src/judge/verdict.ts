@@ -25,7 +25,15 @@ export function outcomeOf(
   assessment: Assessment,
   ending: RunEvidence['ending'] = 'complete',
 ): ExpectationOutcome {
-  const { expectation, outcome, isCertain, endsRun: _, failedAtMs: __, ...facts } = assessment;
+  const {
+    expectation,
+    outcome,
+    isCertain,
+    endsRun: _,
+    failedAtMs: __,
+    allowedMs: ___,
+    ...facts
+  } = assessment;
   if (ending === 'early' && !isCertain)
     return { expectation, outcome: 'not-judged', detail: 'undecided, because the run was not completed' };
   return { expectation, outcome: outcome === 'undecided' ? 'failed' : outcome, ...facts };
@@ -36,7 +44,7 @@ export function outcomesOf(evidence: RunEvidence): ExpectationOutcome[] {
   const { ending, starved, nowMs } = evidence;
   return assess(evidence).map((assessment) => {
     const { failedAtMs = assessment.violation?.atMs ?? nowMs } = assessment;
-    return excuseStarvation(outcomeOf(assessment, ending), starved, failedAtMs);
+    return excuseStarvation(outcomeOf(assessment, ending), starved, failedAtMs, assessment.allowedMs);
   });
 }
 

@@ -41,7 +41,7 @@ import { drawBySeed, lacksLeader } from '../basics/selectors.ts';
 import { type ContentPort, seedersOf } from '../cluster/content.ts';
 import { LogFollower } from '../cluster/logs.ts';
 import { FailedStart, InconclusiveRun, Subject } from '../cluster/subject.ts';
-import { describeExcuse, MIN_STARVED_SHARE } from '../judge/excuses.ts';
+import { describeExcuse, describeSpan, MIN_STARVED_SHARE, wasStarvedBefore } from '../judge/excuses.ts';
 import { watchesOf } from '../judge/metrics/crossings.ts';
 import { assess, outcomesOf, recoveryTimeOf, verdictOf } from '../judge/verdict.ts';
 import { MACHINE_TIMEOUT_MS, type Shortage, shapingProblem, shortageIn } from '../record/audit.ts';
@@ -203,13 +203,13 @@ class Experiment {
       const refusal = error instanceof InconclusiveRun && error.cause;
       if (refusal instanceof ApiError && refusal.problem?.code === 'no-free-address')
         onShortage?.({ reason: refusal.message, isFinal: true });
-      const starvedStart = this.#describeStarvedStart(error);
+      const starvation = this.#describeStarvation(error);
       if (!signal.aborted || this.#hasUserCode) await this.#saveLogEnds();
       if (signal.aborted) this.#parts.listener.onInterrupt?.(this.#record('The run was interrupted.'));
       signal.throwIfAborted();
       const isExpected = error instanceof InconclusiveRun || error instanceof SelectorError;
       const problem = isExpected ? error.message : `Unexpected error during the run: ${messageOf(error)}`;
-      const record = this.#record(starvedStart + problem);
+      const record = this.#record(starvation + problem);
       return error instanceof FailedStart ? { ...record, failedStart: error.facts } : record;
     } finally {
       // A cluster that stays for debugging must not go on changing its data.
@@ -217,13 +217,16 @@ class Experiment {
     }
   }
 
-  /** The first line of the problem, if a start has timed out while the nodes were starved. Otherwise an empty text. */
-  #describeStarvedStart(error: unknown): string {
-    const { views, starved } = this.#startLoad;
+  /** The first line of the problem, if the run could not go on while the nodes were starved. Otherwise an empty text. */
+  #describeStarvation(error: unknown): string {
+    const sentence = (when: string) =>
+      `Other work starved the nodes ${when}, which can cause the problem below. Repeat the run on an idle computer.\n`;
+    const { durationMs, starved = [] } = this.#measured;
+    if (durationMs !== undefined)
+      return wasStarvedBefore(starved, durationMs) ? sentence(describeSpan(starved)) : '';
     const isCrash = error instanceof FailedStart && error.facts!.cause !== 'not-ready';
-    const hasBegun = this.#measured.durationMs !== undefined;
-    if (hasBegun || isCrash || starved <= MIN_STARVED_SHARE * views) return '';
-    return 'Other work starved the nodes during their start, which can cause the problem below. Repeat the run on an idle computer.\n';
+    const wasStarved = this.#startLoad.starved > MIN_STARVED_SHARE * this.#startLoad.views;
+    return wasStarved && !isCrash ? sentence('during their start') : '';
   }
 
   /** Reads the cluster before its timeline begins. */

@@ -85,7 +85,10 @@ export function describeFault(fault: FaultRecord): string {
   return `${faultTitle(fault)} at ${time(fromMs)}${length}`;
 }
 
-/** The same for the first failed run of a study. The finding of a hunt has its own sentence. */
+/**
+ * The same for the first failed run of a study. The finding of a hunt has its own sentence. If no run has failed, this names the
+ * first failure that Skep has excused.
+ */
 export function describeStudyFailure({ variants, repeats }: StudyResults): string {
   for (const { name, runs } of variants) {
     const run = runs.find(describeFirstFailure);
@@ -95,5 +98,8 @@ export function describeStudyFailure({ variants, repeats }: StudyResults): strin
       return `In ${formatName(name)} with seed ${run.seed}, ${describeFirstFailure(run)}`;
     return `${repeats > 1 ? `With seed ${run.seed}, ` : ''}${describeFirstFailure(run)}`;
   }
-  return '';
+  const all = variants.flatMap(({ runs }) => runs);
+  const excused = all.find(({ expectations }) => expectations.some(({ excuse }) => excuse !== undefined));
+  if (excused?.problem === undefined) return '';
+  return all.length > 1 ? `Seed ${excused.seed}: ${excused.problem}` : excused.problem;
 }

@@ -1,11 +1,13 @@
-import { type JournalEvent, WorkloadPlan } from '@skep/contract';
+import { type ExpectationOutcome, type JournalEvent, WorkloadPlan } from '@skep/contract';
 import { failuresOf } from '@skep/contract/events/node-rows';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../../evidence/fault-log.ts';
 import { finalReads, missingAdds, staleReads } from '../../evidence/workload/checks.ts';
 import type { WorkloadEvidence } from '../../evidence/workload/evidence.ts';
 import { historyOf } from '../../testing/histories.ts';
-import { areAddsSettled, isSettled, judgeHistory, judgeSoFar } from './findings.ts';
+import { excuseStarvation } from '../excuses.ts';
+import type { RunEvidence } from '../judge.ts';
+import { areAddsSettled, isSettled, judgeHistory, judgeSoFar, judgeWorkload } from './findings.ts';
 import { workloadWarnings } from './warnings.ts';
 
 function evidenceOf(promises: string[], lines: string[], fields = {}): WorkloadEvidence {
@@ -287,4 +289,19 @@ it.each([
   const lines = ['1 -1 add 1', add, '1 20 stop', '2 20 stop', '1 21 read 1', '2 21 read 1'];
   const outcomes = judgeHistory({ ...evidenceOf(['durable'], lines), faults: faults.all });
   expect(outcomes.at(-1)!.detail.includes('while it was cut off')).toBe(isNamed);
+});
+
+it.each([
+  ['reads that fail for long after it', ['1 9 read!', '2 9 read!'], 25_000, 'failed'],
+  ['reads that fail shortly after it', ['1 9 read!', '2 9 read!'], 35_000, 'not-judged'],
+  ['adds that failed during it', ['1 9 read 1 2', '2 9 read 1 2'], 25_000, 'not-judged'],
+])('weighs starvation against %s', (_, reads, untilMs, outcome) => {
+  const workload = {
+    ...evidenceOf([], [...adds, ...stops, ...reads], { recoveryMs: 8_000 }),
+    recoveredAtMs: 7_000,
+  };
+  const [recovers] = judgeWorkload({ workload, ending: 'complete', nowMs: 40_000 } as RunEvidence);
+  const starved = [{ fromMs: 0, untilMs }];
+  const judged = excuseStarvation(recovers as ExpectationOutcome, starved, 40_000, recovers!.allowedMs);
+  expect(judged.outcome).toBe(outcome);
 });

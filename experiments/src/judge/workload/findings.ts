@@ -203,14 +203,15 @@ const recovers: Check = (evidence, { stoppedAtMs, unanswered }) => {
   const writers = slotsOf(acknowledgedIn(adds));
   const exampleOf = (some: readonly Add[]) => [some.find(({ code }) => code !== null) ?? some[0]];
   const tried = `from ${time(recoveredAtMs)} until ${time(stoppedAtMs)}`;
+  const silence = unanswered.length > 0 ? ` ${named(unanswered)} answered no final read.` : '';
   if (writers.size === 0) {
     const lastMs = acknowledgedIn(history).at(-1)!.endedMs;
-    const sentence = `No add was acknowledged after ${time(lastMs)}, although Skep tried on every node ${tried}.`;
+    const sentence = `No add was acknowledged after ${time(lastMs)}, although Skep tried on every node ${tried}.${silence}`;
     return { problem: 'no-add', sentence, shown: exampleOf(adds), atMs: stoppedAtMs };
   }
   const refusing = requiredWriters(evidence).filter((slot) => !writers.has(slot));
   if (refusing.length > 0) {
-    const sentence = `${named(refusing)} acknowledged no add ${tried}, but ${named(writers)} did. Before the timeline, all nodes did.`;
+    const sentence = `${named(refusing)} acknowledged no add ${tried}, but ${named(writers)} did. Before the timeline, all nodes did.${silence}`;
     const shown = exampleOf(adds.filter(({ slot }) => slot === refusing[0]));
     return { problem: 'node-refuses', sentence, shown, atMs: stoppedAtMs, slot: refusing[0]! };
   }
@@ -464,10 +465,15 @@ export const judgeWorkload: Judge = ({ workload, ending, nowMs }) => {
   if (workload.status === 'has-gap') return [unfinished];
   const outcomes = workload.status === 'complete' ? judgeHistory(workload) : judgeSoFar(workload);
   const isAboutEnd = ({ expectation }: ExpectationOutcome) => !Object.hasOwn(earlyChecks, expectation);
+  // Skep repeats the final reads until the run ends, but it stops the adds earlier.
+  const hasSilentNodes = finalReads(workload.history, workload.running).unanswered.length > 0;
+  const isShownByReads = (each: ExpectationOutcome) =>
+    isAboutEnd(each) && (each.expectation !== 'recovers' || hasSilentNodes);
   const assessments = outcomes.map((each) => ({
     ...each,
     isCertain: each.outcome === 'failed',
     failedAtMs: isAboutEnd(each) ? nowMs : undefined,
+    allowedMs: isShownByReads(each) ? workload.plan.recoveryMs : undefined,
   }));
   if (workload.status === 'complete' || ending === 'early') return assessments;
   return [...assessments.filter(({ isCertain }) => isCertain), unfinished];
