@@ -70,6 +70,7 @@ export * from './scenario/scenario.ts';
 export * from './scenario/selectors.ts';
 export * from './scenario/support.ts';
 export * from './scenario/timeline.ts';
+export * from './scenario/upgrades.ts';
 export * from './scenario/vary.ts';
 export * from './scenario/workload.ts';
 export * from './scenario/workload-plan.ts';

@@ -26,13 +26,13 @@ export interface BuildProjectProps
 }
 
 /** Creates a repository that the stack's deletion removes with all its images. */
-export function imageRepository(scope: Construct, lifecycleRules: ecr.LifecycleRule[] = []): ecr.Repository {
+export function imageRepository(scope: Construct, props: ecr.RepositoryProps): ecr.Repository {
   return new ecr.Repository(scope, 'Repository', {
     imageScanOnPush: true,
     imageTagMutability: ecr.TagMutability.IMMUTABLE,
     removalPolicy: RemovalPolicy.DESTROY,
     emptyOnDelete: true,
-    lifecycleRules,
+    ...props,
   });
 }
 

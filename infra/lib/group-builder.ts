@@ -1,6 +1,6 @@
 import { Duration, Stack } from 'aws-cdk-lib';
 import type * as codebuild from 'aws-cdk-lib/aws-codebuild';
-import type * as ecr from 'aws-cdk-lib/aws-ecr';
+import * as ecr from 'aws-cdk-lib/aws-ecr';
 import type * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import type * as logs from 'aws-cdk-lib/aws-logs';
@@ -41,7 +41,8 @@ export class GroupBuilder extends Construct {
   constructor(scope: Construct, id: string, props: GroupBuilderProps) {
     super(scope, id);
     const { bucket, logGroup, build, architecture = DEFAULT_ARCHITECTURE } = props;
-    const repository = imageRepository(this);
+    // A rebuild moves a tag. Nodes pull their image by its digest, so it does not change under a cluster.
+    const repository = imageRepository(this, { imageTagMutability: ecr.TagMutability.MUTABLE });
     const sourceArn = bucket.arnForObjects(`${PACKS_FOLDER}/*`);
     this.repository = repository;
     this.project = buildProject(this, {

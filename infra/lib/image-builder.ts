@@ -63,18 +63,20 @@ export class ImageBuilder extends Construct {
       baseImage = DEFAULT_BASE_IMAGE,
     } = props;
 
-    this.repository = imageRepository(this, [
-      {
-        tagStatus: ecr.TagStatus.UNTAGGED,
-        maxImageAge: Duration.days(UNTAGGED_IMAGES_KEPT_DAYS),
-        rulePriority: 1,
-      },
-      {
-        tagStatus: ecr.TagStatus.ANY,
-        maxImageCount: props.keptImages ?? DEFAULT_KEPT_IMAGES,
-        rulePriority: 2,
-      },
-    ]);
+    this.repository = imageRepository(this, {
+      lifecycleRules: [
+        {
+          tagStatus: ecr.TagStatus.UNTAGGED,
+          maxImageAge: Duration.days(UNTAGGED_IMAGES_KEPT_DAYS),
+          rulePriority: 1,
+        },
+        {
+          tagStatus: ecr.TagStatus.ANY,
+          maxImageCount: props.keptImages ?? DEFAULT_KEPT_IMAGES,
+          rulePriority: 2,
+        },
+      ],
+    });
 
     const asset = new Asset(this, 'Source', { path: source, ...sourceFilter(source) });
     // An image with this hash is never built again, so the hash must cover every input of the build.

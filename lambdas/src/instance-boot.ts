@@ -48,7 +48,7 @@ function sendBootLog({ region, group, stream }: LogStream): string {
 
 /** Must match the user in the Dockerfile. */
 export const CONTAINER_UID = 10001;
-const DATA_DIRECTORY = '/var/lib/skep/data';
+export const DATA_DIRECTORY = '/var/lib/skep/data';
 export const MAKE_DATA_DIRECTORY = `install -d -m 0700 -o ${CONTAINER_UID} -g ${CONTAINER_UID} ${DATA_DIRECTORY}`;
 /** Gives the read-only container a place on the instance's disk. */
 export const MOUNT_DATA_DIRECTORY = `--mount type=bind,source=${DATA_DIRECTORY},target=/data`;

@@ -14,6 +14,26 @@ const FREEZER_UNIT = 'skep-freezer.socket';
 /** The /etc/hosts of a program's containers. The agent adds the names of the nodes to it. */
 const HOSTS_FILE = '/var/lib/skep/hosts';
 const MOUNT_TOOLS = '--mount type=volume,source=skep-tools,target=/.skep';
+/** All processes of a group's image are in this cgroup, whatever their user. */
+const PROGRAM_CGROUP = 'skep.slice';
+/** As on Docker and Kubernetes. A mount at /data would hide the folder that many images have there. */
+const SHARED_FOLDER = '/data/slot';
+const SHARED_SOURCE = `${boot.DATA_DIRECTORY}/slot`;
+
+/** The folder in which the agent keeps its data, and shares it with the group's image. */
+export const dataDirectoryOf = ({ image }: Config) => (image ? SHARED_FOLDER : '/data');
+
+/**
+ * Shell commands that keep a group's image from `address`, and fail if they cannot. A kernel can accept the rule and never
+ * match it (docker/for-linux#1028), so root tries to connect from a container in that cgroup.
+ */
+export function blockImage(address: string, image: string): string {
+  return `if has_systemd; then systemctl start ${PROGRAM_CGROUP}; fi
+iptables --insert OUTPUT --destination ${address} --match cgroup --path ${PROGRAM_CGROUP} --jump REJECT
+docker run --pull never --rm --network host --cgroup-parent ${PROGRAM_CGROUP} --user 0 --workdir / '${image}' \\
+  bash -c 'if (</dev/tcp/${address}/80) 2>&-; then echo "skep: the firewall does not block the image" >&2; exit 1; fi'
+`;
+}
 
 /** Like `boot.file`, but takes less of the 16 KiB that EC2 allows. */
 export function packedFile(path: string, permissions: string, content: string) {
@@ -49,13 +69,14 @@ export function startCompanions(image: string, config: Config): string {
   --user 0 --workdir / --cap-add NET_ADMIN '${image}' sh -c 'ethtool --features "$0" gro off; exec "$@"' \\
   "$device" ${networkHelperCommand.join(' ')}
 `;
-  // Docker fills the new volume from Skep's image. The program runs as the agent's user and cannot become another,
-  // so the firewall's rule for that user keeps it from the metadata service too.
+  // Docker fills the new volume from Skep's image. Many images need Docker's default capabilities to change their user.
+  // Raw sockets would bypass the faults and the firewall.
   const words = (field: string) => `{{range .Config.${field}}}{{printf "%s%c" . 0}}{{end}}`;
   const program = `docker run --pull never --rm --network none ${MOUNT_TOOLS} '${image}' true
 mapfile -d '' -t command < <(docker image inspect --format '${words('Entrypoint')}${words('Cmd')}' '${config.image}')
-${run('program')} --user ${boot.CONTAINER_UID}:${boot.CONTAINER_UID} \\
-  --cap-drop ALL --security-opt no-new-privileges ${MOUNT_TOOLS} ${boot.MOUNT_DATA_DIRECTORY}${nameOptions(config, ',readonly')} \\
+install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
+${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --security-opt no-new-privileges \\
+  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${nameOptions(config, ',readonly')} \\
   --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
 `;
   // As in a container with its own network, a program may listen at any port.
@@ -70,7 +91,7 @@ install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
 
 /** More options for the agent's container. Its token stays out of the directory that the group's image sees. */
 export function companionOptions(config: Config): string {
-  const forImage = ` ${MOUNT_TOOLS} --tmpfs /data/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
+  const forImage = ` ${MOUNT_TOOLS} --tmpfs ${SHARED_FOLDER}/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
   return nameOptions(config) + (config.image ? forImage : '');
 }
 

@@ -13,9 +13,11 @@ import type { MachineOrder } from '@skep/contract';
 import * as boot from './instance-boot.ts';
 import { machineLogStream } from './machine-log.ts';
 import {
+  blockImage,
   companionFiles,
   companionOptions,
   companionUnits,
+  dataDirectoryOf,
   packedFile,
   startCompanions,
 } from './node-containers.ts';
@@ -58,7 +60,7 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
       (config.strategy ? packedFile : boot.file)(
         `${MACHINE_DIRECTORY}/agent.json`,
         '0600',
-        `${JSON.stringify({ ...config, dataDirectory: '/data', hostsFile: config.programGroup && '/etc/hosts', ...(config.image && { replacesUser: true }) })}\n`,
+        `${JSON.stringify({ ...config, dataDirectory: dataDirectoryOf(config), hostsFile: config.programGroup && '/etc/hosts' })}\n`,
       ),
       boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),
@@ -128,6 +130,6 @@ ${config.image ? `retry pull '${config.image}'\n` : ''}
 if ! iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --uid-owner ${boot.CONTAINER_UID} --jump REJECT; then
   echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2${runsUserCode ? '\n  exit 1' : ''}
 fi
-
+${config.image ? blockImage(METADATA_ADDRESS, image) : ''}
 ${boot.startUnits([...companionUnits(config), 'skep-agent.service'].join(' '), `${boot.PROGRAMS}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;
 }

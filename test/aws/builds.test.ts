@@ -7,6 +7,7 @@ import { createNodeHost } from '@skep/host/node';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { expectSlowStoreNotToFail } from '../cli/planted-store.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
@@ -106,13 +107,31 @@ describe('a group with build on AWS', { timeout: STEP_MS }, () => {
     expect(code, stdout + stderr).toBe(0);
     expect(stderr).toContain(`The nodes run on ${ownArchitecture}.`);
     expect(groupBuilds()).toEqual(['FAILED', 'SUCCEEDED']);
+    expect(stderr).toMatch(/Reusing the image of app, which CodeBuild built .* at 20\d\d-.* --rebuild/);
     expect(await skep('down', 'app', '--api', api)).toMatchObject({ code: 0 });
   });
 
+  it('is built again with --rebuild, and runs the new image', async () => {
+    const base = (answer: number) =>
+      execFileSync('docker', ['build', '--quiet', '--tag', 'skep-test-team-base', '-'], {
+        input: `FROM ${BASE_IMAGE}\nENV ANSWER=${answer}`,
+      });
+    const command = `CMD echo "{\\"metrics\\": {\\"answer\\": $ANSWER}}" && sleep 600`;
+    const args = runArguments(writeProject('team', `FROM skep-test-team-base\n${command}`));
+    base(1);
+    expect(await onAws(args)).toMatchObject({ code: 1 });
+    base(42);
+    const { code, stdout, stderr } = await onAws([...args, '--rebuild']);
+    expect(code, stdout + stderr).toBe(0);
+  });
+
+  it('runs images unchanged, and keeps them from the metadata service', () =>
+    expectImagesToRunUnchanged(onAws, { IS_ON_AWS: '1' }));
+
   it('is built through REST, whose result a run takes', async () => {
-    const params = { pack: await startBuild('rest', APP) };
+    const params = { build: await startBuild('rest', APP) };
     const build = await stack.api.getBuild({ params, query: { wait: '5m' }, timeoutMs: STEP_MS });
-    expect(await stack.api.createBuild({ body: params })).toEqual(build);
+    expect(await stack.api.createBuild({ body: { pack: build.sha256 } })).toEqual(build);
     const { lines, next } = await stack.api.getBuildLog({ params, query: {} });
     expect(lines.join('\n')).toContain('RUN echo');
     expect(await stack.api.getBuildLog({ params, query: { from: next } })).toMatchObject({ lines: [] });

@@ -180,7 +180,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
   const isReachable = () =>
     node.run('bash', '-c', `timeout 2 bash -c '</dev/tcp/${address(12)}/80' && echo yes || true`) === 'yes\n';
 
-  it('runs the image of a group, without rights, secrets or the metadata service', async () => {
+  it('runs the image of a group, which even as root gets no secrets and no metadata', async () => {
     await until(
       async () => (await peerView()).state === 'serving',
       () => peer.console(),
@@ -197,11 +197,21 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     peer.run('ip', 'route', 'add', 'local', '169.254.169.254', 'dev', 'lo', 'src', address(12));
     const connect = '(</dev/tcp/169.254.169.254/80) 2>/dev/null && echo metadata';
     expect(peer.run('bash', '-c', connect)).toBe('metadata\n');
-    const secrets = 'find /run/skep /data/agent /proc/[0-9]*/root/run/skep -type f 2>/dev/null';
-    const seenBy = (name: string) =>
-      peer.run('docker', 'exec', `skep-${name}`, 'bash', '-c', `${connect}; ${secrets}; true`);
-    expect(seenBy('agent')).toContain('/data/agent/');
-    expect(seenBy('program')).toBe('');
+    const secrets = 'find /run/skep /data/slot/agent /proc/[0-9]*/root/run/skep -type f 2>/dev/null';
+    const seenBy = (name: string, user: string) =>
+      peer.run(
+        'docker',
+        'exec',
+        '--user',
+        user,
+        `skep-${name}`,
+        'bash',
+        '-c',
+        `${connect}; ${secrets}; true`,
+      );
+    expect(seenBy('agent', '10001')).toContain('/data/slot/agent/');
+    expect(['0', '1234'].map((user) => seenBy('program', user))).toEqual(['', '']);
+    expect(inspect('program').HostConfig.CapDrop.join()).toMatch(/^(CAP_)?NET_RAW$/);
     expect((await peerView()).instance?.cpuMs).toBeGreaterThan(0);
   });
 

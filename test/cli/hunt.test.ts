@@ -51,7 +51,11 @@ it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that
 it.concurrent('shrinks and confirms a failure in the simulator, and keeps only failing runs', async () => {
   // A restart is so short that a sample sees it only by luck, which leaves nothing to shrink.
   const file = swarm('fragile', '{ metric: serving, atLeast: 3, holds: always }', ', faults: [pause]');
-  const { code, stdout } = await skep('hunt', file, '--json', '--jobs', '1', '--junit', at('hunt.xml'));
+  const files = ['--junit', at('hunt.xml'), '--markdown', at('hunt.md')];
+  const { code, stdout } = await skep('hunt', file, '--json', '--jobs', '1', ...files);
+  expect(read('hunt.md')).toMatch(
+    /^### ❌ skep hunt fragile: failed\n\nAfter peer-.*\n {6}run it +skep run/s,
+  );
   expect(code).toBe(1);
   const [finding] = JSON.parse(stdout).findings;
   expect(finding.summary).toMatch(/^After peer-\d .*, serving was 2 at .* \(1 of 1 rerun\)\.$/);
@@ -63,11 +67,32 @@ it.concurrent('shrinks and confirms a failure in the simulator, and keeps only f
   await startCli(['study', 'report', finding.bundle, '--out', at('again.html')], at('state')).finished;
   expect(read('again.html')).toContain('(1 of 1 rerun)');
 
-  const again = await skep('run', finding.file, '--json', '--junit', at('run.xml'));
+  const again = await skep(
+    'run',
+    finding.file,
+    '--json',
+    '--junit',
+    at('run.xml'),
+    '--markdown',
+    at('run.md'),
+  );
+  expect(read('run.md')).toContain('| ❌ | serving | 2 at');
   const { verdict, durationMs, expectations } = JSON.parse(again.stdout);
   expect(verdict).toBe('failed');
   expect(durationMs - expectations[0].violation.atMs).toBeLessThan(100);
   expect(read('run.xml')).toMatch(/<failure message="serving: 2 at/);
+});
+
+it.concurrent.each(['run', 'hunt'])('writes the files for CI if the setup of a %s fails', async (command) => {
+  const file = swarm(`unready-${command}`, '{ metric: serving, atLeast: 3 }');
+  writeFileSync(file, `${readFileSync(file, 'utf8')}\nsetup: exit 3\n`);
+  const [junit, markdown] = [`${file}.xml`, `${file}.md`];
+  writeFileSync(markdown, 'passed yesterday');
+  expect(await skep(command, file, '--junit', junit, '--markdown', markdown)).toMatchObject({ code: 9 });
+  expect(readFileSync(junit, 'utf8')).toMatch(/errors="1".*exit code 3/s);
+  expect(readFileSync(markdown, 'utf8')).toMatch(
+    /: inconclusive\n\nThe setup command ended with exit code 3/,
+  );
 });
 
 it.concurrent('says what it tried if it finds nothing', async () => {

@@ -2,7 +2,7 @@
  * The examples that every runner must pass with the same file. A test changes only counts, times and the base image,
  * because it cannot pull the public one.
  */
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -17,9 +17,10 @@ function copyOfExample(name: string): string {
   const copy = mkdtempSync(join(tmpdir(), `skep-${name}-`));
   onTestFinished(() => rmSync(copy, { recursive: true }));
   cpSync(join(import.meta.dirname, '../../examples', name), copy, { recursive: true });
-  const dockerfile = join(copy, 'Dockerfile');
-  if (existsSync(dockerfile))
-    writeFileSync(dockerfile, readFileSync(dockerfile, 'utf8').replace('debian:bookworm-slim', BASE_IMAGE));
+  for (const path of globSync(join(copy, '**/Dockerfile')))
+    writeFileSync(path, readFileSync(path, 'utf8').replace('debian:bookworm-slim', BASE_IMAGE));
+  // As in a clone, the scenario may use all files of the example.
+  mkdirSync(join(copy, '.git'));
   return copy;
 }
 
@@ -50,4 +51,10 @@ export async function runGossipsub(run: RunSkep) {
   expect(record.metrics.reach).toBe(1);
   expect(record.edges.length).toBeLessThan(10);
   return record;
+}
+
+/** Upgrades three nodes between two releases. Only Docker can do that. */
+export async function runRollingUpgrade(run: RunSkep) {
+  const record = await expectPass(run, join(copyOfExample('rolling-upgrade'), 'test/e2e/upgrade.yaml'));
+  expect(record.faults.filter(({ kind }: { kind: string }) => kind === 'upgrade')).toHaveLength(3);
 }

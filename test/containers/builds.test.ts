@@ -1,11 +1,13 @@
-/** Groups with `build` on Docker. */
-import { execFileSync } from 'node:child_process';
+/** Groups with `build` on Docker. `npm run test:buildkit` runs these tests on a current Docker too. */
+import { execFileSync, spawnSync } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { readBuildSpec } from '@skep/infra/build-project';
 import { runCli, startCli } from 'skep/testing';
 import { beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
+import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
+import { runGossipsub, runRedis, runRollingUpgrade } from '../cli/portable-examples.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 let folder: string;
@@ -14,6 +16,7 @@ const onDocker = (args: string[]) => [...args, '--runner', 'docker', '--image', 
 const run = (args: string[]) => runCli(onDocker(args), `${folder}-state`);
 const runScenario = (...args: string[]) => run(['run', at('app.yaml'), '--out', at('results'), ...args]);
 const docker = (...args: string[]) => execFileSync('docker', args, { encoding: 'utf8' });
+const hasBuildKit = spawnSync('docker', ['buildx', 'version']).status === 0;
 
 beforeAll(() => void productImage(), 900_000);
 beforeEach(() => {
@@ -37,19 +40,18 @@ function writeApp(version: number, ...steps: string[]) {
   writeFileSync(at('app.yaml'), JSON.stringify(scenario));
 }
 
-it('builds an image once, and again after a change, which also ends its study', async () => {
+it('keeps its image until a file changes, which also ends its study', async () => {
   writeApp(1);
   const dryRun = await runScenario('--dry-run');
   expect([dryRun.code, docker('images', '--quiet', `--filter=label=skep.test=${folder}`)]).toEqual([0, '']);
 
   const first = await runScenario('--json');
   expect(first.code, first.stderr).toBe(0);
-  expect(first.stderr).toMatch(/Building the image of app for .*4\/5 +COPY \. \..*Built the image of app/s);
+  expect(first.stderr).toMatch(/Building the image of app for .*\d\/\d +COPY \. \..*Built the image of app/s);
   const study = await runScenario('--repeats', '2');
   expect(study.code, study.stderr).toBe(0);
-  expect(study.stderr).not.toContain('Building');
   const [saved] = globSync(at('results/app-study-docker/runs/*/run.json'));
-  expect(JSON.parse(readFileSync(saved!, 'utf8')).builds).toEqual(JSON.parse(first.stdout).builds);
+  expect(JSON.parse(readFileSync(saved!, 'utf8')).images).toEqual(JSON.parse(first.stdout).images);
 
   writeApp(2);
   const resumed = await run(['run', at('results/app-study-docker'), '--repeats', '3']);
@@ -59,9 +61,117 @@ it('builds an image once, and again after a change, which also ends its study', 
   expect(second.code, second.stdout + second.stderr).toBe(0);
 }, 300_000);
 
+/** Writes a scenario whose group `app` has these fields, and whose metric `app.value` must end at `value`. */
+function writeScenario(app: object, value: number, fields: object = {}) {
+  const expected = { metrics: [{ metric: 'app.value', atLeast: value, atMost: value }] };
+  const scenario = { name: 'app', cluster: { groups: { app } }, for: '1s', expect: expected, ...fields };
+  writeFileSync(at('app.yaml'), JSON.stringify(scenario));
+}
+
+/** The program reports the result of `value`, which is a word of the shell. */
+function writeDockerfile(value: string, steps: string[], base = BASE_IMAGE) {
+  const command = `CMD while echo "{\\"metrics\\": {\\"value\\": ${value}}}"; do sleep 0.5; done`;
+  writeFileSync(
+    at('Dockerfile'),
+    [`FROM ${base}`, `LABEL skep.test=${folder}`, ...steps, command].join('\n'),
+  );
+}
+
+async function expectPass(...args: string[]) {
+  const result = await runScenario(...args);
+  expect(result.code, result.stdout + result.stderr).toBe(0);
+  return result;
+}
+
+it('runs a new base image, and does not mix it into an older study', async () => {
+  const base = `skep-test-team-base:${process.pid}`;
+  const buildBase = (value: number) =>
+    execFileSync('docker', ['build', '--quiet', '--tag', base, '-'], {
+      input: `FROM ${BASE_IMAGE}\nLABEL skep.test=${folder}\nENV VALUE=${value}`,
+    });
+  writeDockerfile('$VALUE', [], base);
+  buildBase(1);
+  writeScenario({ build: '.' }, 1);
+  await expectPass('--repeats', '2');
+  buildBase(2);
+  const resumed = await run(['run', at('results/app-study-docker'), '--repeats', '3']);
+  expect(resumed).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('The image of `build: .` has changed'),
+  });
+  expect(await runScenario()).toMatchObject({ code: 1, stdout: expect.stringContaining('2 on app-1') });
+}, 300_000);
+
+it('compares two values of an argument in one study', async () => {
+  writeDockerfile('$VALUE', ['ARG VERSION', 'ENV VALUE=$VERSION']);
+  const vary = { 'cluster.groups.app.build.args.VERSION': [1, 2] };
+  writeScenario({ build: { args: { VERSION: 0 } } }, 0, { vary, expect: undefined, measure: ['app.value'] });
+  const { variants } = JSON.parse((await expectPass('--json')).stdout).summary;
+  expect(variants).toMatchObject(
+    [1, 2].map((value) => ({ metrics: { 'app.value': { median: { value } } } })),
+  );
+}, 300_000);
+
+/** Like make, the last step copies its source only if that is newer than the copy in its cache. */
+const buildKitSteps = () => [
+  'ARG TARGETARCH',
+  `RUN test "$TARGETARCH" = ${process.arch === 'arm64' ? 'arm64' : 'amd64'}`,
+  'COPY value /',
+  `RUN --mount=type=cache,id=${folder},target=/cache cp --update --preserve /value /cache && cp /cache/value /built`,
+];
+
+it('builds with the syntax of BuildKit, or names the missing tool', async () => {
+  writeDockerfile('$(cat /built)', buildKitSteps());
+  for (const value of [1, 2]) {
+    writeFileSync(at('value'), String(value));
+    writeScenario({ build: '.' }, value);
+    const { code, stdout, stderr } = await runScenario();
+    if (hasBuildKit) expect(code, stdout + stderr).toBe(0);
+    else expect([code, stderr]).toEqual([9, expect.stringMatching(/BuildKit.* plugin docker-buildx/)]);
+  }
+}, 300_000);
+
+it('builds with the buildspec of CodeBuild', async () => {
+  writeDockerfile('1', [...(hasBuildKit ? buildKitSteps() : []), 'ARG WORDS', 'ENV WORDS=$WORDS']);
+  writeFileSync(at('value'), '1');
+  execFileSync('sh', ['-c', 'mv Dockerfile other && tar czf context.tgz other value'], { cwd: folder });
+  const words = `two "words" $HOME`;
+  const options = ['--file=other', `--build-arg=WORDS=${words}`, '-'];
+  const variables = { SKEP_REPOSITORY: 'skep-test-group', SKEP_IMAGE_TAG: `${process.pid}` };
+  const env = { ...process.env, ...variables, SKEP_BUILD_OPTIONS: btoa(options.join('\0')) };
+  const { phases } = readBuildSpec('group-buildspec.yml') as { phases: { build: { commands: string[] } } };
+  // The tests in test/aws also download the pack, and push the image.
+  for (const command of phases.build.commands.filter((each) => !each.startsWith('docker push')))
+    execFileSync('sh', ['-ec', command], { cwd: folder, env, stdio: 'pipe' });
+  expect(docker('run', '--rm', `skep-test-group:${process.pid}`, 'printenv', 'WORDS')).toBe(`${words}\n`);
+}, 300_000);
+
+it('upgrades to another image with another user, and keeps the data and the volumes', async () => {
+  const steps = ['RUN mkdir -m 777 /state', 'VOLUME /state', 'ARG ID', 'USER $ID'];
+  writeDockerfile(
+    '$(id -u | tee -a $SKEP_DATA/users >>/state/users; cat $SKEP_DATA/users /state/users | sort | uniq -c | wc -l)',
+    steps,
+  );
+  const check = 'test $(id -u) = 1002 && grep -q 1001 $SKEP_DATA/users && grep -q 1001 /state/users';
+  const timeline = [
+    { at: '1s', upgrade: { nodes: 'app', build: { args: { ID: 1002 } } } },
+    { at: '2s', join: { group: 'app' } },
+    { at: '15s', script: { nodes: ['app-1', 'app-2'], command: check } },
+    { at: '15s', script: { nodes: 'app-3', command: 'test $(id -u) = 1002 && ! grep 1001 /state/users' } },
+  ];
+  const expected = { metrics: [{ metric: 'app.value.max', atLeast: 2 }] };
+  writeScenario({ count: 2, build: { args: { ID: 1001 } } }, 2, { timeline, expect: expected });
+  await expectPass();
+}, 300_000);
+
+it('runs images unchanged', () => expectImagesToRunUnchanged(run), 600_000);
+it('runs the example of a rolling upgrade', () => runRollingUpgrade(run), 600_000);
+
 it('shows the end of the log of a failed build, and starts no node', async () => {
   writeApp(1, 'RUN seq 100 && echo "no $((6 * 7))" && false');
-  const { code, stderr } = await runScenario();
+  const { code, stderr } = await runScenario('--junit', at('junit.xml'), '--markdown', at('summary.md'));
+  for (const file of ['junit.xml', 'summary.md'])
+    expect(readFileSync(at(file), 'utf8')).toMatch(/could not build.*no 42/s);
   expect(stderr).toMatch(/\| .*no 42.*could not build the image of app, so it has started no node/s);
   expect(stderr).not.toMatch(/\| 10$/m);
   expect([code, globSync(at('results/*'))]).toEqual([9, []]);
@@ -69,7 +179,7 @@ it('shows the end of the log of a failed build, and starts no node', async () =>
 
 it('ends a build after Ctrl-C', async () => {
   writeApp(1, 'RUN sleep 612');
-  const building = () => docker('ps', '--quiet', `--filter=label=skep.test=${folder}`);
+  const building = () => spawnSync('pgrep', ['--full', '^sleep 612$'], { encoding: 'utf8' }).stdout;
   const { child, finished } = startCli(onDocker(['run', at('app.yaml')]), `${folder}-state`);
   await vi.waitUntil(building, { timeout: 60_000, interval: 200 });
   child.kill('SIGINT');

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
 import { createNamespace, run } from './cluster.ts';
@@ -53,6 +54,8 @@ it("runs the README's Redis scenario", { timeout: 1_200_000 }, async () => {
   expect(repositories.sort()).toEqual([`${REGISTRY}/lab/skep`, `${REGISTRY}/lab/skep-build`]);
 });
 
+it('runs images unchanged', { timeout: 1_200_000 }, () => expectImagesToRunUnchanged(runWithRegistry));
+
 it('runs gossipsub with its topology', { timeout: 1_200_000 }, () => runGossipsub(runWithRegistry));
 
 it('refuses a build without a registry, before it contacts the cluster', async () => {
@@ -62,6 +65,8 @@ it('refuses a build without a registry, before it contacts the cluster', async (
     join(folder, 'state'),
   );
   expect([code, stderr]).toEqual([2, expect.stringContaining('Name it with --registry')]);
+  const checked = await runCli(['study', 'check', scenario, '--runner', 'kubernetes'], join(folder, 'state'));
+  expect(checked).toMatchObject({ code: 0 });
 });
 
 it('says so if the engine cannot build for the architecture of the cluster', async () => {

@@ -1,4 +1,13 @@
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -18,8 +27,9 @@ function folderWith(files: Record<string, string>): string {
 }
 
 /** The modes of the packed entries, by path. */
-async function contentOf(folder: string, skipped: string[] = []) {
-  const entries = await unpackTar(gunzipSync(packed.get(await packBuildFolder(folder, skipped))!));
+async function contentOf(folder: string, dockerfile?: string) {
+  const { pack } = await packBuildFolder(folder, dockerfile);
+  const entries = await unpackTar(gunzipSync(packed.get(pack)!));
   return Object.fromEntries(entries.map(({ header }) => [header.name.replace(/\/$/, ''), header.mode]));
 }
 
@@ -31,23 +41,49 @@ it.each([
 ])('follows the .dockerignore %j', async (rules, expected) => {
   const files = { 'app.py': '', 'secret.log': '', 'SECRET.LOG': '', 'lib/a.js': '', 'lib/deep/b.txt': '' };
   const content = await contentOf(folderWith({ ...files, '.dockerignore': rules }));
-  expect(Object.keys(content)).toEqual(['.dockerignore', 'Dockerfile', ...expected]);
+  const names = Object.keys(content).filter((name) => name !== '.dockerignore');
+  expect(names.sort()).toEqual(['Dockerfile', ...expected]);
 });
 
-it('keeps only the execute bit, and leaves out the results', async () => {
-  const folder = folderWith({ 'start.sh': '', 'runs/first/run.json': '' });
+it('keeps only the execute bit, and leaves out all results', async () => {
+  const results = ['old/runs/first/events.ndjson', 'old/runs/first/samples.ndjson', 'app.found-1.yaml'];
+  const study = { 'elsewhere/study.json': '{"versions": {"skep": "1"}}', 'elsewhere/report.html': '' };
+  const own = { 'start.sh': '', 'runs/study.json': '{}' };
+  const folder = folderWith({ ...own, ...study, ...Object.fromEntries(results.map((path) => [path, ''])) });
   chmodSync(join(folder, 'start.sh'), 0o700);
-  expect(await contentOf(folder, [join(folder, 'runs')])).toEqual({ Dockerfile: 0o644, 'start.sh': 0o755 });
+  expect(await contentOf(folder)).toEqual({
+    Dockerfile: 0o644,
+    'start.sh': 0o755,
+    runs: 0o755,
+    'runs/study.json': 0o644,
+  });
+});
+
+it('prefers the rules beside the Dockerfile, which may lie outside the context', async () => {
+  const files = { 'app/a': '', 'app/b': '', 'app/.dockerignore': 'a', 'Dockerfile.dockerignore': 'b\n.*' };
+  const folder = folderWith(files);
+  const content = await contentOf(join(folder, 'app'), join(folder, 'Dockerfile'));
+  expect(Object.keys(content)).toEqual(['a', '.skep.Dockerfile']);
+});
+
+it('names the largest folders of a context that is too large', async () => {
+  const large = ['web/node_modules/a', 'web/node_modules/b', 'target/a', 'target/b', 'target/c'];
+  const folder = folderWith(Object.fromEntries([...large, 'web/index.js'].map((path) => [path, ''])));
+  for (const path of large) truncateSync(join(folder, path), 60 * 2 ** 20);
+  await expect(packBuildFolder(folder)).rejects.toThrow(
+    /largest are target \(180.*\), web\/node_modules \(120/,
+  );
 });
 
 it('changes its hash only with the content that the build gets', async () => {
   const folder = folderWith({ 'app.py': 'one', '.dockerignore': 'notes' });
-  const first = await packBuildFolder(folder);
+  const hash = async () => (await packBuildFolder(folder)).pack;
+  const first = await hash();
   utimesSync(join(folder, 'app.py'), 1, 1);
   writeFileSync(join(folder, 'notes'), 'new');
-  expect(await packBuildFolder(folder)).toBe(first);
+  expect(await hash()).toBe(first);
   writeFileSync(join(folder, 'app.py'), 'two');
-  expect(await packBuildFolder(folder)).not.toBe(first);
+  expect(await hash()).not.toBe(first);
 });
 
 it.each([

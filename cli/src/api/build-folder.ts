@@ -1,39 +1,66 @@
-/** Packs a folder with a Dockerfile. Every builder gets this pack as its context, so all of them build the same files. */
-import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { join } from 'node:path';
+/** Packs the context of a build. Every builder gets this pack, so all of them build the same files. */
+import {
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
+import { join, relative } from 'node:path';
+import type { NewBuild } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { targetOf } from '@skep/host';
 import { CliError, usageError } from '../basics/failure.ts';
 import { printable } from '../basics/terminal/format.ts';
+import { isResult } from './own-results.ts';
 import { type PackItem, pack, requireSmallPack } from './packs.ts';
 
-/** A packed folder with a Dockerfile. */
-export interface BuildSource {
-  /** Names the image in messages, as in "the image of redis". */
-  readonly title: string;
+export interface PackedContext {
   /** The SHA-256 of the pack. `packed` has its bytes. */
-  readonly sha256: string;
+  readonly pack: string;
+  /** The path of the Dockerfile in the pack. */
+  readonly dockerfile: string;
+  readonly items: readonly PackItem[];
 }
 
-/** Docker reads these two files even if .dockerignore lists them. */
-const alwaysPacked = ['Dockerfile', '.dockerignore'];
+/** All that a builder needs. */
+export interface BuildSource extends PackedContext, Pick<NewBuild, 'args' | 'target' | 'rebuild'> {
+  /** Names the image in messages, as in "the image of redis". */
+  readonly title: string;
+}
+
+/** The name in the pack of a Dockerfile that lies outside its context. */
+const OUTSIDE_DOCKERFILE = '.skep.Dockerfile';
 /** Docker keeps the modes of the files that it copies into an image. */
 const UMASK = 0o022;
 
 /**
- * Packs the content of `folder` without what its .dockerignore excludes, and without the absolute paths in `skipped`.
- * Resolves with the pack's SHA-256. Rejects with `CliError` if a file cannot be read, if a link leads out of the
- * folder, or if the files are too large.
+ * Packs the content of `folder` and its Dockerfile. Leaves out what Docker would ignore, Skep's results, and the absolute paths
+ * in `skipped`. Rejects with `CliError` if a file cannot be read, if a link leads out of the folder, or if the files are too large.
  */
-export async function packBuildFolder(folder: string, skipped: readonly string[] = []): Promise<string> {
-  const ignoreFile = join(folder, '.dockerignore');
+export async function packBuildFolder(
+  folder: string,
+  dockerfilePath = join(folder, 'Dockerfile'),
+  skipped: readonly string[] = [],
+): Promise<PackedContext> {
+  // As in BuildKit, a Dockerfile's own rules replace those of the context.
+  const ownRules = `${dockerfilePath}.dockerignore`;
+  const ignoreFile = existsSync(ownRules) ? ownRules : join(folder, '.dockerignore');
   try {
-    const items = await listItems(folder, skipped);
-    for (const { path, linkpath } of items) {
-      if (linkpath === undefined || (await staysInside(items, path, linkpath))) continue;
+    const items = await listItems(folder, ignoreFile, skipped);
+    const source = realpathSync(dockerfilePath);
+    const inContext = relative(realpathSync(folder), source);
+    const dockerfile = inContext.startsWith('../') ? OUTSIDE_DOCKERFILE : inContext;
+    // Docker reads the Dockerfile even if its rules exclude it.
+    if (!items.some(({ path }) => path === dockerfile))
+      items.push({ path: dockerfile, stat: statSync(source), source });
+    const outside = await linkToOutside(items);
+    if (outside !== undefined) {
       const advice = `Replace it with a copy, or list it in ${ignoreFile}.`;
       throw usageError(
-        printable(`The link ${path} leads out of ${folder}, so a build cannot use it. ${advice}`),
+        printable(`The link ${outside} leads out of ${folder}, so a build cannot use it. ${advice}`),
       );
     }
     requireSmallPack(
@@ -42,7 +69,7 @@ export async function packBuildFolder(folder: string, skipped: readonly string[]
       `List those that the build does not need in ${ignoreFile}.`,
     );
     const { id } = await pack(folder, items, UMASK);
-    return id;
+    return { pack: id, dockerfile, items };
   } catch (error) {
     if (error instanceof CliError) throw error;
     throw usageError(
@@ -51,8 +78,11 @@ export async function packBuildFolder(folder: string, skipped: readonly string[]
   }
 }
 
-async function listItems(folder: string, skipped: readonly string[]): Promise<PackItem[]> {
-  const ignoreFile = join(folder, '.dockerignore');
+async function listItems(
+  folder: string,
+  ignoreFile: string,
+  skipped: readonly string[],
+): Promise<PackItem[]> {
   const patterns = existsSync(ignoreFile) ? readFileSync(ignoreFile, 'utf8').split(/\r?\n/) : [];
   const { default: dockerignore } = await import('@balena/dockerignore');
   const rules = (dockerignore as unknown as typeof dockerignore.default)({ ignorecase: false }).add(patterns);
@@ -61,13 +91,17 @@ async function listItems(folder: string, skipped: readonly string[]): Promise<Pa
   const mayHaveException = (path: string) =>
     exceptions.some((start) => start.startsWith(`${path}/`) || path.startsWith(start));
 
-  function itemsAt(path: string): PackItem[] {
+  /** Returns undefined for a result of Skep, and for a folder that has only results. */
+  function itemsAt(path: string): PackItem[] | undefined {
     const place = join(folder, path);
-    const isIgnored = rules.ignores(path) && !alwaysPacked.includes(path);
-    if (skipped.includes(place) || (isIgnored && !mayHaveException(path))) return [];
+    const isIgnored = rules.ignores(path);
+    if (isIgnored && !mayHaveException(path)) return [];
     const stat = lstatSync(place);
+    if (skipped.includes(place) || isResult(place, stat.isDirectory())) return undefined;
     if (stat.isDirectory()) {
-      const content = contentOf(path);
+      const parts = partsOf(path);
+      if (parts.length > 0 && parts.every((part) => part === undefined)) return undefined;
+      const content = parts.flatMap((part) => part ?? []);
       return isIgnored && content.length === 0 ? [] : [{ path, stat }, ...content];
     }
     if (isIgnored) return [];
@@ -76,17 +110,23 @@ async function listItems(folder: string, skipped: readonly string[]): Promise<Pa
     return stat.isFile() ? [{ path, stat }] : [];
   }
 
-  function contentOf(path: string): PackItem[] {
+  function partsOf(path: string) {
     const names = readdirSync(join(folder, path)).sort();
-    return names.flatMap((name) => itemsAt(join(path, name)));
+    return names.map((name) => itemsAt(join(path, name)));
   }
 
-  return contentOf('.');
+  return partsOf('.').flatMap((part) => part ?? []);
 }
 
-/** The way of one link can lead through others. */
-async function staysInside(items: readonly PackItem[], path: string, linkpath: string): Promise<boolean> {
-  const readLink = async (other: string) => items.find((item) => `./${item.path}` === other)?.linkpath;
+/** The path of a link that leads out of the pack. The way of one link can lead through others. */
+async function linkToOutside(items: readonly PackItem[]): Promise<string | undefined> {
   // `targetOf` keeps a link inside its top folder, which is `.` here.
-  return (await targetOf(`./${path}`, linkpath, readLink)) !== undefined;
+  const links = new Map<string, string>(
+    items.flatMap(({ path, linkpath }) => (linkpath ? [[`./${path}`, linkpath] as const] : [])),
+  );
+  for (const [path, linkpath] of links) {
+    if ((await targetOf(path, linkpath, async (other) => links.get(other))) === undefined)
+      return path.slice(2);
+  }
+  return undefined;
 }

@@ -14,6 +14,8 @@ const stepPattern = /^(?:Step (\d+\/\d+) :|#\d+ \[([^\]]*\d+\/\d+)\]) (.*)/;
 
 /** Prints each step of the Dockerfile when it begins. The other lines appear only if the build fails. */
 export class BuildProgress {
+  /** Whether the log comes from the builder that Docker uses without BuildKit. */
+  usedOldBuilder = false;
   readonly #context: Context;
   readonly #title: string;
   readonly #startedAtMs: number;
@@ -31,6 +33,7 @@ export class BuildProgress {
   add(rawLine: string): void {
     const line = printable(stripVTControlCharacters(rawLine).replaceAll('\t', ' ').trimEnd());
     if (line === '') return;
+    if (/^Sending build context|^Step \d+\/\d+ :/.test(line)) this.usedOldBuilder = true;
     this.#lastLines.push(line);
     if (this.#lastLines.length > KEPT_LINES) this.#lastLines.shift();
     const [step, oldNumber, number = oldNumber, instruction] = stepPattern.exec(line) ?? [];
@@ -44,6 +47,11 @@ export class BuildProgress {
   finish(): void {
     const elapsedMs = this.#context.host.clock.now() - this.#startedAtMs;
     this.#context.output.note(`Built ${this.#title} in ${formatDuration(elapsedMs)}.`);
+  }
+
+  /** Whether one of the last lines matches. */
+  hasLine(pattern: RegExp): boolean {
+    return this.#lastLines.some((line) => pattern.test(line));
   }
 
   /** Prints the end of the log, and returns the error that ends the command. */

@@ -23,37 +23,51 @@ export async function buildRemotely(
   api: ApiClient,
   source: BuildSource,
   architecture: Architecture,
-): Promise<string> {
+): Promise<{ image: string }> {
   const { signal } = context.interrupts;
-  const params = { pack: source.sha256 };
-  await sendPack(api, params.pack, signal);
+  const { pack, dockerfile, args, target, rebuild } = source;
+  await sendPack(api, pack, signal);
   // Ctrl-C does not abort this call. Otherwise the build could start after we have tried to stop it.
-  const { image } = await api.createBuild({ body: params, timeoutMs: CALL_MS });
-  if (image !== undefined) return image;
-
-  const progress = new BuildProgress(context, source, architecture);
-  const build = await follow(context, api, source, progress).catch(async (error) => {
-    if (signal.aborted)
-      await api.stopBuild({ params, timeoutMs: CALL_MS }).catch(() => {
-        context.output.note('The build could not be stopped. It ends at its time limit.');
-      });
-    throw error;
+  const started = await api.createBuild({
+    body: { pack, dockerfile, args, target, rebuild },
+    timeoutMs: CALL_MS,
   });
+  if (started.image !== undefined) {
+    const time =
+      started.builtAtMs &&
+      ` at ${new Date(started.builtAtMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+    context.output.note(
+      `Reusing ${source.title}, which CodeBuild built from the same files${time ?? ''}. For a newer base image or newer downloads, add --rebuild.`,
+    );
+    return { image: started.image };
+  }
+
+  const params = { build: started.id };
+  const progress = new BuildProgress(context, source, architecture);
+  const build = await follow(context, api, { id: started.id, title: source.title }, progress).catch(
+    async (error) => {
+      if (signal.aborted)
+        await api.stopBuild({ params, timeoutMs: CALL_MS }).catch(() => {
+          context.output.note('The build could not be stopped. It ends at its time limit.');
+        });
+      throw error;
+    },
+  );
   if (build.image === undefined) throw progress.failure(`On AWS, ${build.message}.`);
   progress.finish();
-  return build.image;
+  return { image: build.image };
 }
 
 /** Passes on the log, and resolves when the build has ended. */
 function follow(
   { host, interrupts }: Context,
   api: ApiClient,
-  { sha256, title }: BuildSource,
+  { id, title }: { id: string; title: string },
   progress: BuildProgress,
 ): Promise<BuildView> {
   let from: string | undefined;
   async function poll(signal: AbortSignal): Promise<BuildView | undefined> {
-    const call = { params: { pack: sha256 }, timeoutMs: CALL_MS, signal };
+    const call = { params: { build: id }, timeoutMs: CALL_MS, signal };
     // The state comes first, so that we have the whole log of a build that has ended.
     const build = await api.getBuild({ ...call, query: {} });
     for (;;) {

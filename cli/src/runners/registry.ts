@@ -32,6 +32,7 @@ export function withRunnerOptions(command: Command, use: Use, context?: Option):
   command
     .addOption(new Option('--runner <name>', help).choices(names))
     .option('--image <name>', `container image for docker and kubernetes (default: "${DEFAULT_IMAGE}")`);
+  if (use !== 'demo') command.option('--rebuild', 'build the images of `build` again, without any cache');
   return withKubernetesOptions(command, context);
 }
 

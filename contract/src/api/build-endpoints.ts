@@ -1,14 +1,16 @@
-/** The REST API for the images of groups with `build`. The id of its pack identifies a build. */
+/** The REST API for the images of groups with `build`. */
 
 import * as z from 'zod';
-import { BuildLogPage, BuildView, LogCursor } from '../cluster/builds.ts';
-import { Sha256 } from '../cluster/identity.ts';
+import { BuildId, BuildLogPage, BuildView, LogCursor, NewBuild } from '../cluster/builds.ts';
 import { endpoint } from './endpoint.ts';
 import { WaitQuery } from './study-endpoints.ts';
 
-const pack = z.object({ pack: Sha256 });
 // A build's log can quote the user's files, so the viewer token may not read it.
-const ofBuild = { access: 'admin', params: pack, path: '/v1/builds/{pack}' } as const;
+const ofBuild = {
+  access: 'admin',
+  params: z.object({ build: BuildId }),
+  path: '/v1/builds/{build}',
+} as const;
 
 export const buildEndpoints = {
   createBuild: endpoint({
@@ -16,10 +18,8 @@ export const buildEndpoints = {
     path: '/v1/builds',
     access: 'admin',
     summary:
-      'On AWS, builds the image of a pack that has a Dockerfile at its top. Starts nothing if the image exists or is being built.',
-    body: z
-      .strictObject({ pack: Sha256.describe('The `id` in the response of `POST /v1/packs`.') })
-      .meta({ id: 'NewBuild' }),
+      'On AWS, builds an image with a pack as its context. Starts nothing if the image exists or is being built.',
+    body: NewBuild,
     status: 202,
     response: BuildView,
   }),
@@ -27,7 +27,7 @@ export const buildEndpoints = {
     ...ofBuild,
     method: 'GET',
     summary:
-      'Returns the latest build of a pack. With `wait=60s`, first waits that long for its end. Pass a finished build as an entry of `builds`.',
+      'Returns a build. With `wait=60s`, first waits that long for its end. Pass a finished build as an entry of `builds`.',
     query: WaitQuery,
     status: 200,
     response: BuildView,
@@ -35,8 +35,8 @@ export const buildEndpoints = {
   getBuildLog: endpoint({
     ...ofBuild,
     method: 'GET',
-    path: '/v1/builds/{pack}/log',
-    summary: 'Returns lines of the log of a pack’s latest build, oldest first.',
+    path: '/v1/builds/{build}/log',
+    summary: 'Returns lines of the log of a build, oldest first.',
     query: z.object({ from: LogCursor.optional().describe('The `next` of the previous response.') }),
     status: 200,
     response: BuildLogPage,
@@ -44,7 +44,7 @@ export const buildEndpoints = {
   stopBuild: endpoint({
     ...ofBuild,
     method: 'DELETE',
-    summary: 'Stops the running build of a pack. Has no effect on a finished build.',
+    summary: 'Stops a build. Has no effect on a finished build.',
     status: 204,
     response: 'none',
   }),

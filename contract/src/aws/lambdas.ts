@@ -10,9 +10,9 @@
  */
 import * as z from 'zod';
 import { AgentConfig } from '../cluster/agent.ts';
-import { BuildView, LogCursor } from '../cluster/builds.ts';
+import { BuildId, BuildView, LogCursor } from '../cluster/builds.ts';
 import { ClusterSpec, MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
-import { ClusterName, ClusterUid, Generation, Sha256, SlotName } from '../cluster/identity.ts';
+import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
 import { Script } from '../cluster/script.ts';
 import { SelfTestId, SelfTestResult } from '../cluster/self-test.ts';
 
@@ -210,6 +210,8 @@ export const BuildAnswer = z.object({
   state: z.enum(['built', 'building', 'failed']),
   /** `repository@sha256:…`, once built. */
   image: z.string().optional(),
+  /** When the image was pushed, in milliseconds since 1970. */
+  builtAtMs: z.number().optional(),
   buildId: z.string().optional(),
   /** The location of the log, or an error message. */
   message: z.string().optional(),
@@ -218,16 +220,21 @@ export const BuildAnswer = z.object({
 });
 export type BuildAnswer = z.infer<typeof BuildAnswer>;
 
-/** The requests of the `build` function about the images of groups. `pack` is the id of a pack in the bucket. */
+/** The requests of the `build` function about the images of groups. The id of a build names a pack in the bucket. */
 export const GroupBuildRequest = z.discriminatedUnion('action', [
-  /** Builds the pack's image unless it exists or is being built. */
-  z.strictObject({ action: z.literal('start'), pack: Sha256 }),
-  /** Returns the pack's image or its latest build. Starts nothing. */
-  z.strictObject({ action: z.literal('find'), pack: Sha256 }),
-  /** Returns a `BuildLogPage` of the pack's latest build. */
-  z.strictObject({ action: z.literal('log'), pack: Sha256, from: LogCursor.optional() }),
-  /** Stops the running build of the pack. Without `pack`, stops those of all packs. */
-  z.strictObject({ action: z.literal('stop'), pack: Sha256.optional() }),
+  /** Builds the image with these options of `docker build`, unless it is being built. Reuses an old one without `rebuild`. */
+  z.strictObject({
+    action: z.literal('start'),
+    id: BuildId,
+    options: z.array(z.string()),
+    rebuild: z.boolean(),
+  }),
+  /** Returns the image or its latest build. Starts nothing. */
+  z.strictObject({ action: z.literal('find'), id: BuildId }),
+  /** Returns a `BuildLogPage` of the latest build. */
+  z.strictObject({ action: z.literal('log'), id: BuildId, from: LogCursor.optional() }),
+  /** Stops a running build. Without `id`, stops all. */
+  z.strictObject({ action: z.literal('stop'), id: BuildId.optional() }),
 ]);
 export type GroupBuildRequest = z.infer<typeof GroupBuildRequest>;
 export const GroupBuildAnswer = z.object({ build: BuildView.optional() });
@@ -243,7 +250,7 @@ export type RunTestsRequest = z.infer<typeof RunTestsRequest>;
 export const RunTestsAnswer = z.object({ ok: z.boolean(), results: z.array(SelfTestResult) });
 
 /** Names of the environment variables passed to the build. */
-export const buildVariables = { tag: 'SKEP_IMAGE_TAG' } as const;
+export const buildVariables = { tag: 'SKEP_IMAGE_TAG', options: 'SKEP_BUILD_OPTIONS' } as const;
 
 export const WatchdogAnswer = z.object({
   /** Time since the control API's last heartbeat. Absent if there has been none. */

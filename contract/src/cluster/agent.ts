@@ -77,6 +77,10 @@ export const AgentConfig = z
     nat: NatKind.optional(),
     /** The image of this peer's group. The launcher runs it beside the agent. */
     image: z.string().optional(),
+    /** The command of that image, for a launcher that cannot read it. */
+    imageCommand: z.array(z.string()).optional(),
+    /** The images to which an upgrade can change. The launcher starts an idle container for each. */
+    upgradeImages: z.array(z.string()).optional(),
     /** See `ClusterSpec.seedForMs`. */
     seedForMs: z.int().min(0).optional(),
     /**

@@ -11,24 +11,155 @@ export const ImageName = z
   .string()
   .regex(/^[\w][\w./:@-]{0,254}$/, 'Write the name of an image, such as my-etcd:dev.');
 
+/** CodeBuild takes 5,500 characters in all its variables, and gets the options in Base64. */
+const MAX_ARGS_BYTES = 2_500;
+const ArgName = z.string().regex(/^[A-Za-z_][\w.-]{0,99}$/);
+const ArgValue = z.union([z.string().regex(/^[^\0]*$/), z.int(), z.boolean()], {
+  error: "Write a text. Put a version in quotes, as in '1.10', or YAML reads it as the number 1.1.",
+});
+const ArgEntry = z
+  .string()
+  .regex(/^[A-Za-z_][\w.-]{0,99}=[^\0]*$/, 'Write NAME=VALUE. Skep takes no value from its environment.');
+
+const buildOptions = {
+  args: z
+    .union([z.record(ArgName, ArgValue), z.array(ArgEntry)], {
+      error: 'Write names and values, such as { VERSION: v2 }.',
+    })
+    .refine(
+      (args) => new TextEncoder().encode(JSON.stringify(args)).length <= MAX_ARGS_BYTES,
+      'the arguments are too long',
+    )
+    .optional()
+    .describe(
+      'Values for the `ARG` lines of the Dockerfile. They are not secret: results, logs and the image show them.',
+    ),
+  target: z
+    .string()
+    .regex(/^\w[\w.-]{0,99}$/, 'Write the name of a stage of the Dockerfile.')
+    .optional()
+    .describe('The stage to build. By default, the last one.'),
+};
+
+/** Gives each path one spelling, so that `./lib/` in a pack matches `lib` in `files`. */
+export function plainPath(path: string): string {
+  return path
+    .split('/')
+    .filter((part) => part !== '' && part !== '.')
+    .join('/');
+}
+
+const relativePath = (hint: string) =>
+  z
+    .string(hint)
+    .min(1, hint)
+    .max(500)
+    .regex(/^(?!\/|\w+:\/\/|git@)/, hint)
+    .overwrite((path) => plainPath(path) || '.');
+const Context = relativePath('Write the relative path of a folder, such as . or ../..');
+
+/** The `build` of a group or an upgrade. Its fields mean what they do in Compose. */
+export const BuildPlan = z.union(
+  [
+    Context,
+    z.strictObject({
+      context: Context.optional().describe(
+        'The folder whose files the build gets. By default, that of this file.',
+      ),
+      dockerfile: relativePath('Write a path that starts in the context, such as docker/Dockerfile.')
+        .optional()
+        .describe('The path of the Dockerfile, relative to `context`. By default, `Dockerfile`.'),
+      ...buildOptions,
+    }),
+  ],
+  { error: 'Name a folder with a Dockerfile, or write { context: ../.., dockerfile: docker/Dockerfile }.' },
+);
+export type BuildPlan = z.infer<typeof BuildPlan>;
+
+/** A build whose context is a stored pack. */
+export const NewBuild = z
+  .strictObject({
+    pack: Sha256.describe('The `id` in the response of `POST /v1/packs`.'),
+    dockerfile: z
+      .string()
+      .max(500)
+      .regex(/^(?!\/|(.*\/)?\.\.(\/|$))[^\0]+$/, 'Name a file inside the pack.')
+      .optional()
+      .describe('The path of the Dockerfile in the pack. By default, `Dockerfile`.'),
+    ...buildOptions,
+    rebuild: z
+      .boolean()
+      .optional()
+      .describe('Builds the image even if it exists, to get a newer base image.'),
+  })
+  .meta({ id: 'NewBuild' });
+export type NewBuild = z.infer<typeof NewBuild>;
+
+/** The id of the pack. A build with options also has a hyphen and a hash of those. */
+export const BuildId = z.string().regex(/^[0-9a-f]{64}(-[0-9a-f]{16})?$/, 'use the `id` of a build');
+
+/** The fields of a `build`, also of one that only names a folder. */
+export function buildFields(build: BuildPlan) {
+  const fields = typeof build === 'string' ? { context: build } : build;
+  return { ...fields, context: fields.context ?? '.', dockerfile: fields.dockerfile ?? 'Dockerfile' };
+}
+
+/** The options of `docker build` for these fields. Equal builds get equal options. */
+export function dockerOptions({
+  dockerfile = 'Dockerfile',
+  args = {},
+  target,
+}: Omit<NewBuild, 'pack'>): string[] {
+  const pairs = Array.isArray(args)
+    ? args
+    : Object.entries(args)
+        .map((pair) => pair.join('='))
+        .sort();
+  return [
+    ...(dockerfile === 'Dockerfile' ? [] : [`--file=${dockerfile}`]),
+    ...(target === undefined ? [] : [`--target=${target}`]),
+    ...pairs.map((pair) => `--build-arg=${pair}`),
+  ];
+}
+
+/** The key of a build in `builds`: its context, and then its options, as in `.. --target=test`. */
+export function buildName(build: BuildPlan): string {
+  const fields = buildFields(build);
+  return [fields.context, ...dockerOptions(fields)].join(' ');
+}
+
 /** Other fields are ignored, so that a client can pass on the whole answer about a finished build. */
 const BuiltImage = z
   .object({
-    sha256: Sha256.describe('The SHA-256 of the pack that has the folder’s content.'),
+    sha256: Sha256.describe('The SHA-256 of the pack that has the context.'),
     image: ImageName.describe('The image that was built from this pack.'),
+    command: z
+      .array(z.string())
+      .optional()
+      .describe('The `ENTRYPOINT` and the `CMD` of the image. Only Kubernetes needs them.'),
   })
   .meta({ id: 'BuiltImage' });
+export type BuiltImage = z.infer<typeof BuiltImage>;
 
 export const Builds = z
   .record(z.string(), BuiltImage)
-  .describe('The image of each folder that a `build` names.');
+  .describe('The image of each `build`. The key is its context, followed by its options for `docker build`.');
 export type Builds = z.infer<typeof Builds>;
+
+/** The image that was built for `build`. Undefined on a runner that uses no images. */
+export function builtImageOf(build: BuildPlan | undefined, builds: Builds = {}): BuiltImage | undefined {
+  return build !== undefined && Object.hasOwn(builds, buildName(build))
+    ? builds[buildName(build)]
+    : undefined;
+}
 
 export const BuildView = z
   .object({
+    id: BuildId,
     sha256: Sha256.describe('The id of the pack.'),
     state: z.enum(['building', 'built', 'failed']),
     image: ImageName.optional().describe('Present in the state `built`.'),
+    builtAtMs: z.number().optional().describe('When the image was built, in milliseconds since 1970.'),
     message: z.string().optional().describe('The phase of a running build, or the reason for a failure.'),
   })
   .meta({ id: 'Build' });
@@ -45,7 +176,7 @@ export const BuildLogPage = z
 export type BuildLogPage = z.infer<typeof BuildLogPage>;
 
 interface GroupCode {
-  readonly build?: string | undefined;
+  readonly build?: BuildPlan | undefined;
   readonly files?: readonly string[] | undefined;
 }
 
@@ -53,31 +184,26 @@ interface WithBuilds {
   readonly groups?: Readonly<Record<string, GroupCode>> | undefined;
 }
 
-/** The folders that the groups name in `build`. */
-export function buildFoldersOf({ groups = {} }: WithBuilds): string[] {
-  return [...new Set(Object.values(groups).flatMap(({ build }) => build ?? []))];
-}
-
-/** Explains why `builds` does not fit the groups on this runner. Undefined if it does. */
+/** Explains why `builds` does not fit these groups and upgrades on this runner. Undefined if it does. */
 export function buildsRefusal(
-  spec: WithBuilds,
+  users: readonly GroupCode[],
   builds: Builds = {},
   { runsImages }: { readonly runsImages?: boolean } = {},
 ): string | undefined {
   if (!runsImages)
     return Object.keys(builds).length > 0 ? 'This runner cannot run images. Remove `builds`.' : undefined;
-  const missing = buildFoldersOf(spec).find((folder) => !Object.hasOwn(builds, folder));
+  const missing = users.find(({ build }) => build && !builtImageOf(build, builds))?.build;
   if (missing === undefined) return undefined;
   return (
-    `The request has no image for \`build: ${missing}\`. Start it with the skep command, which builds the image. ` +
-    'On AWS, you can also call POST /v1/builds, and pass the result in `builds`.'
+    `The request has no image for \`build: ${buildName(missing)}\`. Start it with the skep command, which builds the image. ` +
+    'On AWS, you can also call POST /v1/builds, and pass the result in `builds` under that name.'
   );
 }
 
 /** Explains why a stack cannot declare this cluster. CloudFormation cannot send it anything from the user's computer. */
 export function deploymentRefusal({ groups = {} }: WithBuilds): string | undefined {
   for (const [name, group] of Object.entries(groups)) {
-    const field = (['build', 'files'] as const).find((each) => group[each]?.length);
+    const field = (['build', 'files'] as const).find((each) => group[each] !== undefined);
     if (field === undefined) continue;
     return (
       `A deployment cannot send the \`${field}\` of the group ${name}. Deploy with --context cluster=false. ` +

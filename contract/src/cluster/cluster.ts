@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { AppliedFaults, FaultAges } from '../faults/fault-id.ts';
 import { NetworkSpec } from '../faults/network.ts';
-import { Builds } from './builds.ts';
+import { Builds, ImageName } from './builds.ts';
 import { KernelFacts, RunningClient, Shaping } from './clients.ts';
 import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
@@ -86,6 +86,10 @@ export const ClusterSpec = z
     ),
     packs: Packs.optional().describe('The pack of each entry of `files`, as `POST /v1/packs` returns it.'),
     builds: Builds.optional(),
+    upgradeImages: z
+      .record(z.string(), z.array(ImageName).max(20))
+      .optional()
+      .describe('By group, the images to which its nodes can change later. A run fills this in.'),
     directory: z
       .string()
       .max(4_096)

@@ -3,11 +3,11 @@
 import * as z from 'zod';
 import { RegionName } from '../faults/region-latencies.ts';
 import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
-import type { Builds } from './builds.ts';
+import { type Builds, builtImageOf } from './builds.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
 import { hasOwnCommand, hasPrograms, isProgram, isTorrentPeer } from './kinds.ts';
-import { commandFields, type Packs, programFields } from './programs.ts';
+import { commandFields, nodePathOf, type Packs, programFields } from './programs.ts';
 import { numberOf, prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
 
@@ -158,6 +158,7 @@ export interface Grouping {
   /** The group of each peer that has joined later, in order. All peers beyond this list are in `others`. */
   readonly joined?: readonly string[] | undefined;
   readonly builds?: Builds | undefined;
+  readonly upgradeImages?: Readonly<Record<string, readonly string[]>> | undefined;
 }
 
 /** What the group of one peer tells it. */
@@ -174,10 +175,10 @@ function addressCounts({ attack, ...given }: Pick<Group, 'attack' | 'identities'
 /** Gives a group with `build` the image that was built for it, so that no other code must tell the two apart. */
 function withBuiltImage<Fields extends Pick<Group, 'build' | 'image'>>(
   group: Fields,
-  builds: Builds = {},
+  builds: Builds | undefined,
 ): Fields {
-  const isBuilt = group.build !== undefined && Object.hasOwn(builds, group.build);
-  return isBuilt ? { ...group, image: builds[group.build!]!.image } : group;
+  const built = builtImageOf(group.build, builds);
+  return built ? { ...group, image: built.image } : group;
 }
 
 /** The groups with their numbers of initial peers. Shares round so that their sum never exceeds the whole. */
@@ -375,7 +376,18 @@ export function withProgramDefaults(cluster: unknown): unknown {
 /** The images that the peers of a cluster run. */
 export function imagesOf(spec: Grouping): string[] {
   const withPeers = sizedGroups(spec).filter(({ name, count }) => count > 0 || spec.joined?.includes(name));
-  return [...new Set(withPeers.flatMap(({ image }) => image ?? []))];
+  const later = Object.values(spec.upgradeImages ?? {}).flat();
+  return [...new Set([...withPeers.flatMap(({ image }) => image ?? []), ...later])];
+}
+
+/** The spec with the paths that the entries of `files` have on the nodes. Only those may reach a control API. */
+export function withNodePaths<Spec extends Pick<Grouping, 'groups'>>(spec: Spec): Spec {
+  if (filesOf(spec).every((path) => path === nodePathOf(path))) return spec;
+  const groups = Object.entries(spec.groups!).map(([name, group]) => [
+    name,
+    { ...group, ...(group.files && { files: group.files.map(nodePathOf) }) },
+  ]);
+  return { ...spec, groups: Object.fromEntries(groups) };
 }
 
 /** The entries of `files` in all groups. */
@@ -397,6 +409,9 @@ export function packsOf(spec: Grouping & { readonly packs?: Packs | undefined },
 
 /** Explains which entries of `files` have no pack. Undefined if all have one. */
 export function missingFiles(spec: Pick<Grouping, 'groups'>, packs: Packs = {}): string | undefined {
+  const above = filesOf(spec).find((path) => path !== nodePathOf(path));
+  if (above !== undefined)
+    return `${above} is outside every pack. Name it as ${nodePathOf(above)} in \`files\`.`;
   const missing = filesOf(spec).filter((path) => packWith(packs, path) === undefined);
   if (missing.length === 0) return undefined;
   return (
@@ -424,4 +439,9 @@ export function observationShare(spec: Grouping, slot: string): number {
   const { count = 0 } = groups.find(({ name }) => name === prefixOf(slot)) ?? {};
   const shares = Math.min(peerNames(spec).length, count > 0 ? groups.length * count : Infinity);
   return OBSERVATIONS_PER_SECOND / Math.max(1, shares);
+}
+
+/** The images to which the nodes of a group can change. Undefined if there are none. */
+export function upgradeImagesFor({ upgradeImages = {} }: Grouping, group: string): string[] | undefined {
+  return Object.hasOwn(upgradeImages, group) ? [...upgradeImages[group]!] : undefined;
 }

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
-import { ImageName } from './builds.ts';
+import { BuildPlan, ImageName, plainPath } from './builds.ts';
 import { Address, Sha256 } from './identity.ts';
 import { nodeKinds } from './kinds.ts';
 import { NodeListVersion } from './node-list.ts';
@@ -72,26 +72,18 @@ const Readiness = z
   )
   .refine(({ withinMs: _, ...signs }) => Object.keys(signs).length > 0, 'set tcp, http, log or command');
 
-/** Gives each path one spelling, so that `./lib/` in a pack matches `lib` in `files`. */
-export function plainPath(path: string): string {
-  return path
-    .split('/')
-    .filter((part) => part !== '' && part !== '.')
-    .join('/');
-}
-
 const FilePath = Text.regex(
-  /^(?!\/|\.\/*$|(.*\/)?\.\.(\/|$))/,
-  'Name a file or a folder inside the folder of this file, such as app.py or lib.',
+  /^(\.\.?\/+)*(?!\.\.?(\/|$))[^/](?!.*\/\.\.(\/|$))/,
+  'Write the relative path of a file or a folder, such as app.py, lib or ../../bin.',
 ).overwrite(plainPath);
 
-const BUILD_HINT = 'Name a folder with a Dockerfile inside the folder of this file, such as . or app.';
-const BuildFolder = z
-  .string(BUILD_HINT)
-  .min(1, BUILD_HINT)
-  .max(4_096)
-  .regex(/^(?!\/|(.*\/)?\.\.(\/|$))/, BUILD_HINT)
-  .overwrite((path) => plainPath(path) || '.');
+/** The place of an entry of `files` in a node's copy. As in tar, `../../bin` becomes `bin`. */
+export const nodePathOf = (path: string): string => path.replace(/^(\.\.\/)+/, '');
+
+/** The name of the container that runs `image` on a node. Each of its `upgradeImages` has its own. */
+export function programContainer(upgradeImages: readonly string[] = [], image = ''): string {
+  return upgradeImages.includes(image) ? `program-${upgradeImages.indexOf(image) + 2}` : 'program';
+}
 
 const Pack = z.strictObject({
   id: Sha256.describe('The SHA-256 of the pack, which is a .tar.gz file.'),
@@ -112,16 +104,18 @@ export const commandFields = {
   image: ImageName.optional().describe(
     'The image that runs `command`, or else its own command. On Docker, pull it first.',
   ),
-  build: BuildFolder.optional().describe(
-    'A folder with a Dockerfile, such as `.`. Skep builds it, and uses the result like an `image`. Processes ' +
-      'run `command` with the computer’s own programs instead.',
+  build: BuildPlan.optional().describe(
+    'A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result ' +
+      'like an `image`. Processes run `command` with the computer’s own programs instead.',
   ),
   files: z
     .array(FilePath, { error: 'Write a list of files and folders, such as [app.py, lib].' })
     .min(1)
     .max(100)
     .optional()
-    .describe('Files and folders beside this file. Each node gets a copy, in which the command starts.'),
+    .describe(
+      'Files and folders, relative to this file. Each node gets a copy in `SKEP_FILES`, where `command` starts.',
+    ),
   env: z
     .record(z.string().regex(/^[A-Za-z_]\w{0,99}$/), Word)
     .optional()
@@ -157,6 +151,7 @@ export const programFields = {
 export const ProgramChange = z
   .strictObject({
     command: UserCommand.optional().describe('Replaces the command.'),
+    image: ImageName.optional().describe('Replaces the image.'),
     env: commandFields.env.describe('Adds or replaces environment variables.'),
   })
   .meta({ id: 'ProgramChange' });
@@ -257,6 +252,11 @@ export const ProgramStatus = z
   .object({
     state: ProgramState,
     starts: z.int().min(0).describe('The number of the latest start, as in `SKEP_GENERATION`.'),
+    container: z
+      .string()
+      .regex(/^program-\d{1,3}$/)
+      .optional()
+      .describe('The container of that start, if an upgrade has changed the image.'),
     appliedFaults: AppliedFaults.describe('The latest faults that have reached the program.'),
     waitsFor: z
       .string()

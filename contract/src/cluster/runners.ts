@@ -3,10 +3,11 @@
 import { cutsPower } from '../faults/fault.ts';
 import { isNetworkFault } from '../faults/kinds.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
+import { upgradeImagesOf } from '../scenario/upgrades.ts';
 import { type ParsedMetric, parseMetric } from '../study/metric-names.ts';
 import type { Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
-import { hasGroupWith, hasOnlyPrograms, sizedGroups } from './groups.ts';
+import { hasGroupWith, hasOnlyPrograms, sizedGroups, withNodePaths } from './groups.ts';
 import { hasPrograms } from './kinds.ts';
 import { isTrafficMetric } from './node-figures.ts';
 import { isUsageMetric } from './programs.ts';
@@ -34,8 +35,10 @@ export interface Abilities {
   readonly runsPrograms?: boolean;
   /** Whether a group's own image can run beside the agent. */
   readonly runsImages?: boolean;
-  /** Whether the runner can find an image's own command, for a group without `command`. */
+  /** Whether the runner can find the command of an image that Skep has not built. */
   readonly readsImages?: boolean;
+  /** Whether an upgrade can change the image of a node. */
+  readonly changesImages?: boolean;
   /** Whether a machine's disk always ends with it. */
   readonly losesDisks?: boolean;
   readonly placesMachines?: boolean;
@@ -105,6 +108,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   docker: {
     ...containers,
     readsImages: true,
+    changesImages: true,
     switchesUsers: true,
     isLocal: true,
     usesImage: true,
@@ -177,8 +181,10 @@ export function plannedCluster(plan: ScenarioPlan) {
   const needsKernel = countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
   const needsDisks = hasPrograms(cluster) && timeline.some(({ fault }) => cutsPower(fault));
   const usageMetrics = usageMetricsOf(plan);
+  const upgradeImages = upgradeImagesOf(plan);
   return {
-    ...cluster,
+    ...withNodePaths(cluster),
+    ...(upgradeImages && { upgradeImages }),
     ...(usageMetrics.length > 0 && { usageMetrics }),
     ...(needsDisks && { powerCuts: true }),
     ...(network && { network }),

@@ -54,6 +54,7 @@ import {
   type UpgradePlan,
   withPlannedPeers,
 } from './timeline.ts';
+import { selectedGroups } from './upgrades.ts';
 import { workloadProblems } from './workload.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
@@ -370,9 +371,29 @@ function scriptProblems(plan: ScenarioPlan, script: Exclude<ScriptPlan, string>)
   ];
 }
 
-function upgradeProblems(plan: ScenarioPlan, { nodes, command, env }: UpgradePlan): Contradiction[] {
+function upgradeProblems(
+  plan: ScenarioPlan,
+  { nodes, command, env, image, build }: UpgradePlan,
+): Contradiction[] {
+  const withoutImage = selectedGroups(plan.cluster, nodes).find((group) => !group.image && !group.build);
   return [
-    ...broken([(command ?? env) === undefined, '', 'nothing would change: set command or env']),
+    ...broken(
+      [
+        (command ?? env ?? image ?? build) === undefined,
+        '',
+        'nothing would change: set command, env, image or build',
+      ],
+      [
+        image !== undefined && build !== undefined,
+        'build',
+        'Skep builds this image: remove image, or remove this field',
+      ],
+      [
+        (image ?? build) !== undefined && withoutImage !== undefined,
+        image ? 'image' : 'build',
+        `the group ${withoutImage?.name} has no image to replace: give it an image or a build`,
+      ],
+    ),
     ...selectorProblems(plan, 'nodes', nodes),
   ];
 }

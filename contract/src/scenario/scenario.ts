@@ -190,6 +190,7 @@ export const ScenarioForm = z.strictObject({
     directory: true,
     packs: true,
     builds: true,
+    upgradeImages: true,
     seed: true,
     restart: true,
     start: true,

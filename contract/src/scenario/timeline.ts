@@ -1,6 +1,7 @@
 /** A timeline entry has a trigger (`at`, `every` or `when`) and one action. */
 
 import * as z from 'zod';
+import { BuildPlan } from '../cluster/builds.ts';
 import { arrivalPattern, type Grouping, OTHERS } from '../cluster/groups.ts';
 import { ProgramChange } from '../cluster/programs.ts';
 import { Script } from '../cluster/script.ts';
@@ -76,6 +77,7 @@ export function scriptFields(plan: ScriptPlan): z.infer<typeof ScriptFields> {
 export const UpgradePlan = z.strictObject({
   nodes: NodeSelector.describe('The programs to upgrade, in this order.'),
   ...ProgramChange.shape,
+  build: BuildPlan.optional().describe('Replaces the image by one that Skep builds before the run.'),
 });
 export type UpgradePlan = z.infer<typeof UpgradePlan>;
 

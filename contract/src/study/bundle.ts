@@ -261,7 +261,7 @@ export const RunRecord = z
     images: ImageDigests.optional(),
     /** The SHA-256 of each entry of `files`. For a folder, it is that of its pack. */
     files: z.record(z.string(), z.string()).optional(),
-    /** The SHA-256 of the pack of each folder in `build`. Absent on processes, which use no Dockerfile. */
+    /** The SHA-256 of the context of each `build`. Absent on processes, which use no Dockerfile. */
     builds: z.record(z.string(), z.string()).optional(),
     versions: z.strictObject({ skep: z.string() }),
     verdict: Verdict,

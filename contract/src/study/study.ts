@@ -49,6 +49,8 @@ export const StudyManifest = z
     file: z.string().optional(),
     /** For the same studies: the digest of each file and image that Skep could see, by its name. */
     code: z.record(z.string(), z.string()).optional(),
+    /** The image of each `build`. Absent for shards, because each computer builds its own. */
+    builtImages: z.record(z.string(), z.string()).optional(),
     versions: z.strictObject({ skep: z.string() }),
   })
   .meta({ id: 'StudyManifest' });

@@ -13,8 +13,8 @@ const packs = {
 it('starts the build of a stored pack for the admin, and waits for its end', async () => {
   let build: BuildView | undefined;
   const imageBuilder = {
-    async start(sha256: string) {
-      build = { sha256, state: 'building' };
+    async start({ id }: { id: string }) {
+      build = { id, sha256: pack, state: 'building' };
       return build;
     },
     find: async () => build,
@@ -23,7 +23,7 @@ it('starts the build of a stored pack for the admin, and waits for its end', asy
   };
   const world = await createWorld(1, {}, { packs, imageBuilder });
   const api = world.client(ADMIN_TOKEN);
-  const get = (wait?: string) => api.getBuild({ params: { pack }, query: { wait } });
+  const get = (wait?: string) => api.getBuild({ params: { build: pack }, query: { wait } });
   await expect(get()).rejects.toMatchObject({ status: 404 });
   await expect(api.createBuild({ body: { pack: 'b'.repeat(64) } })).rejects.toThrow(
     'Send it to POST /v1/packs',
@@ -32,13 +32,18 @@ it('starts the build of a stored pack for the admin, and waits for its end', asy
     status: 403,
   });
 
-  await api.createBuild({ body: { pack } });
+  const idOf = async (fields: object) => (await api.createBuild({ body: { pack, ...fields } })).id;
+  const withArguments = await idOf({ args: { A: 1, B: 'two' } });
+  expect(await idOf({ args: ['A=1', 'B=two'], rebuild: true })).toBe(withArguments);
+  expect(await idOf({ args: { A: 2, B: 'two' } })).not.toBe(withArguments);
+  await expect(idOf({ dockerfile: '../Dockerfile' })).rejects.toMatchObject({ status: 400 });
+  expect(await idOf({ dockerfile: 'Dockerfile' })).toBe(pack);
   const [short, long] = [get('5s'), get('1m')];
   await world.advance(10_000);
-  build = { sha256: pack, state: 'built', image: 'registry/app@sha256:1' };
+  build = { id: pack, sha256: pack, state: 'built', image: 'registry/app@sha256:1' };
   await world.advance(10_000);
   expect([(await short).state, await long]).toEqual(['building', build]);
-  await expect(api.stopBuild({ params: { pack } })).rejects.toMatchObject({
+  await expect(api.stopBuild({ params: { build: pack } })).rejects.toMatchObject({
     status: 503,
     message: expect.stringContaining('CodeBuild is down'),
   });

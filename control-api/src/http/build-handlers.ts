@@ -1,6 +1,7 @@
 /** The handlers of /v1/builds. They pass each request to the `ImageBuilder` port. */
-import type { buildEndpoints } from '@skep/contract';
+import { type buildEndpoints, dockerOptions } from '@skep/contract';
 import { times } from '@skep/contract/scenario/units';
+import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { ImageBuilder } from '../ports/image-builder.ts';
@@ -21,7 +22,7 @@ function unavailable(cause: Error): never {
 }
 
 export function createBuildHandlers({
-  host: { clock },
+  host: { clock, compute },
   imageBuilder,
   packs,
   features,
@@ -31,29 +32,32 @@ export function createBuildHandlers({
     const detail = features.runner === 'aws' ? PREBUILT_STACK : OTHER_RUNNER;
     throw new ProblemError({ code: 'builds-not-possible', detail });
   };
-  const find = async (pack: string) => {
-    const build = await builder().find(pack).catch(unavailable);
+  const find = async (id: string) => {
+    const build = await builder().find(id).catch(unavailable);
     if (build !== undefined) return build;
-    const detail = `Pack ${pack} has no build. Start one with POST /v1/builds.`;
+    const detail = `There is no build ${id}. Start one with POST /v1/builds.`;
     throw new ProblemError({ code: 'not-found', detail });
   };
   return {
-    async createBuild({ body: { pack } }) {
+    async createBuild({ body: { pack, rebuild = false, ...fields } }) {
       const available = builder();
       if (!(await packs?.has(pack)))
         throw badRequest(`The control API does not have the pack ${pack}. Send it to POST /v1/packs.`);
-      return available.start(pack).catch(unavailable);
+      const options = dockerOptions(fields);
+      const hash = toHex(compute.hash('sha256', new TextEncoder().encode(JSON.stringify(options))));
+      const id = options.length === 0 ? pack : `${pack}-${hash.slice(0, 16)}`;
+      return available.start({ id, options, rebuild }).catch(unavailable);
     },
-    async getBuild({ params: { pack }, query: { wait = '0s' }, request }) {
+    async getBuild({ params, query: { wait = '0s' }, request }) {
       const deadlineMs = clock.now() + Math.min(times.parse(wait), MAX_WAIT_MS);
       for (;;) {
-        const build = await find(pack);
+        const build = await find(params.build);
         const leftMs = deadlineMs - clock.now();
         if (build.state !== 'building' || leftMs <= 0 || request.signal.aborted) return build;
         await sleep(clock, Math.min(POLL_MS, leftMs));
       }
     },
-    getBuildLog: async ({ params, query }) => builder().log(params.pack, query.from).catch(unavailable),
-    stopBuild: async ({ params }) => void (await builder().stop(params.pack).catch(unavailable)),
+    getBuildLog: async ({ params, query }) => builder().log(params.build, query.from).catch(unavailable),
+    stopBuild: async ({ params }) => void (await builder().stop(params.build).catch(unavailable)),
   };
 }

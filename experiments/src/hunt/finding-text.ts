@@ -1,5 +1,5 @@
 /** Describes a finding: in one sentence, and as a bug report for a reader who does not know Skep. */
-import { cutsPower, faultWords, type HuntFaultKind, programGroups } from '@skep/contract';
+import { buildName, cutsPower, faultWords, type HuntFaultKind, programGroups } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { countOf } from '@skep/contract/words';
 import { faultsIn, type HuntPlan, type Targets, type Timed, type TimedFault } from '../plan/hunt/targets.ts';
@@ -165,7 +165,7 @@ function setUpOf(plan: HuntPlan, scripts: Iterable<string>): string[] {
     ({ name, count, command = [], env = {}, image, build, ready }) => {
       const names = count === 1 ? `${name}-1` : `${name}-1 to ${name}-${count}`;
       const exports = Object.entries(env).map((pair) => shellCommand(['export', pair.join('=')]));
-      const dockerfile = build ? `, with the programs of the Dockerfile in \`${build}\`` : '';
+      const dockerfile = build ? `, with the programs of \`docker build ${buildName(build)}\`` : '';
       const source = image ? `, from the image \`${image}\`` : dockerfile;
       const signs = [
         ready?.tcp && `port ${ready.tcp} accepts connections`,

@@ -9,8 +9,9 @@ import {
   ApiError,
   BUNDLE_FORMAT,
   type Builds,
-  buildFoldersOf,
+  buildName,
   type ClusterView,
+  codeUsersOf,
   type ExpectationOutcome,
   edgeRecord,
   type Fault,
@@ -32,6 +33,7 @@ import {
   runsProgram,
   type ScenarioPlan,
   SelectorError,
+  withNodePaths,
 } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -143,7 +145,7 @@ class Experiment {
   readonly #hasUserCode: boolean;
   /** The packs of this variant's files. The plan has those of the whole study. */
   readonly #packs: [path: string, pack: Packs[string]][];
-  readonly #builds: [folder: string, build: Builds[string]][];
+  readonly #builds: [name: string, build: Builds[string]][];
   /** The Unix time from which the times in the logs count. */
   #zeroWallMs: number;
   #startupMs: number | undefined;
@@ -166,12 +168,12 @@ class Experiment {
     this.#workload = plan.workload && new WorkloadRun(plan, plan.workload, parts);
     this.#logs = new LogFollower(components, options.cluster);
     this.#hasUserCode = Object.values(plan.cluster.groups ?? {}).some(hasOwnCommand);
-    this.#packs = filesOf(plan.cluster).flatMap((path) => {
+    this.#packs = filesOf(withNodePaths(plan.cluster)).flatMap((path) => {
       const pack = packWith(plan.packs ?? {}, path);
       return pack === undefined ? [] : [[path, pack]];
     });
-    const folders = buildFoldersOf(plan.cluster);
-    this.#builds = Object.entries(plan.builds ?? {}).filter(([folder]) => folders.includes(folder));
+    const names = codeUsersOf(plan).map(({ build }) => build && buildName(build));
+    this.#builds = Object.entries(plan.builds ?? {}).filter(([name]) => names.includes(name));
     this.#zeroWallMs = clock.wallTime();
   }
 
@@ -459,7 +461,7 @@ class Experiment {
     const { warnings: found = [], ...measured } = this.#measured;
     const warnings = [...found];
     if (this.#builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));
-    const builds = this.#builds.map(([folder, { sha256 }]) => [folder, sha256]);
+    const builds = this.#builds.map(([name, { sha256 }]) => [name, sha256]);
     const files = this.#packs.map(([path, { sha256 }]) => [path, sha256]);
     const { cluster, network } = this.#plan;
     const edges = initialEdges({ ...cluster, network }, seed).map((edge) =>

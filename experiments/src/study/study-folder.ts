@@ -242,10 +242,11 @@ function holds(path: string, study: StudyPlan): boolean {
   return manifest !== undefined && !differences(manifest, { code: manifest.code, ...study.manifest }).length;
 }
 
-/** Ignores `repeats` and `file`, and also `vary`, whose effect is in `variants`. */
+/** Ignores `repeats` and `file`. The effect of `vary` is in `variants`, and the source of `builtImages` is in `code`. */
 function differences(one: StudyManifest, other: StudyManifest): string[] {
   const [a, b] = [StudyManifest.parse(one), StudyManifest.parse(other)];
-  const fields = StudyManifest.omit({ repeats: true, file: true, vary: true }).keyof().options;
+  const fields = StudyManifest.omit({ repeats: true, file: true, vary: true, builtImages: true }).keyof()
+    .options;
   return fields.filter((field) => JSON.stringify(a[field]) !== JSON.stringify(b[field]));
 }
 

@@ -7,6 +7,7 @@ import {
   buildsRefusal,
   bundleFiles,
   bundleLog,
+  codeUsersOf,
   hasEnded,
   jobsRefusal,
   missingFiles,
@@ -26,6 +27,7 @@ import {
   StudyRefusal,
   type StudyView,
   studyFiles,
+  withNodePaths,
 } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
@@ -307,7 +309,9 @@ function queuedRuns(study: string, plan: StudyPlan, { only, packs, builds }: New
   for (const { variant } of chosen) {
     const { cluster } = variant.plan;
     const abilities = runnerAbilities[plan.manifest.runner];
-    const missing = missingFiles(cluster, packs) ?? buildsRefusal(cluster, builds, abilities);
+    const missing =
+      missingFiles(withNodePaths(cluster), packs) ??
+      buildsRefusal(codeUsersOf(variant.plan), builds, abilities);
     if (missing !== undefined) throw new StudyRefusal('bad-request', missing);
   }
   return chosen.map(({ number, variant, seed }) => {

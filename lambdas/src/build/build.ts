@@ -55,13 +55,19 @@ export class ImageBuilds {
     this.#options = options;
   }
 
-  /** Returns the image or the reason for a failure. Returns `building` if `waitMs` passes first. */
-  async build({ sourceHash, waitMs }: BuildRequest): Promise<BuildAnswer> {
+  /**
+   * Returns the image or the reason for a failure. Returns `building` if `waitMs` passes first. `variables` reach the
+   * buildspec. With `rebuild`, a new image replaces an existing one.
+   */
+  async build(
+    { sourceHash, waitMs }: BuildRequest,
+    { variables = {}, rebuild = false }: { variables?: Record<string, string>; rebuild?: boolean } = {},
+  ): Promise<BuildAnswer> {
     const { clock } = this.#components;
     const deadlineMs = clock.now() + waitMs;
-    const image = await this.#image(sourceHash);
-    if (image !== undefined) return { state: 'built', image };
-    let build = await this.#joinOrStart(sourceHash);
+    const image = rebuild ? undefined : await this.#image(sourceHash);
+    if (image !== undefined) return { state: 'built', ...image };
+    let build = await this.#joinOrStart(sourceHash, variables);
     while (build.buildStatus === 'IN_PROGRESS' && clock.now() + POLL_MS <= deadlineMs) {
       await sleep(clock, POLL_MS);
       const { builds = [] } = await this.#components.codeBuild.send(
@@ -72,12 +78,15 @@ export class ImageBuilds {
     return this.#answer(sourceHash, build);
   }
 
-  /** Like `build`, but starts nothing. Returns undefined if the source has neither an image nor a recent build. */
+  /**
+   * Returns the state of the source's latest build, which may replace an older image. Starts nothing. Returns undefined if the
+   * source has neither an image nor a recent build.
+   */
   async find(sourceHash: string): Promise<BuildAnswer | undefined> {
-    const image = await this.#image(sourceHash);
-    if (image !== undefined) return { state: 'built', image };
     const [latest] = await this.#recentBuilds(sourceHash);
-    return latest && this.#answer(sourceHash, latest);
+    if (latest !== undefined) return this.#answer(sourceHash, latest);
+    const image = await this.#image(sourceHash);
+    return image && { state: 'built', ...image };
   }
 
   /** Returns the lines of the source's latest build that follow the cursor `from`. */
@@ -124,7 +133,7 @@ export class ImageBuilds {
     const image = build.buildStatus === 'SUCCEEDED' ? await this.#image(sourceHash) : undefined;
     return image === undefined
       ? { ...buildInfo, state: 'failed', message: failureOf(build, await this.#logTail(build)) }
-      : { ...buildInfo, state: 'built', image };
+      : { ...buildInfo, state: 'built', ...image };
   }
 
   /**
@@ -140,8 +149,8 @@ export class ImageBuilds {
     return text.slice(-LOG_TAIL_CHARACTERS);
   }
 
-  /** Returns `repository@digest`, or undefined if this source has no image. */
-  async #image(sourceHash: string): Promise<string | undefined> {
+  /** The image is named `repository@digest`. Returns undefined if this source has none. */
+  async #image(sourceHash: string): Promise<Pick<BuildAnswer, 'image' | 'builtAtMs'> | undefined> {
     const { repository } = this.#options;
     try {
       const { imageDetails = [] } = await this.#components.ecr.send(
@@ -150,8 +159,9 @@ export class ImageBuilds {
           imageIds: [{ imageTag: sourceHash }],
         }),
       );
-      const digest = imageDetails[0]?.imageDigest;
-      return digest && `${repository}@${digest}`;
+      const { imageDigest, imagePushedAt } = imageDetails[0] ?? {};
+      if (imageDigest === undefined) return undefined;
+      return { image: `${repository}@${imageDigest}`, builtAtMs: imagePushedAt?.getTime() };
     } catch (error) {
       if (error instanceof ImageNotFoundException) return undefined;
       throw error;
@@ -174,7 +184,7 @@ export class ImageBuilds {
       .filter((build) => sourceHash === undefined || sourceOf(build) === sourceHash);
   }
 
-  async #joinOrStart(sourceHash: string): Promise<Build> {
+  async #joinOrStart(sourceHash: string, variables: Record<string, string>): Promise<Build> {
     const { codeBuild, compute } = this.#components;
     const { project } = this.#options;
     const same = await this.#recentBuilds(sourceHash);
@@ -186,7 +196,9 @@ export class ImageBuilds {
       new StartBuildCommand({
         projectName: project,
         idempotencyToken: toHex(compute.hash('sha256', seen)),
-        environmentVariablesOverride: [{ name: buildVariables.tag, value: sourceHash, type: 'PLAINTEXT' }],
+        environmentVariablesOverride: Object.entries({ [buildVariables.tag]: sourceHash, ...variables }).map(
+          ([name, value]) => ({ name, value, type: 'PLAINTEXT' }),
+        ),
       }),
     );
     if (build?.id === undefined) throw new Error(`CodeBuild did not start a build of ${project}; try again`);

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # The entry point of the user's image, run by Skep's static BusyBox. The arguments are the image's own command.
-# It runs each job that proxy.sh names in the pipe `jobs`. A job is a folder with a script and four pipes.
+# It runs each job that proxy.sh names in this container's pipe. A job is a folder with a script and four pipes.
 
 run() {
   exec 4>"$job/code"
@@ -12,6 +12,7 @@ run() {
 umask 0
 # In a pod, this script is process 1, which ignores signals that have no handler.
 trap 'exit 0' TERM
-until [ -p /.skep/jobs ]; do /.skep/busybox usleep 100000; done
-exec 3<>/.skep/jobs
+jobs=/.skep/${SKEP_CONTAINER:-program}.jobs
+until [ -p "$jobs" ]; do /.skep/busybox usleep 100000; done
+exec 3<>"$jobs"
 while read -r job <&3; do run "$@" 3<&- 2>/dev/null & done

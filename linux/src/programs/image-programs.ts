@@ -2,6 +2,7 @@
  * Starts programs in the user's image, which runs beside the agent with companion.sh as its entry point. For each
  * script, the agent starts proxy.sh, which passes on its input, its output and its exit code through named pipes.
  * The program gets the environment of the image, and its working directory unless `startIn` is set.
+ * The image's own command always starts in that directory.
  */
 import { spawn } from 'node:child_process';
 import { guardedPrograms } from './local-programs.ts';
@@ -16,15 +17,20 @@ export function imagePrograms(): Programs {
   process.umask(0);
   return guardedPrograms({
     isLocal: false,
-    run(script, mark, stdio, { command, args = [], env = {}, directory, startIn } = {}) {
+    run(
+      script,
+      mark,
+      stdio,
+      { command, args = [], env = {}, directory, startIn, container = 'program' } = {},
+    ) {
       const words = command === undefined ? '"$@"' : [command, ...args].map(quote).join(' ');
       const lines = [
         ...exportsOf(env),
         directory ? `${TOOLS}/busybox mkdir -p ${quote(directory)} || exit` : '',
-        startIn ? `cd ${quote(startIn)} || exit` : '',
+        startIn && command !== undefined ? `cd ${quote(startIn)} || exit` : '',
         `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`,
       ];
-      const options = { env: { SCRIPT: lines.join('\n') }, stdio, detached: true };
+      const options = { env: { SCRIPT: lines.join('\n'), CONTAINER: container }, stdio, detached: true };
       return spawn(`${TOOLS}/busybox`, ['sh', `${TOOLS}/proxy.sh`], options);
     },
   });

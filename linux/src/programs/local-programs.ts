@@ -71,10 +71,10 @@ function ownTurn(): Promise<unknown> {
 }
 
 export function guardedPrograms(shell: Shell): Programs {
-  async function newGuard(): Promise<Guard> {
+  async function newGuard(container?: string): Promise<Guard> {
     const mark = newMarkValue();
     await ownTurn();
-    const child = await spawned(shell.run('skep-guard.sh', mark, 'pipe'));
+    const child = await spawned(shell.run('skep-guard.sh', mark, 'pipe', { container }));
     return new Guard(child as ChildProcessWithoutNullStreams, mark);
   }
 
@@ -107,7 +107,7 @@ export function guardedPrograms(shell: Shell): Programs {
 
     async start(spec) {
       await shell.makeDirectory?.(spec.directory);
-      const guard = await newGuard();
+      const guard = await newGuard(spec.container);
       try {
         const { child, output } = await launch(guard.mark, spec);
         guard.watch(shell.isLocal ? child.pid! : '');

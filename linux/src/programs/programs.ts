@@ -26,6 +26,8 @@ export interface ProgramSpec {
   readonly directory: string;
   /** Replaces `directory` as the working directory, if it exists. */
   readonly startIn?: string | undefined;
+  /** The container that runs it, if the node has several images. */
+  readonly container?: string | undefined;
   /** If the command exits with 0, the program lives on while any of its processes does. @default false */
   readonly mayDetach?: boolean;
   /** Keeps stdin open for `Program.write`. @default false */

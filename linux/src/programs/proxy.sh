@@ -1,12 +1,13 @@
 # shellcheck shell=sh
-# Runs $SCRIPT in the user's image, and passes on its input, its output and its exit code. The image runs
-# companion.sh, which reads the name of each job from the pipe `jobs`.
+# Runs $SCRIPT in the container $CONTAINER, and passes on its input, its output and its exit code. The image runs
+# companion.sh, which reads the name of each job from a pipe.
 
 # The image cannot contain this pipe, because Docker 20.10 with BuildKit leaves pipes out.
-(umask 0 && mkfifo /.skep/jobs 2>/dev/null)
+jobs=/.skep/$CONTAINER.jobs
+(umask 0 && mkfifo "$jobs" 2>/dev/null)
 job=/.skep/job-$$
 mkdir "$job" && cd "$job" && mkfifo in out err code && printf %s "$SCRIPT" >script || exit
-echo "$job" >/.skep/jobs
+echo "$job" >"$jobs"
 exec 3<&0
 # BusyBox's cat uses sendfile, which would lock the pipe against its reader while it waits for more input.
 tee <&3 >in 2>/dev/null &

@@ -12,7 +12,12 @@ const DOWNLOAD_MS = 600_000;
 
 const folderOf = ({ config }: MachineContext) => `${config.dataDirectory}/files`;
 
-/** The folder in which the group's commands start. An image without files keeps its own. */
+/** The variable that tells a program where its files are. */
+export function filesVariable(context: MachineContext, { packs }: Command): Record<string, string> {
+  return packs ? { SKEP_FILES: folderOf(context) } : {};
+}
+
+/** The folder in which the commands of the scenario start. An image without files keeps its own. */
 export function startFolder(context: MachineContext, { packs, directory }: Command): string | undefined {
   if (packs) return folderOf(context);
   return context.config.image ? undefined : directory;

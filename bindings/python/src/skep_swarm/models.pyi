@@ -19,11 +19,38 @@ class Address(TypedDict):
 class BuiltImage(TypedDict):
     sha256: str
     """
-    The SHA-256 of the pack that has the folder’s content.
+    The SHA-256 of the pack that has the context.
     """
     image: str
     """
     The image that was built from this pack.
+    """
+    command: NotRequired[list[str]]
+    """
+    The `ENTRYPOINT` and the `CMD` of the image. Only Kubernetes needs them.
+    """
+
+
+class ClusterFileGroupsBuild(TypedDict):
+    """
+    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
+    """
+
+    context: NotRequired[str]
+    """
+    The folder whose files the build gets. By default, that of this file.
+    """
+    dockerfile: NotRequired[str]
+    """
+    The path of the Dockerfile, relative to `context`. By default, `Dockerfile`.
+    """
+    args: NotRequired[dict[str, str | int | bool] | list[str]]
+    """
+    Values for the `ARG` lines of the Dockerfile. They are not secret: results, logs and the image show them.
+    """
+    target: NotRequired[str]
+    """
+    The stage to build. By default, the last one.
     """
 
 
@@ -205,6 +232,9 @@ class ClusterSpecPacks(TypedDict):
     """
 
 
+ClusterSpecUpgradeImage: TypeAlias = str
+
+
 class ClusterSpecWatch(TypedDict):
     group: str
     """
@@ -257,6 +287,25 @@ class ClusterSpecEntryLog(TypedDict):
     hasMessages: bool
     """
     Whether the lines with `sent` and `received` count.
+    """
+
+
+class ClusterSpecBuildContext(TypedDict):
+    context: NotRequired[str]
+    """
+    The folder whose files the build gets. By default, that of this file.
+    """
+    dockerfile: NotRequired[str]
+    """
+    The path of the Dockerfile, relative to `context`. By default, `Dockerfile`.
+    """
+    args: NotRequired[dict[str, str | int | bool] | list[str]]
+    """
+    Values for the `ARG` lines of the Dockerfile. They are not secret: results, logs and the image show them.
+    """
+    target: NotRequired[str]
+    """
+    The stage to build. By default, the last one.
     """
 
 
@@ -507,6 +556,10 @@ class ProgramStatus(TypedDict):
     starts: int
     """
     The number of the latest start, as in `SKEP_GENERATION`.
+    """
+    container: NotRequired[str]
+    """
+    The container of that start, if an upgrade has changed the image.
     """
     appliedFaults: list[ProgramStatusAppliedFault]
     """
@@ -998,13 +1051,13 @@ class ClusterFileGroups(TypedDict):
     """
     The image that runs `command`, or else its own command. On Docker, pull it first.
     """
-    build: NotRequired[str]
+    build: NotRequired[str | ClusterFileGroupsBuild]
     """
-    A folder with a Dockerfile, such as `.`. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
+    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
     """
     files: NotRequired[list[str]]
     """
-    Files and folders beside this file. Each node gets a copy, in which the command starts.
+    Files and folders, relative to this file. Each node gets a copy in `SKEP_FILES`, where `command` starts.
     """
     env: NotRequired[dict[str, str | float | bool]]
     """
@@ -1172,6 +1225,10 @@ class ClusterFile(TypedDict):
     """
     The text of each strategy file, by its path. The `skep` command fills this in.
     """
+    upgradeImages: NotRequired[dict[str, list[str]]]
+    """
+    By group, the images to which its nodes can change later. A run fills this in.
+    """
     directory: NotRequired[str]
     """
     The folder in which groups without `files` start, on machines that have it. The `skep` command fills in the folder of this file.
@@ -1299,13 +1356,13 @@ class ClusterSpecGroups(TypedDict):
     """
     The image that runs `command`, or else its own command. On Docker, pull it first.
     """
-    build: NotRequired[str]
+    build: NotRequired[str | ClusterSpecBuildContext]
     """
-    A folder with a Dockerfile, such as `.`. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
+    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
     """
     files: NotRequired[list[ClusterSpecGroupsFile]]
     """
-    Files and folders beside this file. Each node gets a copy, in which the command starts.
+    Files and folders, relative to this file. Each node gets a copy in `SKEP_FILES`, where `command` starts.
     """
     env: NotRequired[dict[str, str | float | bool]]
     """
@@ -2097,7 +2154,11 @@ class ClusterSpec(TypedDict):
     """
     builds: NotRequired[dict[str, BuiltImage]]
     """
-    The image of each folder that a `build` names.
+    The image of each `build`. The key is its context, followed by its options for `docker build`.
+    """
+    upgradeImages: NotRequired[dict[str, list[ClusterSpecUpgradeImage]]]
+    """
+    By group, the images to which its nodes can change later. A run fills this in.
     """
     directory: NotRequired[str]
     """

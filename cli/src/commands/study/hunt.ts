@@ -1,7 +1,9 @@
+import { basename } from 'node:path';
 import { Command } from 'commander';
 import { absolutePath, parseInteger, parseTime } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
+import { withResultFiles } from '../../basics/result-files.ts';
 import {
   DEFAULT_HOURS_PER_NODE,
   DEFAULT_RUNS,
@@ -11,7 +13,7 @@ import {
 import { runHunt } from '../../operations/hunt/run-hunt.ts';
 import { withOptionalStack } from '../../runners/aws/flags.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
-import { keepDataOption, parseSeed } from './run.ts';
+import { keepDataOption, markdownOption, parseSeed } from './run.ts';
 
 const HELP = `
 The scenario names the nodes that get faults, and the time that they have to recover:
@@ -50,7 +52,14 @@ export function huntCommand(perform: Perform): Command {
     .addOption(keepDataOption())
     .option('--out <dir>', 'folder for the bundles of failing runs (default: runs)', absolutePath)
     .option('--junit <file>', 'also write the result as JUnit XML', absolutePath)
+    .addOption(markdownOption())
     .option('--json', 'print the result as JSON; progress goes to standard error')
     .addHelpText('after', `${HELP}\n${EXIT_CODE_HELP}`)
-    .action((file: string, flags: HuntFlags) => perform(flags, (context) => runHunt(context, file, flags)));
+    .action((file: string, flags: HuntFlags) =>
+      perform(flags, (context) =>
+        withResultFiles(flags, { command: 'skep hunt', name: basename(file) }, () =>
+          runHunt(context, file, flags),
+        ),
+      ),
+    );
 }

@@ -22,14 +22,15 @@ import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { usableCores } from '../../basics/cores.ts';
 import { usageError } from '../../basics/failure.ts';
+import type { ResultFlags } from '../../basics/result-files.ts';
 import { placeOptions, type RunnerFlags, type StackFlags } from '../../runners/interface/flags.ts';
 import type { RunEstimate, Runner } from '../../runners/interface/runner.ts';
 import { chosenRunner, refuseStackFlags } from '../../runners/registry.ts';
-import { defaultRunner, loadStudy, runnerIssues } from '../scenario/scenario-file.ts';
+import { defaultRunner, loadStudy, runIssues } from '../scenario/scenario-file.ts';
 import { type PreparedCode, prepareCode } from '../scenario/user-code.ts';
 import { runsOfShard, type Shard } from './shard.ts';
 
-export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
+export interface RunFlags extends RunnerFlags, Partial<StackFlags>, ResultFlags {
   readonly seed?: string;
   readonly out?: string;
   readonly vary?: VaryParameters;
@@ -41,7 +42,6 @@ export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
   readonly keep?: boolean;
   readonly dryRun?: boolean;
   readonly trace?: string;
-  readonly junit?: string;
   readonly json?: boolean;
 }
 
@@ -83,7 +83,7 @@ export async function assign(context: Context, source: string, given: RunFlags):
     repeats,
     image,
     runner: runner.name,
-    check: (plan, name) => (isPicked(name) ? runnerIssues(runner, plan, flags) : []),
+    check: (plan, name) => (isPicked(name) ? runIssues(runner, plan, flags) : []),
   });
   for (const { plan } of study.variants) if (plan.directory) plan.directory = dirname(file);
   const names = study.variants.map(({ name }) => name);
@@ -122,11 +122,19 @@ export async function assign(context: Context, source: string, given: RunFlags):
 /** Runs the setup, and packs the user's files. Rejects with `CliError` or `Interrupted`. */
 export function prepareAssignment(
   context: Context,
-  { file, study, runner, flags, path }: Pick<Assignment, 'file' | 'study' | 'runner' | 'flags' | 'path'>,
+  { file, study, runner, flags }: Pick<Assignment, 'file' | 'study' | 'runner' | 'flags'>,
 ): Promise<PreparedCode> {
   const plans = study.variants.map(({ plan }) => plan);
   const platform = runner.platform(context, flags);
-  return prepareCode(context, { file, plans, runner: runner.name, platform, results: dirname(path) });
+  const outputs = [flags.junit, flags.markdown].filter((path) => path !== undefined);
+  return prepareCode(context, {
+    file,
+    plans,
+    runner: runner.name,
+    platform,
+    outputs,
+    rebuild: flags.rebuild,
+  });
 }
 
 /** The command that continues a study's folder, or repeats a bundle, in the same place. */

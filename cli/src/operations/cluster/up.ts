@@ -10,6 +10,7 @@ import {
   prefixOf,
   runnerAbilities,
   type Session,
+  withNodePaths,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { deleteCluster } from '../../api/delete-cluster.ts';
@@ -18,7 +19,7 @@ import { buildRemotely } from '../../api/remote-build.ts';
 import { sendPacks } from '../../api/upload.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError } from '../../basics/failure.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { type BoardRow, createBoard } from '../../basics/terminal/board.ts';
 import { printable } from '../../basics/terminal/format.ts';
@@ -61,6 +62,7 @@ export async function up(context: Context, specPath: string | undefined, flags: 
   const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
   // A wrong option must show before a long build.
   if (given === undefined) chosenRunner('up', flags);
+  if (specPath === undefined && flags.rebuild) throw usageError('--rebuild needs a file with `build`.');
   if (specPath !== undefined) {
     const { context: kubeContext, namespace } = running?.kubernetes ?? {};
     const chosen = runnersFor('up').find(({ name }) => name === runner);
@@ -69,9 +71,20 @@ export async function up(context: Context, specPath: string | undefined, flags: 
         ? platformOfApi(context, given, session!)
         : (chosen?.platform(context, { context: kubeContext, namespace, ...flags }) ?? localPlatform);
     const plan: CodePlan = { cluster: spec, setup };
-    const code = await prepareCode(context, { file: specPath, plans: [plan], runner, platform });
+    const code = await prepareCode(context, {
+      file: specPath,
+      plans: [plan],
+      runner,
+      platform,
+      rebuild: flags.rebuild,
+    });
     await code.buildImages();
-    Object.assign(spec, plan.packs && { packs: plan.packs }, plan.builds && { builds: plan.builds });
+    Object.assign(
+      spec,
+      withNodePaths(spec),
+      plan.packs && { packs: plan.packs },
+      plan.builds && { builds: plan.builds },
+    );
   }
   const target = given ?? (await connectOrStart(context, flags));
   const { connection } = target;

@@ -8,12 +8,13 @@ import { version } from '@skep/host/version';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
+import type { ResultFlags } from '../../basics/result-files.ts';
 import type { RunnerFlags, StackFlags } from '../../runners/interface/flags.ts';
 import { chosenRunner, refuseStackFlags } from '../../runners/registry.ts';
-import { defaultRunner, loadStudy, runnerIssues } from '../scenario/scenario-file.ts';
+import { defaultRunner, loadStudy, runIssues } from '../scenario/scenario-file.ts';
 import { maxHoursOf } from './budget.ts';
 
-export interface HuntFlags extends RunnerFlags, Partial<StackFlags> {
+export interface HuntFlags extends RunnerFlags, Partial<StackFlags>, ResultFlags {
   readonly instanceHours?: number;
   readonly runs?: number;
   readonly for?: number;
@@ -21,7 +22,6 @@ export interface HuntFlags extends RunnerFlags, Partial<StackFlags> {
   readonly jobs?: number;
   readonly keepGoing?: boolean;
   readonly out?: string;
-  readonly junit?: string;
   readonly json?: boolean;
 }
 
@@ -49,7 +49,7 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
   const study = await loadStudy(context, file, {
     ...options,
     isHunt: true,
-    check: (each) => runnerIssues(runner, each, flags),
+    check: (each) => runIssues(runner, each, flags),
   });
   if (study.hunt === undefined)
     throw usageError(`${file} has no field hunt. Add one, such as hunt: { nodes: GROUP, recovery: 20s }.`);
@@ -69,7 +69,7 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
   };
   requireFaults(
     plan,
-    (timeline) => runnerIssues(runner, planOf({ timeline }).variants[0]!.plan, flags)[0]?.message,
+    (timeline) => runIssues(runner, planOf({ timeline }).variants[0]!.plan, flags)[0]?.message,
   );
   const isRepeatable = runner.abilities.simulates === true;
   // The agents of programs measure their load themselves.

@@ -32,7 +32,8 @@ import {
   type UsualLines,
 } from '@skep/experiments/hunt';
 import { recordFinding } from '@skep/experiments/study';
-import { problemOf, type TestCase, writeJunit } from '../../basics/junit.ts';
+import { problemOf, type TestCase } from '../../basics/junit.ts';
+import { writeResultFiles } from '../../basics/result-files.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
 import { placeOptions } from '../../runners/interface/flags.ts';
@@ -246,13 +247,16 @@ export class HuntReport {
       warnings,
       problems: problems.map(({ result, text }) => ({ message: text, bundle: result.bundle })),
     });
-    const { junit } = this.#source.flags;
     const cases = blocks.map(({ lines, ...rest }) => ({
       ...rest,
       message: lines[0],
       details: lines.join('\n'),
     }));
-    if (junit) saving(() => writeJunit(junit, 'skep hunt', cases));
+    const summary = [...blocks.map(({ lines }) => lines[0]!), ...warnings];
+    const lines = blocks.flatMap((block) => [...block.lines, '']);
+    saving(() =>
+      writeResultFiles(this.#source.flags, { command: 'skep hunt', name, verdict, summary, lines, cases }),
+    );
   }
 
   /** The saved timeline may hit more nodes than the failure needs. A maintainer should know that. */

@@ -1,11 +1,13 @@
 /** Performs a single run in this process, and shows its events as they happen. */
 import { join } from 'node:path';
 import { BUNDLE_CAPTURES, BUNDLE_DATA, MERGED_LOG, type RunRecord, studyFiles } from '@skep/contract';
+import { runWarnings } from '@skep/experiments';
 import { BundleWriter, LineFile, performRun, type RunListener } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { caseOfRun, writeJunit } from '../../basics/junit.ts';
+import { caseOfRun } from '../../basics/junit.ts';
+import { writeResultFiles } from '../../basics/result-files.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import type { LiveCluster } from '../../runners/interface/run-options.ts';
 import type { Assignment } from '../assignment/assignment.ts';
@@ -73,7 +75,8 @@ async function performSingle(
     });
     board.settle();
     showResult(record, place);
-    for (const line of summaryLines(record)) output.line(line);
+    const lines = summaryLines(record);
+    for (const line of lines) output.line(line);
     if (place !== undefined) {
       output.line(`  bundle        ${place}`);
       output.line(`  report        ${join(place, studyFiles.report)}`);
@@ -83,8 +86,11 @@ async function performSingle(
     }
     for (const line of advice) output.note(line);
     output.result({ ...record, bundle: place });
-    if (flags.junit)
-      saving(() => writeJunit(flags.junit!, 'skep run', [caseOfRun(plan.name, `seed ${seed}`, record)]));
+    const { verdict, expectations } = record;
+    const cases = [caseOfRun(plan.name, `seed ${seed}`, record)];
+    const summary = [reasonOf(record), ...runWarnings([record])];
+    const result = { command: 'skep run', name: plan.name, verdict, summary, expectations, lines, cases };
+    saving(() => writeResultFiles(flags, result));
     return record.verdict === 'passed' ? exitCodes.ok : exitCodes[record.verdict];
   } finally {
     board.settle();

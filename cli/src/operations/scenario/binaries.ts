@@ -1,10 +1,10 @@
 /** Refuses a program that was compiled for other machines than the nodes, before those machines cost time or money. */
 import { closeSync, existsSync, openSync, readSync, statSync } from 'node:fs';
-import { join } from 'node:path';
-import type { Architecture, ScenarioPlan } from '@skep/contract';
+import { join, relative } from 'node:path';
+import { type Architecture, nodePathOf, type ScenarioPlan } from '@skep/contract';
 import { usageError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import { isInside } from './program-files.ts';
+import { isInside } from './project.ts';
 
 type Group = NonNullable<ScenarioPlan['cluster']['groups']>[string];
 
@@ -41,8 +41,10 @@ export function requireFittingBinaries(
   for (const { command, files = [] } of groups) {
     const program = programOf(command);
     // The system looks for a name without a slash in PATH.
-    if (!program?.includes('/') || !files.some((each) => isInside(each, program))) continue;
-    const target = targetOfBinary(headerOf(join(folder, program)));
+    if (!program?.includes('/')) continue;
+    const entry = files.find((each) => isInside(nodePathOf(each), program));
+    if (entry === undefined) continue;
+    const target = targetOfBinary(headerOf(join(folder, entry, relative(nodePathOf(entry), program))));
     if (target === undefined || target === wanted) continue;
     throw usageError(
       `${printable(program)} is a program for ${target}, but the nodes run ${wanted}. Compile it for them in \`setup\`, ` +

@@ -1,19 +1,26 @@
 /** Packs the `files` of groups and sends them to a control API. A pack is a .tar.gz file of one entry of `files`. */
 import fs from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
-import { filesOf, hasOwnCommand, type Packs, type ScenarioPlan, workloadCommands } from '@skep/contract';
+import {
+  filesOf,
+  hasOwnCommand,
+  nodePathOf,
+  type Packs,
+  type ScenarioPlan,
+  workloadCommands,
+} from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { StudyPlan } from '@skep/experiments';
+import { isResult } from '../../api/own-results.ts';
 import { type PackItem, pack, requireSmallPack } from '../../api/packs.ts';
-import { usageError } from '../../basics/failure.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import { isInside, type Project } from './project.ts';
 
 /** The parts of a scenario or a cluster file that name the user's code. */
 export type CodePlan = Pick<ScenarioPlan, 'cluster'> &
-  Partial<Pick<ScenarioPlan, 'timeline' | 'workload' | 'setup' | 'packs' | 'builds'>>;
+  Partial<Pick<ScenarioPlan, 'timeline' | 'hunt' | 'workload' | 'setup' | 'packs' | 'builds'>>;
 type Command = Pick<NonNullable<CodePlan['cluster']['groups']>[string], 'command' | 'env'>;
-
-export const isInside = (folder: string, path: string) => !/^\.\.(\/|$)/.test(relative(folder, path));
 
 /** The existing files that the words of some commands name, relative to `folder`. */
 export function namedFiles(folder: string, commands: readonly (Command | undefined)[]): string[] {
@@ -45,14 +52,18 @@ function requireNamedFiles(folder: string, plan: CodePlan, seesFolder: boolean):
     const isMissing = (path: string) =>
       !among.some(
         ([, { files, image, build }]) =>
-          files?.some((each) => isInside(each, path)) ?? (seesFolder || image || build),
+          files?.some((each) => isInside(nodePathOf(each), path)) ?? (seesFolder || image || build),
       );
     const missing = namedFiles(folder, commands).filter(isMissing);
     if (missing.length === 0) continue;
     const [name, { files = [] }] = among[0]!;
-    const advice = missing.every((path) => isInside('.', path))
-      ? `Set \`files: [${[...files, ...missing].join(', ')}]\` in ${among.length > 1 ? 'its group' : `the group ${name}`}.`
-      : "Put the files into the scenario's folder, and list them in the group's `files`.";
+    const unlisted = missing.filter((path) => !files.some((each) => isInside(each, path)));
+    const above = missing.find((path) => path !== nodePathOf(path));
+    const place = among.length > 1 ? 'its group' : `the group ${name}`;
+    const advice = [
+      ...(unlisted.length > 0 ? [`Set \`files: [${[...files, ...unlisted].join(', ')}]\` in ${place}.`] : []),
+      ...(above ? [`On a node, ${above} is ${nodePathOf(above)}, so write that in the command.`] : []),
+    ].join(' ');
     throw usageError(
       printable(`A command names ${missing.join(', ')}, which its nodes would not have. ${advice}`),
     );
@@ -60,32 +71,55 @@ function requireNamedFiles(folder: string, plan: CodePlan, seesFolder: boolean):
 }
 
 /** Lists a file or a folder. A link stays a link if it is relative and leads to a place inside `root`. */
-function itemsOf(folder: string, root: string, path = root): PackItem[] {
-  const place = join(folder, path);
-  const own = fs.lstatSync(place);
-  const linkpath = own.isSymbolicLink() && path !== root ? fs.readlinkSync(place) : undefined;
+function itemsOf(project: Project, folder: string, root: string, path = root): PackItem[] {
+  const source = join(folder, path);
+  const own = fs.lstatSync(source);
+  const linkpath = own.isSymbolicLink() && path !== root ? fs.readlinkSync(source) : undefined;
   if (linkpath && !isAbsolute(linkpath) && isInside(root, join(dirname(path), linkpath)))
-    return [{ path, stat: own, linkpath }];
-  const stat = fs.statSync(place);
+    return [{ path: nodePathOf(path), stat: own, linkpath }];
+  if (path === root || own.isSymbolicLink()) project.require(source);
+  const stat = fs.statSync(source);
   if (!stat.isFile() && !stat.isDirectory()) throw new Error(`${path} is neither a file nor a folder`);
-  const names = stat.isDirectory() ? fs.readdirSync(place).sort() : [];
-  return [{ path, stat }, ...names.flatMap((name) => itemsOf(folder, root, join(path, name)))];
+  if (path !== root && isResult(source, stat.isDirectory())) return [];
+  const names = stat.isDirectory() ? fs.readdirSync(source).sort() : [];
+  const content = names.flatMap((name) => itemsOf(project, folder, root, join(path, name)));
+  return [{ path: nodePathOf(path), stat, source }, ...content];
+}
+
+/** Throws `CliError` if two entries of `files` come from different places, but would share one on the nodes. */
+function requireOwnPlaces(paths: readonly string[]): void {
+  for (const path of paths) {
+    const other = paths.find((each) => isInside(nodePathOf(path), nodePathOf(each)) && !isInside(path, each));
+    if (other !== undefined)
+      throw usageError(
+        printable(
+          `${path} and ${other} in \`files\` would both be in ${nodePathOf(path)} on a node. Rename one of them.`,
+        ),
+      );
+  }
 }
 
 /**
- * Sets `packs` for the plans of the scenario `file`. Call this after the setup. Rejects with `CliError` if a
- * file is missing, on this computer or for a command, or if the files are too large.
+ * Sets `packs` for the plans of the scenario `file`, and resolves with their content. Call this after the setup. Rejects with
+ * `CliError` if a file is missing, on this computer or for a command, or if the files are too large or outside the project.
  */
-export async function packFiles(file: string, plans: readonly CodePlan[], runner: string): Promise<void> {
+export async function packFiles(
+  project: Project,
+  file: string,
+  plans: readonly CodePlan[],
+  runner: string,
+): Promise<PackItem[]> {
   const folder = dirname(file);
   const refuse = (error: unknown): never => {
+    if (error instanceof CliError) throw error;
     const cause = printable(messageOf(error));
     throw usageError(
       `The files of a group cannot be read (${cause}). Correct \`files\`, or create them in \`setup\`.`,
     );
   };
   const paths = [...new Set(plans.flatMap(({ cluster }) => filesOf(cluster)))];
-  const lists = await Promise.all(paths.map(async (path) => itemsOf(folder, join(path, '.')))).catch(refuse);
+  requireOwnPlaces(paths);
+  const lists = await Promise.all(paths.map(async (path) => itemsOf(project, folder, path))).catch(refuse);
   for (const plan of plans) requireNamedFiles(folder, plan, runner === 'process');
   requireSmallPack(
     lists.flat(),
@@ -94,8 +128,10 @@ export async function packFiles(file: string, plans: readonly CodePlan[], runner
   );
   const packs: Packs = {};
   // The node's umask reduces the modes, unless the program runs as the user of an image.
-  for (const [at, path] of paths.entries()) packs[path] = await pack(folder, lists[at]!).catch(refuse);
+  for (const [at, path] of paths.entries())
+    packs[nodePathOf(path)] = await pack(folder, lists[at]!).catch(refuse);
   if (paths.length > 0) for (const plan of plans) plan.packs = packs;
+  return lists.flat();
 }
 
 /** Whether the study runs code that its scenario does not contain. */

@@ -2,7 +2,9 @@
 
 import { dirname, join, resolve } from 'node:path';
 import {
+  buildFields,
   chooseShaping,
+  codeUsersOf,
   describeMissingImage,
   hasGroupWith,
   hasPrograms,
@@ -120,11 +122,14 @@ export function scriptWarning({ variants }: StudyPlan): string | undefined {
       }),
     ),
   );
-  for (const { command, image, build, strategy } of variants.flatMap(({ plan }) =>
+  for (const { image, build } of variants.flatMap(({ plan }) => codeUsersOf(plan))) {
+    if (image !== undefined) files.add(`the image ${image}`);
+    if (build !== undefined)
+      files.add(printable(join(buildFields(build).context, buildFields(build).dockerfile)));
+  }
+  for (const { command, image, strategy } of variants.flatMap(({ plan }) =>
     Object.values(plan.cluster.groups ?? {}),
   )) {
-    if (image !== undefined) files.add(`the image ${image}`);
-    else if (build !== undefined) files.add(printable(join(build, 'Dockerfile')));
     if (image === undefined && command !== undefined && command !== IDLE_COMMAND) files.add(quoted(command));
     if (strategy !== undefined) files.add(printable(strategy));
   }
@@ -160,12 +165,8 @@ function captureProblemOf(
   return `--capture needs kernel shaping. ${abilities.kernelProblem?.() ?? 'Remove cluster.shaping.'}`;
 }
 
-/** The reasons why a runner cannot run a plan. */
-export function runnerIssues(
-  runner: Runner,
-  plan: ScenarioPlan,
-  flags: RunnerFlags,
-): readonly ScenarioIssue[] {
+/** The reasons why a runner cannot run a plan with the options of a command. */
+export function runIssues(runner: Runner, plan: ScenarioPlan, flags: RunnerFlags): readonly ScenarioIssue[] {
   if (flags.keepData && !hasPrograms(plan.cluster))
     return [
       {
@@ -175,12 +176,24 @@ export function runnerIssues(
     ];
   const captureProblem = flags.capture && captureProblemOf(plan, flags.capture, runner);
   if (captureProblem) return [{ path: ['cluster'], message: captureProblem }];
+  const issues = runnerIssues(runner, plan, flags);
+  const lacksRegistry =
+    runner.abilities.usesChart && flags.registry === undefined && hasGroupWith(plan.cluster, 'build');
+  return issues.length === 0 && lacksRegistry
+    ? [{ path: ['cluster', 'groups'], message: NEEDS_REGISTRY }]
+    : issues;
+}
+
+/** The reasons why a runner cannot run a plan at all. `flags` only name its image. */
+export function runnerIssues(
+  runner: Runner,
+  plan: ScenarioPlan,
+  flags: RunnerFlags,
+): readonly ScenarioIssue[] {
   const limits = runnerLimits(plan, runner.name, runner.abilities);
   if (limits.length > 0) return limits;
-  if (runner.abilities.usesChart && flags.registry === undefined && hasGroupWith(plan.cluster, 'build'))
-    return [{ path: ['cluster', 'groups'], message: NEEDS_REGISTRY }];
   // The setup may build or pull the image.
-  const images = imagesOf(withPlannedPeers(plan.cluster, plan.timeline));
+  const images = imagesOf(withPlannedPeers(plannedCluster(plan), plan.timeline));
   const missing = images.find((image) => !plan.setup && runner.software?.images?.isMissing(image));
   const place = runner.software?.clientPlace(flags);
   const message = missing

@@ -10,6 +10,7 @@ import { RemoteStudy, type RemoteStudyComponents } from '../../runners/shared/re
 import { summaryLines } from '../run/summary.ts';
 import { studySummaryLines } from '../study/study-summary.ts';
 import { packFiles } from './program-files.ts';
+import { Project } from './project.ts';
 import { scriptWarning } from './scenario-file.ts';
 
 const scenario = {
@@ -57,6 +58,7 @@ test('a command must not name a file that its nodes lack', async () => {
   writeFileSync(join(folder, 'add.sh'), '');
   await expect(
     packFiles(
+      new Project(folder),
       join(folder, 'store.yaml'),
       study.variants.map(({ plan }) => plan),
       'docker',

@@ -4,7 +4,8 @@ import { MERGED_LOG, studyFiles, type Verdict } from '@skep/contract';
 import { analyse, type PlannedRun } from '@skep/experiments';
 import type { StudyFolder } from '@skep/experiments/study';
 import { exitCodes } from '../../basics/exit-codes.ts';
-import { caseOfRun, problemOf, writeJunit } from '../../basics/junit.ts';
+import { caseOfRun, problemOf } from '../../basics/junit.ts';
+import { writeResultFiles } from '../../basics/result-files.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { Output } from '../../basics/terminal/output.ts';
 import { type RunFlags, runCommandFor } from '../assignment/assignment.ts';
@@ -19,7 +20,7 @@ export function concludeStudy(
   output: Output,
   folder: StudyFolder,
   runs: readonly PlannedRun[],
-  { junit, ...flags }: RunFlags = {},
+  flags: RunFlags = {},
   watch?: Watch,
 ): number {
   const summary = analyse(saving(() => folder.publish()));
@@ -54,17 +55,20 @@ export function concludeStudy(
     seed,
   }));
   output.result({ verdict, folder: path, report, missing, summary });
-  if (junit) {
-    const cases = runs.map((run) => caseOfRun(run.variant.name, `seed ${run.seed}`, folder.recordOf(run)));
-    // `expect.variants` can fail a study whose runs have all passed.
-    const whole = {
-      group: study.name,
-      name: 'study',
-      problem: problemOf(verdict),
-      details: lines.join('\n'),
-    };
-    saving(() => writeJunit(junit, 'skep run', [...cases, whole]));
-  }
+  const cases = runs.map((run) => caseOfRun(run.variant.name, `seed ${run.seed}`, folder.recordOf(run)));
+  // `expect.variants` can fail a study whose runs have all passed.
+  const whole = { group: study.name, name: 'study', problem: problemOf(verdict), details: lines.join('\n') };
+  saving(() =>
+    writeResultFiles(flags, {
+      command: 'skep run',
+      name: study.name,
+      verdict,
+      summary: [reason, ...summary.warnings],
+      expectations: summary.expectations,
+      lines,
+      cases: [...cases, whole],
+    }),
+  );
   return verdict === 'passed' ? exitCodes.ok : exitCodes[verdict];
 }
 

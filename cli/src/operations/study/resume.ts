@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { imagesOf, withPlannedPeers, workloadCommands } from '@skep/contract';
+import { imagesOf, plannedCluster, upgradesOf, withPlannedPeers, workloadCommands } from '@skep/contract';
 import { StudyFolder } from '@skep/experiments/study';
 import { usageError } from '../../basics/failure.ts';
 import { PENDING_FILE } from '../../runners/interface/run-options.ts';
@@ -31,27 +31,38 @@ export async function openFolder(
   const { study, path, flags, file, isNamed } = assignment;
   if (!hasOtherCode(study)) return saving(() => StudyFolder.open(path, study, { ...flags, isNamed }));
   const code = await digestsOf(assignment, prepared);
-  const saved = before ? before.study.manifest.code : code;
-  const changed = Object.keys({ ...saved, ...code }).find((name) => saved?.[name] !== code[name]);
-  if (changed !== undefined) {
+  const requireSame = (
+    now: Record<string, string>,
+    saved: Record<string, string> = {},
+    subject = (name: string) => name,
+  ) => {
+    const changed = Object.keys({ ...saved, ...now }).find((name) => saved[name] !== now[name]);
+    if (changed === undefined) return;
     const advice = `Restore it, or start a new study with ${flags.shard ? 'another --out' : '--fresh'}.`;
-    throw usageError(`${changed} has changed since the study in ${before!.path} began. ${advice}`);
-  }
-  await prepared.buildImages();
+    throw usageError(`${subject(changed)} has changed since the study in ${before!.path} began. ${advice}`);
+  };
+  const saved = before?.study.manifest;
+  if (saved) requireSame(code, saved.code);
+  // The same files can give another image, for example after a change of the base image.
+  const built = Object.entries(await prepared.buildImages());
+  const builtImages = Object.fromEntries(built.map(([name, { image }]) => [name, image]));
+  if (saved?.builtImages)
+    requireSame(builtImages, saved.builtImages, (name) => `The image of \`build: ${name}\``);
+  const isWhole = (flags.shard?.count ?? 1) === 1;
   // Shards that start at the same time must find the folder that the first one creates.
-  const fresh = before === undefined && (flags.shard?.count ?? 1) === 1;
-  const manifest = { ...study.manifest, file, code };
+  const fresh = before === undefined && isWhole;
+  const manifest = { ...study.manifest, file, code, ...(isWhole && built.length > 0 && { builtImages }) };
   return saving(() => StudyFolder.open(path, { ...study, manifest }, { fresh, isNamed }));
 }
 
-/** The digests of `files`, of the folders in `build` and of the files that the commands name, and the IDs of the images. */
+/** The digests of `files`, of the contexts of `build` and of the files that the commands name, and the IDs of the images. */
 async function digestsOf(
   { study, file, runner, flags }: Assignment,
-  { folders }: PreparedCode,
+  { contexts }: PreparedCode,
 ): Promise<Record<string, string>> {
   const plans = study.variants.map(({ plan }) => plan);
   const groups = plans.flatMap(({ cluster }) => Object.values(cluster.groups ?? {}));
-  const upgrades = plans.flatMap(({ timeline }) => timeline.flatMap(({ upgrade }) => upgrade ?? []));
+  const upgrades = plans.flatMap(upgradesOf);
   const folder = dirname(file);
   const code: Record<string, string> = {};
   const commands = [
@@ -67,8 +78,8 @@ async function digestsOf(
   }
   for (const [path, { id }] of plans.flatMap(({ packs = {} }) => Object.entries(packs)))
     code[`The entry ${path} of \`files\``] = id;
-  for (const [name, sha256] of folders) code[`The folder of \`build: ${name}\``] = sha256;
-  const ofGroups = plans.flatMap(({ cluster, timeline }) => imagesOf(withPlannedPeers(cluster, timeline)));
+  for (const [name, sha256] of contexts) code[`The context of \`build: ${name}\``] = sha256;
+  const ofGroups = plans.flatMap((plan) => imagesOf(withPlannedPeers(plannedCluster(plan), plan.timeline)));
   const images = runner.software?.images;
   for (const image of new Set([flags.image, ...ofGroups]))
     if (images) code[`The image ${image ?? 'of the nodes'}`] = images.idOf(image);

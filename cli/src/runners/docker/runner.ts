@@ -24,7 +24,8 @@ export const dockerRunner = localRunner({
     ...localPlatform,
     async buildImage(source, architecture) {
       const { buildLocally } = await import('../shared/docker-build.ts');
-      return buildLocally(context, source, architecture);
+      const { image } = await buildLocally(context, source, architecture);
+      return { image };
     },
   }),
   choice: ({ image = DEFAULT_IMAGE }, content) => ({
@@ -58,9 +59,9 @@ export const dockerRunner = localRunner({
     },
   },
   async exec(node, { dockerHost = usableEngine() }) {
-    const container = containerName(node) + (node.hasImage ? '-program' : '');
+    const container = containerName(node) + (node.container ? `-${node.container}` : '');
     const docker = ['docker', '--host', dockerHost, 'exec', node.isTerminal ? '-it' : '-i'];
-    return { line: [...docker, container, ...execInContainer(node.hasImage)] };
+    return { line: [...docker, container, ...execInContainer(node.container !== undefined)] };
   },
   // The agent's container has Node, and shares its network with that of an image.
   forward: async (node, { dockerHost = usableEngine() }) => ({

@@ -10,6 +10,8 @@ export interface RunnerFlags {
   readonly values?: string;
   /** The registry through which images reach Kubernetes, with an optional path. */
   readonly registry?: string;
+  /** Whether to build the images of groups without any cache. */
+  readonly rebuild?: boolean;
   readonly keepData?: boolean;
   /** The names of programs, or of their groups. */
   readonly capture?: readonly string[];

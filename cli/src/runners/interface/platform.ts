@@ -1,4 +1,4 @@
-import type { Architecture } from '@skep/contract';
+import type { Architecture, BuiltImage } from '@skep/contract';
 import type { BuildSource } from '../../api/build-folder.ts';
 
 /** The machines of a runner, as far as the user's code must fit them. Both methods reject with `CliError`. */
@@ -6,10 +6,10 @@ export interface Platform {
   /** Resolves with undefined if the runner cannot tell. */
   architecture(): Promise<Architecture | undefined>;
   /**
-   * Builds an image unless it exists, and shows the progress. Resolves with a name under which the nodes can get it.
+   * Builds an image, and shows the progress. The result has a name under which the nodes can get it.
    * Absent if the nodes run no images.
    */
-  buildImage?(source: BuildSource, architecture: Architecture): Promise<string>;
+  buildImage?(source: BuildSource, architecture: Architecture): Promise<Omit<BuiltImage, 'sha256'>>;
 }
 
 export const localArchitecture: Architecture = process.arch === 'arm64' ? 'arm64' : 'amd64';

@@ -122,6 +122,7 @@ export interface ClientPlace {
 export interface ExecTarget extends Pick<NodeView, 'slot' | 'generation' | 'attempt'> {
   readonly machine: string;
   readonly clusterUid: string;
-  readonly hasImage: boolean;
+  /** The container of the group's image. Undefined if the program runs beside the agent. */
+  readonly container: string | undefined;
   readonly isTerminal: boolean;
 }

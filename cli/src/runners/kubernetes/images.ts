@@ -41,7 +41,7 @@ export async function supplyOwnImage(
   architecture = localArchitecture,
 ): Promise<string> {
   // tools/pack.ts adds the sources to the package.
-  const sha256 = await packBuildFolder(isInstalled ? builtFile('image-source') : cloneRoot);
-  const image = await buildLocally(context, { title: 'Skep’s image', sha256 }, architecture, 'skep');
+  const source = await packBuildFolder(isInstalled ? builtFile('image-source') : cloneRoot);
+  const { image } = await buildLocally(context, { title: 'Skep’s image', ...source }, architecture, 'skep');
   return pushImage(context, image, registry);
 }

@@ -37,7 +37,8 @@ export const kubernetesRunner: Runner = {
     async buildImage(source, architecture) {
       if (flags.registry === undefined) throw usageError(NEEDS_REGISTRY);
       const { buildLocally, pushImage } = await import('../shared/docker-build.ts');
-      return pushImage(context, await buildLocally(context, source, architecture), flags.registry);
+      const { image, command } = await buildLocally(context, source, architecture);
+      return { image: await pushImage(context, image, flags.registry), command };
     },
   }),
   clusters: {
@@ -45,10 +46,10 @@ export const kubernetesRunner: Runner = {
       const { resolveTarget } = await import('./target.ts');
       return { name: 'kubernetes', kubernetes: await resolveTarget(env, flags, interrupts.signal) };
     },
-    async exec({ machine, hasImage, isTerminal }, { kubernetes }) {
+    async exec({ machine, container, isTerminal }, { kubernetes }) {
       const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
-      const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', hasImage ? 'program' : 'agent', '--'];
-      return { line: ['kubectl', ...args, ...exec, ...execInContainer(hasImage)], env };
+      const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', container ?? 'agent', '--'];
+      return { line: ['kubectl', ...args, ...exec, ...execInContainer(container !== undefined)], env };
     },
     async forward({ machine }, { kubernetes }, { local, remote }) {
       const { args } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');

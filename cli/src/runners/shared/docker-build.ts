@@ -2,11 +2,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import type { Architecture } from '@skep/contract';
+import { type Architecture, dockerOptions } from '@skep/contract';
+import { toHex } from '@skep/host/bytes';
 import { describeRemedy, installing } from '@skep/linux/computer';
 import type { BuildSource } from '../../api/build-folder.ts';
 import { BuildProgress } from '../../api/build-progress.ts';
-import { packed } from '../../api/upload.ts';
+import { withTimes } from '../../api/packs.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -18,43 +19,69 @@ const TAG_HASH_CHARACTERS = 24;
 const QEMU_ADVICE =
   'To build for another architecture, the engine needs BuildKit and QEMU (on Debian, docker-buildx and qemu-user-static).';
 
+/** Errors of Docker's old builder that syntax of BuildKit causes: flags, here-documents and BUILDPLATFORM. */
+const needsBuildKit = /requires BuildKit|unknown flag: |unknown instruction|failed to parse platform/i;
+const INSTALL_BUILDX =
+  'Install the plugin docker-buildx. Docker before version 23 needs DOCKER_BUILDKIT=1 instead.';
+
+interface ImageFacts {
+  readonly Id: string;
+  readonly Architecture: string;
+  readonly Config: { readonly Entrypoint?: string[] | null; readonly Cmd?: string[] | null };
+}
+
 /**
- * Builds an image in the local engine, unless it is there. Resolves with its name in `repository`, whose tag depends only
- * on the source and the architecture. Rejects with `CliError`, or with `Interrupted` after it has stopped the build.
+ * Builds an image in the local engine, whose cache decides which steps must run again. The tag in `repository` comes from the
+ * image's ID, so a later build cannot change the image of a run. Rejects with `CliError`, or with `Interrupted` after it has
+ * stopped the build.
  */
 export async function buildLocally(
   context: Context,
   source: BuildSource,
   architecture: Architecture,
   repository = BUILD_REPOSITORY,
-): Promise<string> {
-  const image = `${repository}:${source.sha256.slice(0, TAG_HASH_CHARACTERS)}-${architecture}`;
+): Promise<{ image: string; command: string[] }> {
   const engine = await docker(context, ['version', '--format={{.Server.Arch}}']);
   if (!engine.isOk) {
     const message = `Skep needs a Docker engine to build ${source.title}. ${engine.lastLine}`;
     throw new CliError('engine', exitCodes.machine, message);
   }
-  const inspect = () => docker(context, ['image', 'inspect', '--format={{.Architecture}}', image]);
-  if ((await inspect()).isOk) return image;
-
   const isForeign = engine.lastLine !== architecture;
   const mismatch = `The nodes run on ${architecture}, but this Docker engine runs on ${engine.lastLine}. ${QEMU_ADVICE}`;
   const progress = new BuildProgress(context, source, architecture);
   const platform = isForeign ? [`--platform=linux/${architecture}`] : [];
-  const build = await docker(context, ['build', '--force-rm', ...platform, `--tag=${image}`, '-'], {
-    input: packed.get(source.sha256)!,
+  const draft = `${repository}:building-${toHex(context.host.random.bytes(8))}`;
+  const options = [...platform, ...(source.rebuild ? ['--no-cache'] : []), ...dockerOptions(source)];
+  const build = await docker(context, ['build', '--force-rm', ...options, `--tag=${draft}`, '-'], {
+    // Tools such as make and cargo compare these times with those in a cache mount. Without them, they would keep old code.
+    input: await withTimes(source.pack, source.items),
     onLine: (line) => progress.add(line),
   });
-  if (!build.isOk) throw progress.failure(isForeign ? mismatch : undefined);
-  // An old builder ignores --platform if it has the base image, and a Dockerfile can name its own platform.
-  const { lastLine: built } = await inspect();
-  if (built !== architecture) {
-    await docker(context, ['image', 'rm', image]);
-    const reason = isForeign ? mismatch : `The nodes run on ${architecture}. Use a base image for that.`;
-    throw progress.failure(`The result is an image for ${built}. ${reason}`);
+  if (!build.isOk) throw progress.failure(isForeign ? mismatch : adviceAfterFailure(progress));
+  try {
+    const inspected = await docker(context, ['image', 'inspect', '--format={{json .}}', draft]);
+    if (!inspected.isOk) throw progress.failure(`Docker has not kept the image: ${inspected.lastLine}`);
+    const { Id, Architecture: built, Config } = JSON.parse(inspected.stdout) as ImageFacts;
+    // An old builder ignores --platform if it has the base image, and a Dockerfile can name its own platform.
+    if (built !== architecture) {
+      const reason = isForeign ? mismatch : `The nodes run on ${architecture}. Use a base image for that.`;
+      throw progress.failure(`The result is an image for ${built}. ${reason}`);
+    }
+    const image = `${repository}:${Id.replace('sha256:', '').slice(0, TAG_HASH_CHARACTERS)}`;
+    const tagged = await docker(context, ['tag', draft, image]);
+    if (!tagged.isOk) throw progress.failure(tagged.lastLine);
+    progress.finish();
+    return { image, command: [...(Config.Entrypoint ?? []), ...(Config.Cmd ?? [])] };
+  } finally {
+    await docker(context, ['image', 'rm', draft]);
   }
-  progress.finish();
-  return image;
+}
+
+function adviceAfterFailure(progress: BuildProgress): string | undefined {
+  if (!progress.usedOldBuilder) return undefined;
+  return progress.hasLine(needsBuildKit)
+    ? `Docker has used its old builder, but the Dockerfile seems to need BuildKit. ${INSTALL_BUILDX}`
+    : 'Correct its Dockerfile. If that needs BuildKit, as TARGETARCH does, install the plugin docker-buildx.';
 }
 
 /** Pushes a local image under the same name to `registry`. Resolves with its name there. Rejects with `CliError`. */
@@ -72,7 +99,7 @@ export async function pushImage(context: Context, image: string, registry: strin
 
 interface DockerOptions {
   readonly input?: Uint8Array;
-  /** Receives the lines of both outputs. */
+  /** Receives the lines of both outputs. The result then has no `stdout`. */
   readonly onLine?: (line: string) => void;
 }
 
@@ -81,13 +108,17 @@ async function docker(
   args: string[],
   { input, onLine }: DockerOptions = {},
 ) {
-  const child = spawn('docker', args, { env: { ...env, BUILDKIT_PROGRESS: 'plain' }, signal });
+  // An attestation has the time of its build, so an unchanged image would get a new ID.
+  const settings = { BUILDKIT_PROGRESS: 'plain', BUILDX_NO_DEFAULT_ATTESTATIONS: '1' };
+  const child = spawn('docker', args, { env: { ...env, ...settings }, signal });
   child.stdin.on('error', () => undefined).end(input);
   let lastLine = '';
+  let stdout = '';
   for (const output of [child.stdout, child.stderr]) {
     createInterface({ input: output }).on('line', (line) => {
       if (line.trim() !== '') lastLine = printable(line.trim());
-      onLine?.(line);
+      if (onLine) onLine(line);
+      else if (output === child.stdout) stdout += `${line}\n`;
     });
   }
   const [code] = await once(child, 'close').catch((error) => {
@@ -98,5 +129,5 @@ async function docker(
   });
   // Ctrl-C in a terminal also reaches the child, which may end first.
   signal.throwIfAborted();
-  return { isOk: code === 0, lastLine };
+  return { isOk: code === 0, lastLine, stdout };
 }

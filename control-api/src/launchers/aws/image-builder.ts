@@ -10,11 +10,11 @@ export function awsImageBuilder(lambda: LambdaClient, buildFunction: string): Im
   const call = <Answer extends z.ZodType>(request: GroupBuildRequest, answer: Answer) =>
     functions.call(buildFunction, request, answer);
   return {
-    start: async (pack) => (await call({ action: 'start', pack }, GroupBuildAnswer.required())).build,
-    find: async (pack) => (await call({ action: 'find', pack }, GroupBuildAnswer)).build,
-    log: (pack, from) => call({ action: 'log', pack, from }, BuildLogPage),
-    async stop(pack) {
-      await call({ action: 'stop', pack }, GroupBuildAnswer);
+    start: async (build) => (await call({ action: 'start', ...build }, GroupBuildAnswer.required())).build,
+    find: async (id) => (await call({ action: 'find', id }, GroupBuildAnswer)).build,
+    log: (id, from) => call({ action: 'log', id, from }, BuildLogPage),
+    async stop(id) {
+      await call({ action: 'stop', id }, GroupBuildAnswer);
     },
   };
 }

@@ -1,5 +1,5 @@
 /** Container settings for a machine: minimal privileges, and limits on memory, CPU, processes and logs. */
-import { type AgentConfig, EXEC_SCRIPT } from '@skep/contract';
+import { type AgentConfig, EXEC_SCRIPT, programContainer } from '@skep/contract';
 import { DEFAULT_MEMORY_BYTES } from '@skep/host/memory-budget';
 import { networkHelperCommand } from '@skep/linux';
 import type { ContainerCreateOptions, HostConfig, MountSettings } from 'dockerode';
@@ -89,7 +89,7 @@ export async function companionsOf(
   request: LaunchRequest,
   disk: string,
 ): Promise<Companion[]> {
-  const { image, user, shapesInKernel } = request.config;
+  const { image, upgradeImages = [], user, shapesInKernel } = request.config;
   const companions: Companion[] = [];
   if (shapesInKernel) {
     const container = {
@@ -101,21 +101,24 @@ export async function companionsOf(
     };
     companions.push({ name: 'network', container });
   }
-  if (image !== undefined) {
+  if (image === undefined) return companions;
+  const addProgram = async (name: string, Image: string, mounts: HostConfig) => {
     const container = {
-      Image: image,
+      Image,
       ...(user && { User: user }),
       Entrypoint: [`${TOOLS_DIRECTORY}/busybox`, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
-      Cmd: await engine.commandOf(image),
-      HostConfig: {
-        Mounts: sharedMounts(parts, request, disk),
-        // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
-        CapDrop: ['NET_RAW'],
-        ...confinement(parts.limits),
-      },
+      Cmd: await engine.commandOf(Image),
+      Env: [`SKEP_CONTAINER=${name}`],
+      // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
+      HostConfig: { ...mounts, CapDrop: ['NET_RAW'], ...confinement(parts.limits) },
     };
-    companions.push({ name: 'program', container });
-  }
+    companions.push({ name, container });
+  };
+  await addProgram(programContainer(), image, { Mounts: sharedMounts(parts, request, disk) });
+  // As in Compose, a new image also gets the data in each VOLUME of the first one.
+  const VolumesFrom = [`${containerName(request.machine)}-${programContainer()}`];
+  for (const later of upgradeImages)
+    await addProgram(programContainer(upgradeImages, later), later, { VolumesFrom });
   return companions;
 }
 

@@ -171,6 +171,8 @@ export function podOf(
     imagePullPolicy: config.image === parts.image ? imagePullPolicy : groupImagePullPolicy,
     restartPolicy: 'Always',
     command: [BUSYBOX, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
+    // Kubernetes would replace $(NAME) and $$ in these words, unless each dollar sign is doubled.
+    args: config.imageCommand?.map((word) => word.split('$').join('$$')),
     // As on Docker, an image needs the default capabilities to change its user. Raw sockets would bypass faults.
     securityContext: keepsUser
       ? { allowPrivilegeEscalation: false, capabilities: { drop: ['NET_RAW'] } }

@@ -3,6 +3,7 @@
 import {
   type ActionName,
   type Fault,
+  imageOfUpgrade,
   type JoinPlan,
   type NodeSelector,
   resolveNodes,
@@ -113,8 +114,10 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
 const UPGRADE_POLL_MS = 100;
 
 /** A program that fails after its upgrade ends the run, and with it the wait. */
-async function upgrade({ nodes, ...change }: UpgradePlan, run: ActionContext): Promise<void> {
+async function upgrade(plan: UpgradePlan, run: ActionContext): Promise<void> {
   const { monitor, subject } = run;
+  const { nodes, command, env } = plan;
+  const change = { command, env, image: imageOfUpgrade(plan, run.plan.builds) };
   const programOf = (slot: string) => monitor.view.nodes.find((node) => node.slot === slot)?.program;
   await monitor.poll();
   const slots = resolveNodes(nodes, swarmOf(monitor), run.draw, run.label);

@@ -4,9 +4,9 @@
  * - `login` saves the password, which `pull` needs.
  * - `pull` unpacks an image from ECR, unless it is Skep's image, whose files this instance already has.
  * - `image inspect` prints an image's command.
- * - `run` starts the image's program directly, with its user and environment and only the added
- *   capabilities. For Skep's image, mounts become symbolic links. Another image gets its own root folder and
- *   process namespace, with real mounts.
+ * - `run` starts the image's program directly, with its user, its environment and its cgroup. Skep's image gets only
+ *   the added capabilities, and its mounts become symbolic links. Another image gets its own root folder and process
+ *   namespace, with real mounts. As root, it has the guest's capabilities except NET_ADMIN and those that were dropped.
  * - `rm --force` kills the program.
  *
  * Skep's containers are not isolated, and no container has limits or its own host name. Tests with a real engine cover that.
@@ -24,6 +24,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { joinCgroup } from './cgroups.ts';
 import { applyLayer } from './layers.ts';
 
 interface ImageConfig {
@@ -117,6 +118,7 @@ async function run(args: string[]): Promise<void> {
       ...logging,
       ...confinement,
       name: one,
+      'cgroup-parent': one,
       env: many,
       'env-file': one,
       mount: many,
@@ -132,14 +134,17 @@ async function run(args: string[]): Promise<void> {
   else bindInto(image.root, mounts);
   const command = args.slice(at + 1);
   const given = values['env-file'] === undefined ? [] : readFileSync(values['env-file'], 'utf8').split('\n');
+  const { uid, gid, home } = userOf(values.user ?? image.User, image.root);
   const environment = [
     DEFAULT_PATH,
+    `HOME=${home}`,
     ...(image.Env ?? []),
     ...given.filter(Boolean),
     ...(values.env ?? []),
     ...emulated(),
   ];
-  const [uid = '0', gid = '0'] = (values.user ?? image.User).split(':');
+  const dropped = ['NET_ADMIN', ...(values['cap-drop'] ?? [])].map((name) => `-${name.toLowerCase()}`);
+  if (values['cgroup-parent'] !== undefined) joinCgroup(values['cgroup-parent']);
   const capabilities = ['-all', ...(values['cap-add'] ?? []).map((name) => `+${name.toLowerCase()}`)];
   const workdir = values.workdir ?? (image.WorkingDir || '/');
   // unshare needs root's capabilities to enter the image. It loses them when it changes the user.
@@ -147,6 +152,7 @@ async function run(args: string[]): Promise<void> {
     image.root === undefined
       ? ['--reuid', uid, '--regid', gid, '--inh-caps=-all', `--bounding-set=${capabilities}`, '--']
       : [
+          `--bounding-set=${dropped}`,
           '--',
           '/usr/bin/unshare',
           '--pid',
@@ -184,13 +190,27 @@ async function run(args: string[]): Promise<void> {
   });
 }
 
-/**
- * Extra variables: the emulator's endpoint, Docker's default HOME for an unnamed user, and a flag that lets
- * tini work when it is not PID 1.
- */
+/** Finds a user as Docker does: `name`, `uid`, or either with a group after a colon. */
+function userOf(text: string, root = '/') {
+  const [user, group] = (text || '0').split(':');
+  const entryIn = (file: string, wanted: string | undefined) => {
+    const path = join(root, 'etc', file);
+    const entries = existsSync(path)
+      ? readFileSync(path, 'utf8')
+          .split('\n')
+          .map((line) => line.split(':'))
+      : [];
+    return entries.find(([name, , id]) => wanted !== undefined && (name === wanted || id === wanted)) ?? [];
+  };
+  const [, , uid = user!, ownGid = '0', , home = '/'] = entryIn('passwd', user);
+  const [, , gid = group ?? ownGid] = entryIn('group', group);
+  return { uid, gid, home };
+}
+
+/** Extra variables: the emulator's endpoint, and a flag that lets tini work when it is not PID 1. */
 function emulated(): string[] {
   const endpoint = ['AWS_ENDPOINT_URL', 'AWS_REGION'].map((name) => `${name}=${process.env[name]}`);
-  return [...endpoint, 'HOME=/', 'TINI_SUBREAPER=1'];
+  return [...endpoint, 'TINI_SUBREAPER=1'];
 }
 
 function variable(text: string): [string, string] {

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * Fake systemctl. Runs services from their unit files and sends their output to the console. Supports
- * `Restart=always`, `SuccessAction=` and `FailureAction=`. Ignores timers, `daemon-reload`, `enable` and
+ * `Restart=always`, `SuccessAction=` and `FailureAction=`. A slice becomes a cgroup. Ignores timers, `daemon-reload`, `enable` and
  * `mask`.
  * https://www.freedesktop.org/software/systemd/man/latest/systemd.service.html
  */
@@ -9,6 +9,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, openSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createCgroup } from './cgroups.ts';
 
 interface Unit {
   readonly ExecStart: string;
@@ -33,6 +34,7 @@ else if (!['daemon-reload', 'enable', 'mask'].includes(verb ?? '')) {
 }
 
 function start(name: string): void {
+  if (name.endsWith('.slice')) createCgroup(name);
   if (!name.endsWith('.service') || !existsSync(fileOf(name))) return;
   const output = openSync(CONSOLE, 'a');
   spawn(process.execPath, [import.meta.filename, SUPERVISE, name], {
