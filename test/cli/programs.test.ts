@@ -187,7 +187,7 @@ it('ends a run as soon as a script fails on one node', async () => {
     { count: 2, command: 'sleep 600' },
     { timeline, for: '9m', limit: '10m' },
   );
-  expect(said).toMatch(/✗ script .*failed on 1 of 2 nodes\. app-2/);
+  expect(said).toMatch(/✗ script .*failed on (at least )?1 of 2 nodes\. app-2/);
 });
 
 it('mixes programs with BitTorrent peers, and pauses a program for longer than the grace period', async () => {

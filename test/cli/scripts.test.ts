@@ -28,7 +28,7 @@ timeline:
 it('fails a run whose script fails on one node, and stores the script in the bundle', async () => {
   const { code, stdout, stderr } = await run('process');
   expect(stderr).toContain('runs code on every node: fine.sh, role.sh');
-  expect(stdout).toMatch(/role.sh .* failed on 1 of 2 nodes. peer-1: .* role peer/);
+  expect(stdout).toMatch(/role.sh .* failed on (at least )?1 of 2 nodes. peer-1: .* role peer/);
   expect(stdout).toMatch(/fine.sh .* passed on 2 of 2 nodes/);
   expect(code).toBe(1);
   const [stored] = globSync(at('process/**/scenario.yaml'));

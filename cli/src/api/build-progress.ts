@@ -9,16 +9,18 @@ import type { BuildSource } from './build-folder.ts';
 
 const KEPT_LINES = 25;
 const MAX_STEP_CHARACTERS = 110;
+const REMINDER_MS = 30_000;
 /** The line that begins a step: `Step 2/5 : RUN make` from the old builder, or `#6 [build 2/5] RUN make` from BuildKit. */
 const stepPattern = /^(?:Step (\d+\/\d+) :|#\d+ \[([^\]]*\d+\/\d+)\]) (.*)/;
 
-/** Prints each step of the Dockerfile when it begins. The other lines appear only if the build fails. */
+/** Prints each step of the Dockerfile when it begins. Other lines appear only if a step is slow or fails. */
 export class BuildProgress {
   /** Whether the log comes from the builder that Docker uses without BuildKit. */
   usedOldBuilder = false;
   readonly #context: Context;
   readonly #title: string;
   readonly #startedAtMs: number;
+  #stepBeganAtMs: number;
   readonly #lastLines: string[] = [];
   /** BuildKit repeats the line of a step whenever it turns back to that step's output. */
   readonly #shownSteps = new Set<string>();
@@ -27,6 +29,7 @@ export class BuildProgress {
     this.#context = context;
     this.#title = title;
     this.#startedAtMs = context.host.clock.now();
+    this.#stepBeganAtMs = this.#startedAtMs;
     context.output.note(`Building ${title} for ${architecture}.`);
   }
 
@@ -39,7 +42,24 @@ export class BuildProgress {
     const [step, oldNumber, number = oldNumber, instruction] = stepPattern.exec(line) ?? [];
     if (step === undefined || this.#shownSteps.has(step)) return;
     this.#shownSteps.add(step);
-    const text = `${number}  ${instruction!.replace(/\s+/g, ' ')}`;
+    this.#stepBeganAtMs = this.#context.host.clock.now();
+    this.#note(`${number}  ${instruction!.replace(/\s+/g, ' ')}`);
+  }
+
+  /** Waits for the build. Meanwhile it shows the latest line of a slow step, which may be stuck. */
+  async during<Result>(build: Promise<Result>): Promise<Result> {
+    const { clock } = this.#context.host;
+    const remind = () => {
+      const elapsedMs = clock.now() - this.#stepBeganAtMs;
+      if (elapsedMs >= REMINDER_MS)
+        this.#note(`  after ${formatDuration(elapsedMs)}: ${this.#lastLines.at(-1) ?? 'no output yet'}`);
+      timer = clock.setTimer(REMINDER_MS, remind);
+    };
+    let timer = clock.setTimer(REMINDER_MS, remind);
+    return build.finally(() => timer.cancel());
+  }
+
+  #note(text: string): void {
     const shortened = text.length > MAX_STEP_CHARACTERS ? `${text.slice(0, MAX_STEP_CHARACTERS)}…` : text;
     this.#context.output.note(`  ${shortened}`);
   }

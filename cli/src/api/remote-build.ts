@@ -44,15 +44,14 @@ export async function buildRemotely(
 
   const params = { build: started.id };
   const progress = new BuildProgress(context, source, architecture);
-  const build = await follow(context, api, { id: started.id, title: source.title }, progress).catch(
-    async (error) => {
-      if (signal.aborted)
-        await api.stopBuild({ params, timeoutMs: CALL_MS }).catch(() => {
-          context.output.note('The build could not be stopped. It ends at its time limit.');
-        });
-      throw error;
-    },
-  );
+  const following = follow(context, api, { id: started.id, title: source.title }, progress);
+  const build = await progress.during(following).catch(async (error) => {
+    if (signal.aborted)
+      await api.stopBuild({ params, timeoutMs: CALL_MS }).catch(() => {
+        context.output.note('The build could not be stopped. It ends at its time limit.');
+      });
+    throw error;
+  });
   if (build.image === undefined) throw progress.failure(`On AWS, ${build.message}.`);
   progress.finish();
   return { image: build.image };

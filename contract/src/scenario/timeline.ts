@@ -100,8 +100,8 @@ export const Actions = z.strictObject({
     'A test script or a shell command to run on the nodes. The run fails as soon as it fails on one of them.',
   ),
   upgrade: UpgradePlan.optional().describe(
-    'Gives programs another command or other variables. Stops and starts them one at a time, and waits until ' +
-      'each is ready.',
+    'Gives programs another image, another command or other variables. Stops and starts them one at a time, and ' +
+      'waits until each is ready.',
   ),
 });
 export const actionNames = Actions.keyof().options;

@@ -33,7 +33,7 @@ export async function missingSign(target: ProbeTarget): Promise<string | undefin
   const { tcp, http, command } = target.command.ready ?? {};
   const endpoint = target.command.scrape;
   if (tcp !== undefined && !(await accepts(target, tcp)))
-    return `nothing listens at ${host}:${tcp}. Make it listen at $SKEP_ADDRESS`;
+    return `nothing listens at ${host}:${tcp}. It may be slow, or it does not listen at $SKEP_ADDRESS`;
   const answer = http === undefined ? undefined : await get(target, http);
   if (answer !== undefined && answer.body === undefined)
     return `${host}${http} ${answer.problem}, and Skep waits for 2xx`;

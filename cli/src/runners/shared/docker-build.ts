@@ -52,11 +52,12 @@ export async function buildLocally(
   const platform = isForeign ? [`--platform=linux/${architecture}`] : [];
   const draft = `${repository}:building-${toHex(context.host.random.bytes(8))}`;
   const options = [...platform, ...(source.rebuild ? ['--no-cache'] : []), ...dockerOptions(source)];
-  const build = await docker(context, ['build', '--force-rm', ...options, `--tag=${draft}`, '-'], {
+  const building = docker(context, ['build', '--force-rm', ...options, `--tag=${draft}`, '-'], {
     // Tools such as make and cargo compare these times with those in a cache mount. Without them, they would keep old code.
     input: await withTimes(source.pack, source.items),
     onLine: (line) => progress.add(line),
   });
+  const build = await progress.during(building);
   if (!build.isOk) throw progress.failure(isForeign ? mismatch : adviceAfterFailure(progress));
   try {
     const inspected = await docker(context, ['image', 'inspect', '--format={{json .}}', draft]);

@@ -24,3 +24,9 @@ it.each([
   expect(outcome.detail).toContain(detail);
   expect(verdictOf([{ expectation: 'downloads', outcome: 'passed', detail: '' }, outcome])).toBe(verdict);
 });
+
+it('does not count the nodes that have not answered as passes', () => {
+  expect(scriptOutcome('a.sh', [resultOf('failed', 0)], 3).detail).toContain(
+    'failed on at least 1 of 3 nodes',
+  );
+});

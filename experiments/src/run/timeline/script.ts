@@ -53,10 +53,12 @@ export function scriptOutcome(
   const same = results.filter((result) => combinedOutcome([result]) === outcome);
   const verb = outcome === 'inconclusive' ? 'has no result' : outcome;
   const example = outcome === 'passed' || same[0] === undefined ? '' : `. ${explain(same[0])}`;
+  // The first failure ends the run, so other nodes may not have answered yet.
+  const count = outcome === 'failed' && results.length < nodes ? `at least ${same.length}` : same.length;
   return {
     expectation: 'script',
     outcome: outcome === 'inconclusive' ? 'not-judged' : outcome,
-    detail: `${title} ${verb} on ${same.length} of ${nodes} nodes${example}`,
+    detail: `${title} ${verb} on ${count} of ${nodes} nodes${example}`,
   };
 }
 
