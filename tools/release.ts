@@ -53,12 +53,12 @@ const parts: Record<string, (version: string) => void> = {
   'image-arm64': (version) => buildImage(version, 'arm64'),
 };
 
-/** An architecture other than this computer's needs QEMU. */
+/** An architecture other than this computer's needs QEMU and BuildKit. */
 function buildImage(version: string, architecture: string): void {
   const image = `skep:${version}-${architecture}`;
   const revision = execFileSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();
   const values = [`VERSION=${version}`, `REVISION=${revision}`, 'BASE_IMAGE'].map((x) => `--build-arg=${x}`);
-  run('docker', 'build', `--platform=linux/${architecture}`, '--network=host', ...values, '-t', image, '.');
+  run('docker', 'build', `--platform=linux/${architecture}`, ...values, '-t', image, '.');
   run('docker', 'save', '--output', join(OUTPUT, `skep-image-${version}-${architecture}.tar`), image);
 }
 

@@ -257,6 +257,11 @@ export interface HttpInit {
   readonly body?: string | Uint8Array;
   /** Timeout for the whole request, including the response body. Use Infinity for streams. @default 30000 */
   readonly timeoutMs?: number;
+  /**
+   * On a real Host, receives the bytes of both bodies that have been sent and read so far. `timeoutMs` then limits only the time
+   * without progress, so a large transfer can take as long as it needs.
+   */
+  readonly onProgress?: ((bytes: { readonly sent: number; readonly received: number }) => void) | undefined;
   readonly signal?: AbortSignal;
   /** On a real Host, sends the request to this Unix domain socket instead of the URL's address. */
   readonly socketFile?: string;

@@ -26,7 +26,8 @@ export interface ContainerHostProps {
 
 export const DEFAULT_ARCHITECTURE: Architecture = 'arm64';
 
-const defaultInstanceTypes: Record<Architecture, string> = { arm64: 't4g.small', x86_64: 't3.small' };
+export const DEFAULT_VOLUME_GIB = 30;
+export const defaultInstanceTypes: Record<Architecture, string> = { arm64: 't4g.small', x86_64: 't3.small' };
 const amiParameters: Record<Architecture, string> = {
   arm64: '/aws/service/ecs/optimized-ami/amazon-linux-2023/arm64/recommended/image_id',
   x86_64: '/aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id',
@@ -85,7 +86,10 @@ export interface VolumeProps {
   readonly volumeThroughput?: number | undefined;
 }
 
-export function rootVolume({ volumeGiB = 30, volumeThroughput }: VolumeProps = {}): ec2.BlockDevice {
+export function rootVolume({
+  volumeGiB = DEFAULT_VOLUME_GIB,
+  volumeThroughput,
+}: VolumeProps = {}): ec2.BlockDevice {
   return {
     deviceName: ROOT_DEVICE,
     volume: ec2.BlockDeviceVolume.ebs(volumeGiB, {

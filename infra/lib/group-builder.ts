@@ -57,6 +57,7 @@ export class GroupBuilder extends Construct {
       queuedTimeout: timeLimit,
       environmentVariables: {
         SKEP_PACKS: { value: bucket.s3UrlForObject(PACKS_FOLDER) },
+        SKEP_MIRROR: { value: 'public.ecr.aws/docker/library' },
         SKEP_REPOSITORY: { value: repository.repositoryUri },
       },
     });

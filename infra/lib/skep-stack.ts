@@ -1,6 +1,9 @@
+import { ClusterSpec } from '@skep/contract';
+import { monthlyPrice } from '@skep/contract/aws/prices';
 import { Annotations, Stack, type StackProps } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
 import { Cluster, type ClusterProps } from './cluster.ts';
+import { DEFAULT_ARCHITECTURE, DEFAULT_VOLUME_GIB, defaultInstanceTypes } from './container-host.ts';
 import { Network, type NetworkAttributes } from './network.ts';
 
 /** Properties of a `SkepStack`. */
@@ -35,8 +38,27 @@ export class SkepStack extends Stack {
     if (props.expiresAt === undefined) {
       Annotations.of(this).addWarningV2(
         'skep:noExpiry',
-        'This deployment never expires. Set a time a few hours ahead with -c expiresAt=YYYY-MM-DDThh:mm:ssZ.',
+        `This deployment never expires. ${this.#describeCost(props)} To end it, run \`npx cdk destroy -c stack=${this.stackName}\`. ` +
+          'Or set a time a few hours ahead with -c expiresAt=YYYY-MM-DDThh:mm:ssZ.',
       );
     }
+  }
+
+  #describeCost({ cluster = {}, architecture = DEFAULT_ARCHITECTURE, ...props }: SkepStackProps): string {
+    const spec = cluster && ClusterSpec.safeParse({ ...cluster, name: 'any' }).data;
+    const count = spec ? spec.bootstrap + spec.index + spec.peers : 0;
+    const node = {
+      type: this.cluster.fleet.instanceType.toString(),
+      volumeGiB: props.volumeGiB ?? DEFAULT_VOLUME_GIB,
+    };
+    const controlType = props.controlInstanceType?.toString() ?? defaultInstanceTypes[architecture];
+    const price = monthlyPrice([
+      { type: controlType, volumeGiB: DEFAULT_VOLUME_GIB },
+      ...Array(count).fill(node),
+    ]);
+    const subject = count === 0 ? 'Its instance costs' : `Its ${count + 1} instances cost`;
+    return price === undefined
+      ? `${subject} money every hour.`
+      : `${subject} about $${Math.round(price)} a month, at the on-demand prices of us-east-1.`;
   }
 }

@@ -31,7 +31,10 @@ export async function createOutputsStack(
   outputs: Partial<Record<keyof StackOutputs | 'LogGroup', Value>>,
 ): Promise<string> {
   const cloudFormation = new CloudFormationClient(clientOf(emulator));
-  const none: Record<keyof Omit<StackOutputs, 'ClusterName' | 'Url' | 'LoadBalancerDnsName'>, Value> = {
+  const none: Record<
+    keyof Omit<StackOutputs, 'ClusterName' | 'Image' | 'Url' | 'LoadBalancerDnsName'>,
+    Value
+  > = {
     DeployFunction: 'none',
     TeardownFunction: 'none',
     BuildFunction: 'none',

@@ -1,11 +1,16 @@
 /** Groups with `build` on Docker. `npm run test:buildkit` runs these tests on a current Docker too. */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { readBuildSpec } from '@skep/infra/build-project';
 import { runCli, startCli } from 'skep/testing';
 import { beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { Registry } from '../aws/machine/registry.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { runGossipsub, runRedis, runRollingUpgrade } from '../cli/portable-examples.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
@@ -131,18 +136,49 @@ it('builds with the syntax of BuildKit, or names the missing tool', async () => 
   }
 }, 300_000);
 
+/** Starts a registry that has the base image as `name`. Like ECR Public, it limits pulls: it refuses those of the first seconds. */
+async function limitedMirror(name: string): Promise<string> {
+  const registry = await Registry.start();
+  onTestFinished(() => registry.stop());
+  const pushed = `127.0.0.1:${registry.port}/library/${name}`;
+  docker('tag', BASE_IMAGE, pushed);
+  docker('push', pushed);
+  let firstMs: number | undefined;
+  const server = createServer((incoming, outgoing) => {
+    firstMs ??= performance.now();
+    const { method, url: path, headers } = incoming;
+    if (performance.now() - firstMs < 3_000) outgoing.writeHead(429).end();
+    else
+      request({ host: '127.0.0.1', port: registry.port, method, path, headers }, (answer) =>
+        answer.pipe(outgoing.writeHead(answer.statusCode!, answer.headers)),
+      ).end();
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  return `127.0.0.1:${(server.address() as AddressInfo).port}/library`;
+}
+
 it('builds with the buildspec of CodeBuild', async () => {
-  writeDockerfile('1', [...(hasBuildKit ? buildKitSteps() : []), 'ARG WORDS', 'ENV WORDS=$WORDS']);
+  // Only BuildKit can use a mirror. No engine has this base image, so it must come from there.
+  const mirror = hasBuildKit ? await limitedMirror('only-in-the-mirror:1') : undefined;
+  const steps = [...(hasBuildKit ? buildKitSteps() : []), 'ARG WORDS', 'ENV WORDS=$WORDS'];
+  writeDockerfile('1', steps, mirror ? 'only-in-the-mirror:1' : BASE_IMAGE);
   writeFileSync(at('value'), '1');
   execFileSync('sh', ['-c', 'mv Dockerfile other && tar czf context.tgz other value'], { cwd: folder });
   const words = `two "words" $HOME`;
   const options = ['--file=other', `--build-arg=WORDS=${words}`, '-'];
-  const variables = { SKEP_REPOSITORY: 'skep-test-group', SKEP_IMAGE_TAG: `${process.pid}` };
+  const variables = {
+    SKEP_MIRROR: mirror ?? '',
+    SKEP_REPOSITORY: 'skep-test-group',
+    SKEP_IMAGE_TAG: `${process.pid}`,
+  };
   const env = { ...process.env, ...variables, SKEP_BUILD_OPTIONS: btoa(options.join('\0')) };
   const { phases } = readBuildSpec('group-buildspec.yml') as { phases: { build: { commands: string[] } } };
+  let log = '';
   // The tests in test/aws also download the pack, and push the image.
   for (const command of phases.build.commands.filter((each) => !each.startsWith('docker push')))
-    execFileSync('sh', ['-ec', command], { cwd: folder, env, stdio: 'pipe' });
+    log += (await promisify(execFile)('sh', ['-c', command], { cwd: folder, env })).stdout;
+  expect(log.includes('A registry has limited the build')).toBe(hasBuildKit);
   expect(docker('run', '--rm', `skep-test-group:${process.pid}`, 'printenv', 'WORDS')).toBe(`${words}\n`);
 }, 300_000);
 

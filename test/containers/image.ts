@@ -4,8 +4,7 @@
  * from the real Dockerfile whenever its sources change.
  *
  * Run this file as a script to build the image and print its name. The argument `clients` adds the other
- * BitTorrent clients, and `arm64` builds for that architecture. `public` builds on the real `node:24-slim`, for
- * `npm run aws:local`.
+ * BitTorrent clients. `public` builds on the real `node:24-slim`, for `npm run aws:local`.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomInt } from 'node:crypto';
@@ -66,7 +65,7 @@ const workspaces = [
   'server',
 ];
 
-const flavors = ['plain', 'clients', 'arm64', 'public'] as const;
+const flavors = ['plain', 'clients', 'public'] as const;
 type Flavor = (typeof flavors)[number];
 
 /** Returns an unused /22 and its last /26. The choice is random, so that concurrent tests rarely collide. */
@@ -154,10 +153,8 @@ function runLocked(program: string, argument: string): void {
   });
 }
 
-/** Returns the name of a flavor's base image, building it if needed. */
-function baseImage(flavor: Flavor): string {
-  if (flavor === 'public') return PUBLIC_BASE_IMAGE;
-  const isArm = flavor === 'arm64';
+/** Returns the name of the base image, building it if needed. Docker 20.10 cannot use the one for arm64. */
+export function baseImage(isArm = false): string {
   const base = isArm ? `${BASE_IMAGE}-arm64` : BASE_IMAGE;
   if (!imageExists(base)) buildBase(base, isArm);
   return base;
@@ -167,7 +164,7 @@ function build(flavor: Flavor): string {
   const image = imageName(flavor);
   if (imageExists(image)) return image;
   const buildArguments = {
-    BASE_IMAGE: baseImage(flavor),
+    BASE_IMAGE: flavor === 'public' ? PUBLIC_BASE_IMAGE : baseImage(),
     VERSION: 'test',
     REVISION: 'test',
     CLIENTS: flavor === 'clients' ? '1' : '',
@@ -186,8 +183,7 @@ function build(flavor: Flavor): string {
 
 /**
  * Builds a minimal Debian with Node and npm. Copies this computer's CA certificates so that npm can reach its
- * registry. For arm64, only the programs have that architecture, and the image's metadata does not. Docker 20.10
- * cannot finish a build with `--platform`.
+ * registry.
  */
 function buildBase(name: string, isArm: boolean): void {
   const directory = mkdtempSync(join(tmpdir(), 'skep-test-base-'));
@@ -212,8 +208,10 @@ function buildBase(name: string, isArm: boolean): void {
       'sh',
       [
         '-c',
-        'tar --create --one-file-system --directory "$0" . | docker import --change "CMD node" - "$1"',
+        'tar --create --one-file-system --directory "$0" . | docker import --change "CMD node" "$@"',
         directory,
+        ...(isArm ? ['--platform=linux/arm64'] : []),
+        '-',
         name,
       ],
       { stdio: ['ignore', 'ignore', 'inherit'] },

@@ -23,11 +23,13 @@ import { AwsAccount } from 'skep/runners/aws/account';
 import { parseContext } from 'skep/runners/aws/app-context';
 import { runCdk } from 'skep/runners/aws/cdk';
 import { deploymentDefaults } from 'skep/runners/aws/cost/deployment-size';
+import { nativeArchitecture, smallestTypes } from 'skep/runners/aws/deploy-options';
 import { isOnFreePlan } from 'skep/runners/aws/free-plan';
 import { findLeftovers } from 'skep/runners/aws/leftovers';
 import { requireSessionManager } from 'skep/runners/aws/session-manager';
 import { STACK_ID } from 'skep/runners/aws/stack-change';
 import type { StackOutputs } from 'skep/runners/aws/stack-outputs';
+import type { AppContext } from 'skep/runners/interface/flags';
 import { type Running, startCli } from 'skep/testing';
 import { writeProgram } from './program.ts';
 import { Report } from './report.ts';
@@ -40,6 +42,7 @@ const USAGE = `Usage: npm run aws:acceptance -- [options]
   --context KEY=VALUE               option for skep aws deploy; repeatable
   --instance-type TYPE              default: c7g.medium, or c7a.medium for x86_64; both have one vCPU.
                                     On AWS's Free plan: t4g.small, or t3.small for x86_64
+  --local-build                     build all images with your Docker engine, for an account without CodeBuild
   --base-image IMAGE                image with Node 24 for the program that it builds (default: from ECR Public)
   --report FILE                     default: aws-acceptance.md
   --pause                           wait for Enter before destroying the stack
@@ -69,6 +72,7 @@ const { values: flags } = parseArgs({
     'instance-type': { type: 'string' },
     'base-image': { type: 'string', default: 'public.ecr.aws/docker/library/node:24-slim' },
     report: { type: 'string', default: 'aws-acceptance.md' },
+    'local-build': { type: 'boolean' },
     pause: { type: 'boolean' },
     yes: { type: 'boolean' },
     help: { type: 'boolean' },
@@ -80,6 +84,9 @@ if (flags.help) {
 }
 
 const { region, profile, stack } = flags;
+const isLocalBuild = flags['local-build'] === true;
+if (isLocalBuild && !flags.context.some((each) => each.startsWith('architecture=')))
+  flags.context.push(`architecture=${nativeArchitecture}`);
 const option = (name: string, value: string | undefined) => (value === undefined ? [] : [`--${name}`, value]);
 const inAccount = [...option('region', region), ...option('profile', profile)];
 const type = flags['instance-type'] ?? (await defaultInstanceType());
@@ -120,7 +127,7 @@ async function defaultInstanceType(): Promise<string> {
   });
   if (isFree) return deploymentDefaults.instanceTypes[architecture];
   // Four instances with one vCPU each fit the 5 vCPUs of a new account.
-  return architecture === 'x86_64' ? 'c7a.medium' : 'c7g.medium';
+  return smallestTypes[architecture];
 }
 
 /** Runs a step, and returns whether it passed. */
@@ -244,15 +251,23 @@ async function exercise(
   await step('Run a study', () =>
     skep(['run', scenario, '--runner', 'aws', ...inStack, '--repeats', '2', '--fresh']),
   );
-  // A stack with a prebuilt image has no CodeBuild.
-  if (outputs.SourceHash === undefined)
-    return report.log('The stack cannot build, so the program is left out.');
   await step('Build and run a program with a topology', () =>
     skep(['run', writeProgram(join(state, 'program'), flags['base-image']), '--runner', 'aws', ...inStack]),
   );
 }
 
-const deploy = () => skep(['aws', 'deploy', spec, ...inStack, '--ttl', TTL, '--yes', ...context]);
+const deploy = () =>
+  skep([
+    'aws',
+    'deploy',
+    spec,
+    ...inStack,
+    '--ttl',
+    TTL,
+    '--yes',
+    ...context,
+    ...(isLocalBuild ? ['--local-build'] : []),
+  ]);
 
 /** Calls the reap function instead of waiting for its schedule. Returns the stack's remaining instances. */
 async function reap(): Promise<string> {
@@ -281,7 +296,9 @@ async function extendAndExpire(): Promise<boolean> {
   await step('Let it expire', async () => {
     // `skep aws deploy` allows no less than ten minutes. The CDK only needs time to finish one more update.
     const expiresAt = new Date(Date.now() + 2 * (Date.now() - startedMs));
-    const given = flags.context.reduce((all, each) => parseContext(each, all), {});
+    const asked = flags.context.reduce((all, each) => parseContext(each, all), {} as AppContext);
+    const { baseImage: _, ...withoutBase } = asked;
+    const given = isLocalBuild ? { ...withoutBase, image: (await account().outputs(stack)).Image! } : asked;
     const { exitCode, stderr } = await runCdk(['deploy', STACK_ID, '--require-approval', 'never'], {
       context: { ...given, stack, spec, controlInstanceType: type, expiresAt: expiresAt.toISOString() },
       region: await account().region(),

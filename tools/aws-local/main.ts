@@ -5,14 +5,18 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type EmulatedUser, emulatedUser } from './account/emulated-user.ts';
+import { type Limits, newAccount } from './account/front/limits.ts';
 import { bypassProxy, forgetRealAccounts, prepareShell } from './environment.ts';
 import { endProcesses, SESSION_VARIABLE } from './processes.ts';
 import { buildImage, checkRequirements, findOrInstallAwsCli, installEmulator } from './requirements.ts';
 
-const USAGE = `Usage: npm run aws:local [-- COMMAND [ARGUMENT...]]
+const USAGE = `Usage: npm run aws:local [-- [--new-account] [--free-plan] [COMMAND [ARGUMENT...]]]
 
 Starts an emulated AWS account, and opens a shell in which npx cdk, aws and npx skep reach it.
 With a command, it runs that instead, and exits with the command's status.
+
+  --new-account   no CodeBuild, no EC2 Fleet, no Spot, 5 vCPUs and a slow tunnel
+  --free-plan     the account is on AWS's Free plan
 
 It ignores your AWS credentials and profiles. At the end, it removes the account and its containers,
 and ends all programs that were started in it.
@@ -34,7 +38,14 @@ For a tour, paste these steps one at a time. They are also in tools/aws-local/to
 /** The reason of an abort is the name of a signal. */
 const interrupt = new AbortController();
 
-async function main(command: readonly string[]): Promise<number> {
+const limitsByOption: Record<string, Partial<Limits>> = {
+  '--new-account': newAccount,
+  '--free-plan': { isOnFreePlan: true },
+};
+
+async function main(args: readonly string[]): Promise<number> {
+  const optionCount = [...args, ''].findIndex((word) => !Object.hasOwn(limitsByOption, word));
+  const [options, command] = [args.slice(0, optionCount), args.slice(optionCount)];
   if (command[0] === '--help' || command[0] === '-h') {
     console.log(USAGE);
     return 0;
@@ -60,6 +71,9 @@ async function main(command: readonly string[]): Promise<number> {
     console.error('Starting the emulated account.');
     user = await emulatedUser(image);
     interrupt.signal.throwIfAborted();
+    for (const [option, limits] of Object.entries(limitsByOption)) {
+      if (options.includes(option)) Object.assign(user.account.front.instances.limits, limits);
+    }
     bypassProxy(user.account.gateway);
     const environment = prepareShell(user, awsCli);
     environment[SESSION_VARIABLE] = directory;

@@ -20,7 +20,9 @@ export function apiClient(
   signal?: AbortSignal,
   directory?: string,
 ): ApiClient {
-  const fetch: Fetch = async (url, init) => {
+  const fetch: Fetch = async (url, given) => {
+    // A tunnel can be slow, so each call asks for compression, and fails only if it stalls.
+    const init = { onProgress() {}, ...given, headers: { 'accept-encoding': 'gzip', ...given.headers } };
     if (directory !== undefined && readDaemonRecord(directory)?.url !== baseUrl) {
       throw new CliError('unreachable', exitCodes.unreachable, `The control API at ${baseUrl} has stopped.`);
     }

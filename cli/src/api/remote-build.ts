@@ -26,7 +26,7 @@ export async function buildRemotely(
 ): Promise<{ image: string }> {
   const { signal } = context.interrupts;
   const { pack, dockerfile, args, target, rebuild } = source;
-  await sendPack(api, pack, signal);
+  await sendPack(context, api, pack);
   // Ctrl-C does not abort this call. Otherwise the build could start after we have tried to stop it.
   const started = await api.createBuild({
     body: { pack, dockerfile, args, target, rebuild },
@@ -44,6 +44,7 @@ export async function buildRemotely(
 
   const params = { build: started.id };
   const progress = new BuildProgress(context, source, architecture);
+  if (started.state === 'failed') throw progress.failure(`${started.message}.`);
   const following = follow(context, api, { id: started.id, title: source.title }, progress);
   const build = await progress.during(following).catch(async (error) => {
     if (signal.aborted)

@@ -4,6 +4,8 @@ import type { ApiClient, Packs } from '@skep/contract';
 import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
 import type { Host } from '@skep/host';
 import { toBase64, toHex } from '@skep/host/bytes';
+import type { Context } from '../basics/context.ts';
+import { transferNotes } from './transfer-notes.ts';
 
 /** Sends a file to a control API. Resolves with the source for `importTorrent`. */
 export async function uploadFile(host: Host, api: ApiClient, file: string, onPart: (sent: number) => void) {
@@ -21,13 +23,22 @@ export async function uploadFile(host: Host, api: ApiClient, file: string, onPar
 export const packed = new Map<string, Uint8Array<ArrayBuffer>>();
 
 /** Uploads those of the packs from `packFiles` that the control API lacks. */
-export async function sendPacks(api: ApiClient, packs: Packs = {}, signal?: AbortSignal) {
-  for (const { id } of Object.values(packs)) await sendPack(api, id, signal);
+export async function sendPacks(context: Context, api: ApiClient, packs: Packs = {}) {
+  for (const { id } of Object.values(packs)) await sendPack(context, api, id);
 }
 
 /** Uploads one pack of `packed`, unless the control API has it. */
-export async function sendPack(api: ApiClient, id: string, signal?: AbortSignal) {
-  const call = { timeoutMs: 300_000, signal };
+export async function sendPack({ host, output, interrupts }: Context, api: ApiClient, id: string) {
+  // After the last byte, the control API still has to check and store the pack.
+  const call = { timeoutMs: 300_000, signal: interrupts.signal };
   const { isStored } = await api.hasPack({ ...call, params: { pack: id } });
-  if (!isStored) await api.storePack({ ...call, body: packed.get(id)! });
+  if (isStored) return;
+  const body = packed.get(id)!;
+  const onProgress = transferNotes(
+    host.clock,
+    (text) => output.note(text),
+    'Uploading the files',
+    body.length,
+  );
+  await api.storePack({ ...call, body, onProgress });
 }

@@ -14,10 +14,15 @@ type Part<E, K extends 'params' | 'query' | 'body'> = E extends { readonly [P in
     : { readonly [P in K]: Input<S> }
   : unknown;
 
+interface CallOptions {
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+  /** See `HttpInit.onProgress`. */
+  readonly onProgress?: (bytes: { readonly sent: number; readonly received: number }) => void;
+}
+
 /** The arguments of a call: the endpoint's params, query and body, plus a timeout and an abort signal. */
-export type CallInput<E> = Part<E, 'params'> &
-  Part<E, 'query'> &
-  Part<E, 'body'> & { readonly timeoutMs?: number; readonly signal?: AbortSignal };
+export type CallInput<E> = Part<E, 'params'> & Part<E, 'query'> & Part<E, 'body'> & CallOptions;
 
 type Answer<E> = E extends { readonly response: infer R }
   ? R extends z.ZodType
@@ -35,12 +40,10 @@ export type ClientOf<E extends Readonly<Record<string, Endpoint>>> = {
 /** The part of a Host's `Http` that the client needs. */
 export type Fetch = (
   url: string,
-  init: {
+  init: CallOptions & {
     method: string;
     headers: Record<string, string>;
     body?: string | Uint8Array<ArrayBuffer>;
-    timeoutMs?: number;
-    signal?: AbortSignal;
   },
 ) => Promise<Response>;
 
@@ -77,12 +80,10 @@ export function createClient<E extends Readonly<Record<string, Endpoint>>>(
   return Object.fromEntries(methods) as ClientOf<E>;
 }
 
-interface LooseInput {
+interface LooseInput extends CallOptions {
   readonly params?: Record<string, string>;
   readonly query?: Record<string, string | number | undefined>;
   readonly body?: unknown;
-  readonly timeoutMs?: number;
-  readonly signal?: AbortSignal;
 }
 
 async function call(
@@ -102,6 +103,7 @@ async function call(
     ...(input.body === undefined ? {} : { body }),
     ...(input.timeoutMs === undefined ? {} : { timeoutMs: input.timeoutMs }),
     ...(input.signal === undefined ? {} : { signal: input.signal }),
+    ...(input.onProgress && { onProgress: input.onProgress }),
   });
   if (!response.ok) throw await apiErrorOf(response, problem);
   if (endpoint.response === 'none') {

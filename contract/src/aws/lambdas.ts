@@ -380,3 +380,7 @@ export const tableKeys = {
   /** This row blocks the launches of a cluster, or of the whole deployment. The control API deletes such a cluster. */
   closed: (clusterUid?: string) => `closed/${clusterUid ?? 'deployment'}`,
 } as const;
+
+/** Begins the message of a build that the account's quota has refused. That quota can be 0 even if AWS shows another. */
+export const CODEBUILD_REFUSES =
+  'CodeBuild refuses to build in this account. `skep aws deploy --local-build` uses your own Docker engine instead';

@@ -12,7 +12,7 @@ const POLL_MS = 2_000;
 const MAX_WAIT_MS = 3_600_000;
 const PREBUILT_STACK =
   'This deployment uses a prebuilt image, so it has no CodeBuild project for `build`. ' +
-  'Deploy it without the option image, or give the group an `image`.';
+  'Use `skep run --runner aws`, which builds on your computer, or give the group an `image`.';
 const OTHER_RUNNER =
   'Only a control API on AWS builds images. Elsewhere the skep command builds them: ' +
   'use it with --runner instead of --api, or give the group an `image`.';

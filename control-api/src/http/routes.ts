@@ -14,6 +14,7 @@ import {
 import { openApiDocument } from '@skep/contract/openapi/document';
 import type { Clock, Compute, HttpHandler } from '@skep/host';
 import { Hono } from 'hono';
+import { compress } from 'hono/compress';
 import { Allowance } from '../agents/allowance.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import { ProblemError, tooMany } from '../decisions/problem-error.ts';
@@ -75,6 +76,8 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
   const authorise = authoriser(components, options);
   const requests = new Allowance(components.clock, requestAllowance);
   const methods = new Map<string, string[]>();
+  // The logs and the tables of a run are large, and shrink to a fraction.
+  app.use('/v1/runs/*', compress());
 
   for (const [name, endpoint] of Object.entries(endpoints) as [EndpointName, Endpoint][]) {
     const path = endpoint.path.replace(/\{(\w+)\}/g, ':$1');

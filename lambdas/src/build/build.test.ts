@@ -67,7 +67,10 @@ function world(
   const codeBuild = {
     async send(command: unknown) {
       commands.push((command as object).constructor.name);
-      if (command instanceof ListBuildsForProjectCommand) return { ids: builds.map(({ id }) => id!) };
+      if (command instanceof ListBuildsForProjectCommand) {
+        if (command.input.sortOrder && builds.length > 100) throw new Error('Invalid sort order');
+        return { ids: builds.slice(0, 100).map(({ id }) => id!) };
+      }
       if (command instanceof BatchGetBuildsCommand) {
         return {
           builds: builds.filter(({ id }) => command.input.ids!.includes(id!)).map((build) => ({ ...build })),
@@ -180,4 +183,11 @@ describe('ImageBuilds', () => {
       message: expect.stringContaining('left no image in the repository'),
     });
   });
+});
+
+it('still builds and stops builds in a project that has had over 100', async () => {
+  const { images } = world();
+  for (let number = 1; number <= 102; number++) await images.build({ sourceHash: `${number}`, waitMs: 0 });
+  await images.stop('other');
+  expect(await images.find('102')).toMatchObject({ state: 'building' });
 });

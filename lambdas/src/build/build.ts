@@ -8,6 +8,7 @@ import {
   ResourceNotFoundException,
 } from '@aws-sdk/client-cloudwatch-logs';
 import {
+  AccountLimitExceededException,
   BatchGetBuildsCommand,
   type Build,
   type CodeBuildClient,
@@ -16,7 +17,13 @@ import {
   StopBuildCommand,
 } from '@aws-sdk/client-codebuild';
 import { DescribeImagesCommand, type ECRClient, ImageNotFoundException } from '@aws-sdk/client-ecr';
-import { type BuildAnswer, type BuildLogPage, type BuildRequest, buildVariables } from '@skep/contract';
+import {
+  type BuildAnswer,
+  type BuildLogPage,
+  type BuildRequest,
+  buildVariables,
+  CODEBUILD_REFUSES,
+} from '@skep/contract';
 import type { Clock, Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
@@ -67,7 +74,13 @@ export class ImageBuilds {
     const deadlineMs = clock.now() + waitMs;
     const image = rebuild ? undefined : await this.#image(sourceHash);
     if (image !== undefined) return { state: 'built', ...image };
-    let build = await this.#joinOrStart(sourceHash, variables);
+    let build: Build;
+    try {
+      build = await this.#joinOrStart(sourceHash, variables);
+    } catch (error) {
+      if (!(error instanceof AccountLimitExceededException)) throw error;
+      return { state: 'failed', message: `${CODEBUILD_REFUSES} (${error.message})` };
+    }
     while (build.buildStatus === 'IN_PROGRESS' && clock.now() + POLL_MS <= deadlineMs) {
       await sleep(clock, POLL_MS);
       const { builds = [] } = await this.#components.codeBuild.send(
@@ -172,9 +185,8 @@ export class ImageBuilds {
   async #recentBuilds(sourceHash?: string): Promise<Build[]> {
     const { codeBuild } = this.#components;
     const { project } = this.#options;
-    const { ids = [] } = await codeBuild.send(
-      new ListBuildsForProjectCommand({ projectName: project, sortOrder: 'DESCENDING' }),
-    );
+    // The newest come first by default. With `sortOrder`, the call would fail for a project with over 100 builds.
+    const { ids = [] } = await codeBuild.send(new ListBuildsForProjectCommand({ projectName: project }));
     const recentIds = ids.slice(0, MAX_RECENT_BUILDS);
     const { builds = [] } =
       recentIds.length === 0 ? {} : await codeBuild.send(new BatchGetBuildsCommand({ ids: recentIds }));

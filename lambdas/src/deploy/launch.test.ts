@@ -365,3 +365,32 @@ it.each([
   );
   expect(await agreements.read(key)).toBeUndefined();
 });
+
+describe('in an account that denies EC2 Fleet', () => {
+  const denied: RunOutcome = { kind: 'fleet-denied', message: 'UnauthorizedOperation' };
+  const peer = (attempt: number): MachineOrder => {
+    const base = fleetOrder();
+    const machine = { ...base.machine, attempt, token: `${attempt}`.repeat(64) };
+    return { ...base, machine, choices: { instanceTypes: ['c7a.medium', 'm7a.medium'] } };
+  };
+
+  it('asks RunInstances for one pool, and for the next one in each attempt', async () => {
+    const { launch, calls } = world(({ frozen }) =>
+      frozen.withoutFleet ? { kind: 'no-capacity', message: 'full' } : denied,
+    );
+    const { first } = await launch([peer(1)]);
+    expect(first.outcome).toBe('no-capacity');
+    const all = calls[0]!.frozen.pools;
+    for (let attempt = 2; attempt <= all.length; attempt++) await launch([peer(attempt)]);
+    const tried = calls.filter(({ frozen }) => frozen.withoutFleet).map(({ frozen }) => frozen.pools);
+    expect([all.length > 2, tried]).toEqual([true, all.map((pool) => [pool])]);
+  });
+
+  it('does not change the way while an earlier fleet may still launch', async () => {
+    const { launch, calls } = world((_, call) =>
+      call === 1 ? { kind: 'unknown', message: 'timed out' } : denied,
+    );
+    expect((await launch([peer(1)])).first.outcome).toBe('not-launched');
+    expect(calls.filter(({ frozen }) => frozen.withoutFleet)).toEqual([]);
+  });
+});

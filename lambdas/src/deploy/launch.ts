@@ -32,7 +32,7 @@ import {
   MARGIN_MS,
 } from '../launches/agreement.ts';
 import { awsRetry } from '../retry.ts';
-import { type Place, placeOf } from './place.ts';
+import { type Place, placeOf, withoutFleet } from './place.ts';
 
 export interface LaunchComponents {
   readonly clock: Clock;
@@ -106,6 +106,8 @@ interface RunResult {
 export class Launches {
   readonly #components: LaunchComponents;
   readonly #options: LaunchOptions;
+  /** AWS's project accounts deny CreateFleet. Each process of the function learns that from its first call. */
+  #isFleetDenied = false;
 
   constructor(components: LaunchComponents, options: LaunchOptions) {
     this.#components = components;
@@ -115,7 +117,8 @@ export class Launches {
   /** Returns one outcome per machine, in input order. Never rejects: errors become outcomes. */
   async launch(orders: readonly MachineOrder[]): Promise<LaunchOutcome[]> {
     const inFleets = orders.filter(({ config }) => config.listen.host === undefined);
-    const limit = inFleets.length === orders.length ? MAX_CONCURRENT_FLEETS : MAX_CONCURRENT_RUNS;
+    const usesOnlyFleets = inFleets.length === orders.length && !this.#isFleetDenied;
+    const limit = usesOnlyFleets ? MAX_CONCURRENT_FLEETS : MAX_CONCURRENT_RUNS;
     const outcomes = await mapLimit(orders, limit, async (order): Promise<LaunchOutcome> => {
       const { token } = order.machine;
       try {
@@ -178,7 +181,9 @@ export class Launches {
     }
     const render = (imageToRun: string) => renderUserData({ image: imageToRun, config: order.config });
     const hashOf = (text: string) => toHex(compute.hash('sha256', new TextEncoder().encode(text)));
-    const wanted = this.#frozen(order, place, hashOf(render(image)));
+    const avoidsFleet = this.#isFleetDenied && order.config.listen.host === undefined;
+    const chosen = avoidsFleet ? withoutFleet(place, order.machine.attempt) : place;
+    const wanted = this.#frozen(order, chosen, hashOf(render(image)));
 
     const deadlineMs = clock.now() + LAUNCH_TIMEOUT_MS;
     const permission = await this.#permission(order.machine, wanted, clock.wallTime() + LAUNCH_TIMEOUT_MS);
@@ -195,7 +200,12 @@ export class Launches {
       address: order.config.listen.host,
       userData,
     };
-    return this.#settle(order.machine, permission, await this.#run(parameters, deadlineMs));
+    const result = await this.#run(parameters, deadlineMs);
+    const outcome = await this.#settle(order.machine, permission, result);
+    if (result.last.kind !== 'fleet-denied' || avoidsFleet) return outcome;
+    // The row takes other parameters only if no call can still create an instance.
+    this.#isFleetDenied = true;
+    return this.#launch(order);
   }
 
   #frozen(order: MachineOrder, place: Place, userDataSha256: string): FrozenParameters {
@@ -297,12 +307,15 @@ export class Launches {
     const message = `${formatMachineId(machine)} could not be launched: ${last.message}`;
     // Spot has its own quota, so the on-demand attempt may still succeed.
     const hasFallback = permission.frozen.isSpot === true && this.#options.fleet.market === 'spot-first';
-    const kind = last.kind === 'refused' && hasFallback ? 'no-capacity' : last.kind;
+    // Only a new attempt can use another subnet.
+    const isSubnetFull = last.kind === 'no-free-address' && permission.frozen.withoutFleet;
+    const kind = (last.kind === 'refused' && hasFallback) || isSubnetFull ? 'no-capacity' : last.kind;
     const failed: LaunchRow = kind === 'refused' ? { state: 'refused', message } : { state: 'not-made' };
     const isCertain = await this.#recordFailure(machine, permission, result.inDoubt, failed);
     if (!isCertain)
       return { outcome: 'not-launched', message: `${message}; an earlier call may still succeed` };
-    return { outcome: kind === 'throttled' || kind === 'unknown' ? 'not-launched' : kind, message };
+    const mayRetry = kind === 'throttled' || kind === 'unknown' || kind === 'fleet-denied';
+    return { outcome: mayRetry ? 'not-launched' : kind, message };
   }
 
   /** Returns true if there is certainly no instance. Otherwise records until when one may still appear. */

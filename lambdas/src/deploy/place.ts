@@ -2,7 +2,7 @@
 import { type FleetSettings, type MachineOrder, type NodeSubnet, subnetOf } from '@skep/contract';
 import type { FrozenParameters } from '../launches/agreement.ts';
 
-export type Place = Pick<FrozenParameters, 'pools' | 'isSpot'>;
+export type Place = Pick<FrozenParameters, 'pools' | 'isSpot' | 'withoutFleet'>;
 interface NoPlace {
   readonly outcome: 'no-capacity' | 'no-free-address' | 'refused';
   readonly message: string;
@@ -14,6 +14,15 @@ export function placeOf(
 ): Place | NoPlace {
   const { host } = order.config.listen;
   return host === undefined ? fleetPlace(order, fleet) : keptPlace(order, host, subnets);
+}
+
+/**
+ * The place for RunInstances, which takes only one pool. Each attempt gets the next one. One attempt must not try several,
+ * because a client token prevents a second instance only within one zone.
+ * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
+ */
+export function withoutFleet(place: Place, attempt: number): Place {
+  return { ...place, pools: [place.pools[(attempt - 1) % place.pools.length]!], withoutFleet: true };
 }
 
 /** The address determines the subnet, so the result is `no-capacity` if the placement requests another zone. */

@@ -27,14 +27,17 @@ export class Ec2Runs implements InstanceRuns {
   async run(parameters: RunParameters, timeoutMs: number): Promise<RunOutcome> {
     const aborting = new AbortController();
     const timer = this.#clock.setTimer(timeoutMs, () => aborting.abort());
+    const usesFleet = parameters.address === undefined && !parameters.frozen.withoutFleet;
     try {
-      return parameters.address === undefined
+      return usesFleet
         ? await this.#createFleet(parameters, aborting.signal)
         : await this.#runInstance(parameters, aborting.signal);
     } catch (error) {
       if (aborting.signal.aborted)
         return { kind: 'unknown', message: `EC2 did not respond within ${Math.round(timeoutMs)} ms` };
-      return errorOutcome(error);
+      const outcome = errorOutcome(error);
+      const isDenied = usesFleet && (error as Error).name === 'UnauthorizedOperation';
+      return isDenied ? { ...outcome, kind: 'fleet-denied' } : outcome;
     } finally {
       timer.cancel();
     }
@@ -73,6 +76,7 @@ function runInput(deployment: string, parameters: RunParameters): RunInstancesCo
     InstanceType: instanceType as _InstanceType | undefined,
     SubnetId: subnetId,
     PrivateIpAddress: address,
+    ...(frozen.isSpot && { InstanceMarketOptions: { MarketType: 'spot' } }),
     UserData: base64(userData),
     TagSpecifications: tagSpecifications(deployment, parameters),
   };
@@ -118,7 +122,7 @@ function tagSpecifications(deployment: string, parameters: RunParameters) {
   }));
 }
 
-function errorOutcome(error: unknown): RunOutcome {
+function errorOutcome(error: unknown) {
   const { name, message, $metadata } = error as Partial<Error> & { $metadata?: { httpStatusCode?: number } };
   return classifyRunError(name ?? '', message, $metadata?.httpStatusCode);
 }

@@ -23,7 +23,7 @@ export interface RunParameters {
   readonly machine: MachineToken;
   readonly role: string;
   readonly frozen: FrozenParameters;
-  /** The slot's address. Without one, EC2 Fleet launches the instance. */
+  /** The slot's address. Without one, EC2 Fleet launches the instance, unless `frozen` says otherwise. */
   readonly address?: string | undefined;
   readonly userData: string;
 }
@@ -32,6 +32,7 @@ export interface RunParameters {
  * Result of one RunInstances or CreateFleet call.
  * - `terminated`: the token already has an instance, which is terminated.
  * - `no-capacity`, `no-free-address`, `refused`: the call created nothing.
+ * - `fleet-denied`: the same, because a policy forbids CreateFleet.
  * - `mismatch`: the token was used before with other parameters, or EC2 did not repeat its result.
  * - `throttled`: the call created nothing and can be retried.
  * - `unknown`: the call may have created an instance.
@@ -44,6 +45,7 @@ export type RunOutcome =
         | 'no-capacity'
         | 'no-free-address'
         | 'refused'
+        | 'fleet-denied'
         | 'mismatch'
         | 'throttled'
         | 'unknown';

@@ -23,8 +23,10 @@ export const FrozenParameters = z.object({
   image: z.string(),
   /** The places for the instance, best first. A machine with a given address has exactly one. */
   pools: z.array(z.object({ subnetId: z.string(), instanceType: z.string().optional() })).min(1),
-  /** Whether EC2 Fleet launches a Spot instance. For RunInstances, the launch template decides that. */
+  /** Whether a machine without a given address is a Spot instance. For the others, the launch template decides that. */
   isSpot: z.boolean().optional(),
+  /** Set if RunInstances launches a machine without a given address, because the account denies EC2 Fleet. */
+  withoutFleet: z.literal(true).optional(),
   expiresAt: z.string().optional(),
   stack: z.string().optional(),
   /** Hex digest. The user data itself contains secrets and is not stored. */

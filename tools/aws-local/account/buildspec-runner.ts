@@ -28,6 +28,8 @@ export async function runBuildspec(job: BuildJob, account: Readonly<Record<strin
     AWS_SESSION_TOKEN: `role:${job.role}`,
     ...job.environment,
     SKEP_REPOSITORY: repository,
+    // The base images of this computer's engine are in no mirror.
+    SKEP_MIRROR: '',
   };
   try {
     for (const command of Object.values(phases).flatMap(({ commands }) => commands))

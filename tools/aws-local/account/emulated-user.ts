@@ -66,7 +66,11 @@ export async function emulatedUser(image = productImage()): Promise<EmulatedUser
   const tagged = (key: string) =>
     living().filter(({ launch }) => launch.instanceTags.some(({ Key }) => Key === key));
   const controlInstance = () => tagged(GROUP_TAG)[0];
-  const session = await openSession({ address: () => controlInstance()?.address, port: CONTROL_PORT });
+  const session = await openSession({
+    address: () => controlInstance()?.address,
+    port: CONTROL_PORT,
+    bytesPerSecond: () => account.front.instances.limits.tunnelBytesPerSecond,
+  });
   const state = join(directory, 'state');
   const environment = {
     ...account.environment,

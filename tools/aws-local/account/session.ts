@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
+import { Transform } from 'node:stream';
 import { SESSION_AGENT_PORT } from './instance/session-agent.ts';
 
 export interface SessionOptions {
@@ -11,6 +12,8 @@ export interface SessionOptions {
   readonly address: () => string | undefined;
   /** Target port on the instance's loopback interface. */
   readonly port: number;
+  /** Returns the speed in each direction. @default unlimited */
+  readonly bytesPerSecond?: () => number;
   /** @default any free port */
   readonly localPort?: number;
 }
@@ -23,8 +26,28 @@ export interface Session {
 
 const LOOPBACK = '127.0.0.1';
 
-export async function openSession({ address, port, localPort = 0 }: SessionOptions): Promise<Session> {
+/** One direction of the tunnel. Returns a function that gives each connection a stream. They all share the speed. */
+function link(bytesPerSecond: () => number): () => Transform {
+  let freeAtMs = 0;
+  return () =>
+    new Transform({
+      transform(chunk: Buffer, _encoding, done) {
+        const nowMs = performance.now();
+        freeAtMs = Math.max(freeAtMs, nowMs) + (1_000 * chunk.length) / bytesPerSecond();
+        if (freeAtMs - nowMs < 1) done(null, chunk);
+        else setTimeout(() => done(null, chunk), freeAtMs - nowMs);
+      },
+    });
+}
+
+export async function openSession({
+  address,
+  port,
+  localPort = 0,
+  bytesPerSecond = () => Infinity,
+}: SessionOptions): Promise<Session> {
   const sockets = new Set<Socket>();
+  const [up, down] = [link(bytesPerSecond), link(bytesPerSecond)];
   const server = createServer((client) => {
     const host = address();
     if (host === undefined) {
@@ -40,11 +63,12 @@ export async function openSession({ address, port, localPort = 0 }: SessionOptio
       socket.on('error', () => other.destroy());
       socket.on('close', () => {
         sockets.delete(socket);
-        other.destroy();
+        // The link may still hold bytes for the other side.
+        if (!socket.readableEnded) other.destroy();
       });
     }
     agent.write(`${port}\n`);
-    client.pipe(agent).pipe(client);
+    client.pipe(up()).pipe(agent).pipe(down()).pipe(client);
   });
   server.listen(localPort, LOOPBACK);
   await once(server, 'listening');

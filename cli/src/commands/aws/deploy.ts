@@ -1,29 +1,35 @@
-import { clusterRefusal, deploymentRefusal, runnerAbilities } from '@skep/contract';
-import { defined } from '@skep/contract/unknown-values';
+import { CODEBUILD_REFUSES, clusterRefusal, deploymentRefusal, runnerAbilities } from '@skep/contract';
+import { defined, messageOf } from '@skep/contract/unknown-values';
+import { version } from '@skep/host/version';
 import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
-import { usageError } from '../../basics/failure.ts';
+import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
 import { readSpec } from '../../operations/scenario/spec-file.ts';
-import { requireAccount } from '../../runners/aws/account-checks.ts';
+import { localBuildAdvice, requireAccount } from '../../runners/aws/account-checks.ts';
 import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
 import { findCdk } from '../../runners/aws/cdk.ts';
 import type { Cost } from '../../runners/aws/cost/cost.ts';
 import { printCost } from '../../runners/aws/cost/cost-table.ts';
 import { deploymentDefaults, deploymentSize } from '../../runners/aws/cost/deployment-size.ts';
-import { resolveDeployment } from '../../runners/aws/deployment.ts';
+import { deployCommandOf, withLocalBuild } from '../../runners/aws/deploy-options.ts';
+import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
+import { pushToEcr } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
 import { deployStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../runners/aws/stack-outputs.ts';
 import type { AppContext, StackFlags } from '../../runners/interface/flags.ts';
+import { buildOwnImage } from '../../runners/shared/docker-build.ts';
 
 interface DeployFlags extends StackFlags {
   readonly ttl: number;
+  readonly instanceType?: string;
   readonly controlInstanceType?: string;
+  readonly localBuild?: boolean;
   readonly context?: AppContext;
   readonly yes?: boolean;
 }
@@ -39,7 +45,9 @@ export function deployCommand(perform: Perform): Command {
         .argParser(parseTimeToLive)
         .default(deploymentDefaults.hours, `${deploymentDefaults.hours}h`),
     )
+    .option('--instance-type <type>', 'EC2 instance type of the nodes and the control API')
     .option('--control-instance-type <type>', 'EC2 instance type of the control API')
+    .option('--local-build', "build all images with this computer's Docker engine instead of CodeBuild")
     .option('--context <key=value>', 'CDK context value, such as spot=true; repeatable', parseContext)
     .option('-y, --yes', 'do not ask for confirmation')
     .addHelpText('after', EXIT_CODE_HELP)
@@ -59,13 +67,21 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   if (refusal !== undefined) throw usageError(refusal);
   const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
-  const { controlInstanceType, context: appContext = {} } = flags;
+  const options = { ...flags, spec: specPath };
+  const { instanceType, controlInstanceType = instanceType, localBuild } = flags;
+  const { context: appContext = {} } = localBuild ? withLocalBuild(options) : options;
+  if (localBuild && appContext.image !== undefined)
+    throw usageError('--local-build builds the image. Remove it, or remove --context image.');
+  if (instanceType !== undefined && spec.placement?.instanceTypes !== undefined)
+    throw usageError('The spec lists its own instance types. Remove those, or remove --instance-type.');
   const { hasCluster, ...settings } = costSettings(appContext);
   const size = deploymentSize(spec, {
     region,
     hours: flags.ttl,
     controlInstanceType,
+    nodeInstanceType: instanceType,
     ...settings,
+    ...(localBuild && { isPrebuilt: true }),
   });
   const deployed = hasCluster ? size : { ...size, nodes: [] };
   const cost = printCost(output, deployed);
@@ -76,6 +92,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     size: deployed,
     placement: spec.placement,
     context: appContext,
+    options,
   });
   const declared = hasCluster ? (givenName ?? stack.toLowerCase()) : undefined;
   const current = (await account.stack(stack))?.cluster;
@@ -93,15 +110,39 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   });
   await waitForVerification(account, host.clock, (text) => output.note(text));
   const startedMs = host.clock.now();
+  const withImage = localBuild ? await withOwnImage(context, deployment, appContext) : appContext;
   const expiresAt = new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
   const outputs = await deployStack(context, {
     deployment,
     account: identity.account,
     expiresAt,
-    context: { ...defined({ spec: specPath, controlInstanceType, replace }), ...appContext },
+    context: {
+      ...defined({ spec: specPath, controlInstanceType, instanceTypes: instanceType, replace }),
+      ...withImage,
+    },
+  }).catch((error) => {
+    if (!messageOf(error).includes(CODEBUILD_REFUSES)) throw error;
+    const advice = `${localBuildAdvice()} Run: ${deployCommandOf(withLocalBuild(options))}`;
+    throw new CliError(
+      'quota',
+      exitCodes.refused,
+      `CodeBuild has refused the build, so nothing was deployed. ${advice}`,
+    );
   });
   const tookMs = Math.round(host.clock.now() - startedMs);
   report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost });
+}
+
+/** Builds Skep's image as infra/lib/buildspec.yml does, and pushes it. Returns the context for a stack with that image. */
+async function withOwnImage(
+  context: Context,
+  deployment: TargetDeployment,
+  { baseImage, ...rest }: AppContext,
+) {
+  const architecture = rest.architecture === 'x86_64' ? 'amd64' : 'arm64';
+  const args = { CLIENTS: '1', VERSION: version, ...(baseImage && { BASE_IMAGE: baseImage }) };
+  const image = await buildOwnImage(context, architecture, args);
+  return { ...rest, image: await pushToEcr(context, deployment, image) };
 }
 
 interface Report {

@@ -10,6 +10,7 @@ import { saveResults } from '../../runners/aws/bucket-results.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { forgetDeployment } from '../../runners/aws/deployments.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
+import { deletePushedImages } from '../../runners/aws/pushed-images.ts';
 import { destroyStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { StackFlags } from '../../runners/interface/flags.ts';
 
@@ -50,6 +51,9 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
   const found = await account.stack(stack);
   if (found === undefined) {
     forgetDeployment(stateDirectory(env), stack);
+    // A deployment can end between its push and the creation of its stack, and `cdk destroy` leaves the images too.
+    if (await deletePushedImages(deployment))
+      output.note(`Deleted the images that Skep had pushed for ${stack}.`);
     throw notFoundError(
       `There is no stack ${stack} in ${region} (account ${identity.account}). Check --stack, --region and --profile.`,
     );

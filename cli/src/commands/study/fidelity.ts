@@ -23,6 +23,7 @@ import {
 } from '../../operations/assignment/assignment.ts';
 import { saving } from '../../operations/run/saving.ts';
 import { loadStudy } from '../../operations/scenario/scenario-file.ts';
+import { requireRoom } from '../../operations/study/resume.ts';
 import { performStudy } from '../../operations/study/run-study.ts';
 import { studySummaryLines } from '../../operations/study/study-summary.ts';
 import { placeOptions, type RunnerFlags } from '../../runners/interface/flags.ts';
@@ -74,6 +75,7 @@ async function fidelity(context: Context, path: string, flags: FidelityFlags): P
   // The runners may have different architectures, so the setup runs for each.
   for (const assignment of assignments) {
     const code = await prepareAssignment(context, assignment);
+    await requireRoom(context, assignment);
     folders.push(await performStudy(context, assignment, code));
   }
   const results = sideBySide(folders, assignments[0]!.runs[0]!.variant.name, flags);

@@ -145,7 +145,7 @@ async function bringUp(
       await restartDeadNodes(context, api, known);
       return await awaitServing(context, connection, known.name, timeoutMs);
     }
-    await sendPacks(api, spec.packs, interrupts.signal);
+    await sendPacks(context, api, spec.packs);
     isRequested = known?.name !== spec.name;
     await api.createCluster({ body: spec });
     return await awaitServing(context, connection, spec.name, timeoutMs);

@@ -25,6 +25,13 @@ export async function runHunt(context: Context, file: string, given: HuntFlags):
   const { runner, plan, limitHours } = assignment;
   if (limitHours !== undefined) context.output.note(await describeLimit(context, assignment, limitHours));
   const text = readFileSync(file, 'utf8');
+  const { jobs = 1 } = given;
+  await runner.billing?.requireRoom(
+    context,
+    Array(jobs).fill(assignment.study.variants[0]!.plan),
+    jobs,
+    given,
+  );
   const code = await prepareAssignment(context, assignment);
   await code.buildImages();
   const watch = new Watch('hunt', plan.name);

@@ -33,7 +33,7 @@ export async function runKeeping(
   const scratch = join(stateDirectory(env), `${cluster}-content`);
   let isKept = false;
   try {
-    await sendPacks(api, plan.packs, signal);
+    await sendPacks(context, api, plan.packs);
     onLive?.({ server: connection, cluster });
     const showObstacle = obstacleNotes(note);
     const onProgress: typeof listener.onProgress = (progress) => {

@@ -5,6 +5,7 @@ import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { imagesOf, plannedCluster, upgradesOf, withPlannedPeers, workloadCommands } from '@skep/contract';
 import { StudyFolder } from '@skep/experiments/study';
+import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { PENDING_FILE } from '../../runners/interface/run-options.ts';
 import type { Assignment } from '../assignment/assignment.ts';
@@ -17,6 +18,17 @@ export function earlierFolder({ study, path, flags, isNamed }: Assignment): Stud
   const found = flags.fresh ? undefined : StudyFolder.find(path, study, isNamed);
   const isPending = found !== undefined && existsSync(join(found.path, PENDING_FILE));
   return !hasOtherCode(study) || isNamed || isPending || (flags.shard?.count ?? 1) > 1 ? found : undefined;
+}
+
+/** Rejects with `CliError` if the runs that are still to do do not fit into the account. Call this before anything is built. */
+export async function requireRoom(context: Context, assignment: Assignment): Promise<void> {
+  const { runner, runs, jobs, flags } = assignment;
+  if (runner.billing === undefined) return;
+  const folder = assignment.isSingle ? undefined : earlierFolder(assignment);
+  // A study that was already sent may be running, and its nodes would count twice.
+  if (folder !== undefined && existsSync(join(folder.path, PENDING_FILE))) return;
+  const plans = runs.filter((run) => !folder?.isDecided(run)).map(({ variant }) => variant.plan);
+  if (plans.length > 0) await runner.billing.requireRoom(context, plans, Math.min(jobs, plans.length), flags);
 }
 
 /**

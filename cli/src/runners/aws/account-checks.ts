@@ -12,16 +12,27 @@ import { checkAll, checkLines, type Finding, isReady } from '../interface/requir
 import type { AwsAccount } from './account.ts';
 import { costSettings } from './app-context.ts';
 import type { DeploymentSize } from './cost/cost.ts';
+import { deploymentDefaults } from './cost/deployment-size.ts';
+import {
+  type DeployOptions,
+  deployCommandOf,
+  nativeArchitecture,
+  smallestTypes,
+  withLocalBuild,
+} from './deploy-options.ts';
 import type { TargetDeployment } from './deployment.ts';
+import { checkFleet, checkLaunch, checkSpot } from './dry-runs.ts';
 import { freePlanTypes, isOnFreePlan } from './free-plan.ts';
 
 export interface AccountNeeds {
-  /** The stack's present instances count as free, because the deployment keeps or replaces them. */
-  readonly stack?: string;
+  /** For a deployment, the stack's present instances count as free, because it keeps or replaces them. */
+  readonly stack: string;
   /** A run has no `controlInstanceType`, because its control API is already running. */
   readonly size: Pick<DeploymentSize, 'nodes' | 'zones'> & { readonly controlInstanceType?: string };
   readonly placement?: ClusterSpec['placement'];
   readonly context: AppContext;
+  /** The options of the deployment. Advice repeats them in its command. */
+  readonly options: DeployOptions;
 }
 
 export interface AccountCheck {
@@ -75,20 +86,31 @@ export const instanceChecks: readonly AccountCheck[] = [
   {
     name: 'Spot vCPUs',
     applies: (needs) => instancesOf(needs, 'spot').length > 0,
-    onlyFor: ({ context }) =>
-      context.spot === 'peer' && isOn(context.onDemandFallback) ? 'lower prices' : undefined,
+    onlyFor: onlyForPrices,
     check: (account, needs) => checkVcpus(account, needs, 'spot'),
   },
 ];
 
 export const accountChecks: readonly AccountCheck[] = [
   { name: 'the CDK bootstrap', check: checkBootstrap },
+  { name: 'a policy that allows instances in this region', check: checkLaunch },
+  {
+    name: 'a policy that allows EC2 Fleet',
+    onlyFor: () => 'faster launches of many peers',
+    check: checkFleet,
+  },
+  {
+    name: 'a policy that allows Spot',
+    applies: (needs) => instancesOf(needs, 'spot').length > 0,
+    onlyFor: onlyForPrices,
+    check: checkSpot,
+  },
   ...instanceChecks,
   { name: 'the instance types in each zone', check: checkOfferings },
   { name: 'concurrent Lambda functions', check: checkLambda },
   {
     name: 'concurrent CodeBuild builds',
-    applies: ({ context }) => context.image === undefined,
+    applies: ({ context, options }) => context.image === undefined && !options.localBuild,
     check: checkBuilds,
   },
   {
@@ -146,6 +168,10 @@ async function checkBootstrap(account: AwsAccount): Promise<Finding> {
 
 const isOn = (value: string | undefined) => z.stringbool().safeParse(value).data;
 
+function onlyForPrices({ context }: AccountNeeds): string | undefined {
+  return context.spot === 'peer' && isOn(context.onDemandFallback) ? 'lower prices' : undefined;
+}
+
 type Market = 'onDemand' | 'spot';
 
 /** Returns the type of each instance that the deployment takes from one vCPU quota. */
@@ -162,10 +188,17 @@ async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Mark
   const [limit, running] = await Promise.all([limitOf(account, quotas[market]), runningInstances(account)]);
   const all = instancesOf(needs, market);
   const wanted = all.filter((type) => standardFamily.test(type));
-  const others = running
-    .filter((each) => !isOwn(each, needs) && (each.InstanceLifecycle === 'spot') === (market === 'spot'))
-    .map(({ InstanceType = '' }) => InstanceType)
-    .filter((type) => standardFamily.test(type));
+  const typesOfRunning = (isOfStack: boolean) =>
+    running
+      .filter(
+        (each) =>
+          isOwn(each, needs) === isOfStack && (each.InstanceLifecycle === 'spot') === (market === 'spot'),
+      )
+      .map(({ InstanceType = '' }) => InstanceType)
+      .filter((type) => standardFamily.test(type));
+  const isRun = needs.size.controlInstanceType === undefined;
+  const [foreign, kept] = [typesOfRunning(false), isRun ? typesOfRunning(true) : []];
+  const others = [...foreign, ...kept];
   const vcpus = await vcpusOf(account, [...wanted, ...others]);
   const sum = (types: readonly string[]) => types.reduce((total, type) => total + (vcpus.get(type) ?? 0), 0);
   const [needed, used] = [sum(wanted), sum(others)];
@@ -178,7 +211,20 @@ async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Mark
   if (fitting.length < wanted.length) {
     const hasControl = market === 'onDemand' && needs.size.controlInstanceType !== undefined;
     const fits = `Only ${fitting.length} would fit${hasControl ? ", counting the control API's" : ''}.`;
-    return shortage(account, quotas[market], used + needed, `${note} ${fits}`);
+    const request = await shortage(account, quotas[market], used + needed, `${note} ${fits}`);
+    const count = kept.length + wanted.length;
+    // A cluster's own list of types would win, and a declared cluster that runs cannot change its type.
+    const isFixed =
+      needs.placement?.instanceTypes !== undefined || (isRun && needs.context.cluster !== 'false');
+    const canShrink = count <= limit - sum(foreign) && !isFixed;
+    // The Free plan has no type with one vCPU.
+    if (!canShrink || (await isOnFreePlan(account).catch(() => false))) return request;
+    const instanceType = smallestTypes[costSettings(needs.context).architecture ?? 'arm64'];
+    return {
+      state: 'missing',
+      note: `${request.note} With ${instanceType}, which has one vCPU, all ${count} instances of the stack fit.`,
+      fix: deployCommandOf({ ...needs.options, instanceType, controlInstanceType: undefined }),
+    };
   }
   const unchecked = all.find((type) => !standardFamily.test(type));
   if (unchecked !== undefined)
@@ -259,11 +305,22 @@ async function checkLambda(account: AwsAccount): Promise<Finding> {
   return free >= MIN_CONCURRENT_FUNCTIONS ? { state: 'ok', note } : shortage(account, quotas.lambda, 0, note);
 }
 
-async function checkBuilds(account: AwsAccount, { context }: AccountNeeds): Promise<Finding> {
+async function checkBuilds(account: AwsAccount, { context, options }: AccountNeeds): Promise<Finding> {
   const quota = quotas[costSettings(context).architecture ?? 'arm64'];
   const limit = await limitOf(account, quota);
-  const note = `The quota is ${limit}. Skep needs 1 to build its image, unless you use --context image=IMAGE.`;
-  return limit >= 1 ? { state: 'ok', note } : shortage(account, quota, 1, note);
+  const note = `The quota is ${limit}. Skep needs 1 to build its image.`;
+  if (limit >= 1) return { state: 'ok', note };
+  return {
+    state: 'missing',
+    note: `${note} ${localBuildAdvice()}`,
+    fix: deployCommandOf(withLocalBuild(options)),
+  };
+}
+
+/** Explains the way without CodeBuild, in whole sentences. */
+export function localBuildAdvice(): string {
+  const types = `${deploymentDefaults.instanceTypes[nativeArchitecture]}, or ${smallestTypes[nativeArchitecture]} with one vCPU`;
+  return `With --local-build, your Docker engine builds instead. The instances must then be ${nativeArchitecture}, such as ${types}.`;
 }
 
 type Subnets = keyof typeof addressesPerZone;

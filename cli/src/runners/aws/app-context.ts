@@ -14,7 +14,7 @@ export const reservedKeys: Readonly<Record<string, string>> = {
   index: 'the field index of the spec',
   peers: 'the field peers of the spec',
   zones: 'the field placement.zones of the spec',
-  instanceTypes: 'the field placement.instanceTypes of the spec',
+  instanceTypes: '--instance-type, or the field placement.instanceTypes of the spec',
 };
 
 /** The app's other keys. The app would reject a typo only after the user has agreed to a wrong price. */

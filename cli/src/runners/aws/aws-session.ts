@@ -5,13 +5,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import {
-  type ApiClient,
-  type NodeView,
-  peersAdded,
-  runnerAbilities,
-  type ScenarioPlan,
-} from '@skep/contract';
+import { type ApiClient, type NodeView, runnerAbilities } from '@skep/contract';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
 import { saveClusterLogs } from '../../api/cluster-logs.ts';
@@ -22,9 +16,7 @@ import { CliError, describeFailure, isTransient, usageError } from '../../basics
 import { until } from '../../basics/timing.ts';
 import type { DemoContent } from '../interface/demo-stage.ts';
 import type { AppContext, StackFlags } from '../interface/flags.ts';
-import { instanceChecks, requireAccount } from './account-checks.ts';
 import { type UploadedContent, uploadContent } from './content-upload.ts';
-import { deploymentSize } from './cost/deployment-size.ts';
 import { resolveDeployment, type TargetDeployment } from './deployment.ts';
 import { waitForVerification } from './region-verification.ts';
 import { RemoteApi } from './remote-api.ts';
@@ -89,36 +81,6 @@ export class AwsSession {
 
   get api(): ApiClient {
     return this.#connection.api;
-  }
-
-  /** Rejects with `CliError` if the account's plan or its vCPU quota does not allow the instances of `jobs` runs. */
-  async requireRoom(plans: readonly ScenarioPlan[], jobs: number): Promise<void> {
-    const { flags, ownStack } = this.#options;
-    const deployment = await resolveDeployment(this.#context, { stack: ownStack, ...flags });
-    const { NodeInstanceType, Spot, OnDemandFallback } = await deployment.account.outputs(deployment.stack);
-    const options = { region: deployment.region, nodeInstanceType: NodeInstanceType };
-    const runs = plans.map(({ name, cluster, timeline }) => {
-      // The peers of a churn also leave, so their total says little about the largest size.
-      const peers = cluster.peers + peersAdded(timeline.filter(({ churn }) => churn === undefined));
-      const { nodes, zones } = deploymentSize({ ...cluster, name, ephemeral: false, peers }, options);
-      const count = cluster.bootstrap + cluster.index + peers;
-      return { size: { nodes, zones }, placement: cluster.placement, count };
-    });
-    // Only the largest runs of each list of instance types matter.
-    runs.sort((a, b) => b.count - a.count);
-    const context = { spot: Spot, onDemandFallback: OnDemandFallback };
-    if (jobs > 1)
-      this.#options.note(`Checking the quota for ${jobs} runs at a time. Fewer --jobs need less.`);
-    for (const alike of Map.groupBy(runs, ({ placement }) => placement?.instanceTypes?.join()).values()) {
-      const { size, placement } = alike[0]!;
-      const nodes = alike.slice(0, jobs).flatMap((run) => run.size.nodes);
-      await requireAccount(
-        this.#context,
-        deployment,
-        { size: { ...size, nodes }, placement, context },
-        instanceChecks,
-      );
-    }
   }
 
   /** Finds or creates the deployment, and connects to its control API. Rejects with `CliError`. */

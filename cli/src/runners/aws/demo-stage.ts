@@ -47,7 +47,12 @@ async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
   const size = deploymentSize(spec, { region, hours: TEMPORARY_STACK_HOURS, ...costSettings(appContext) });
   printCost(context.output, size);
   context.output.note(`Signed in as ${(await account.identity()).caller}`);
-  await requireAccount(context, deployment, { stack, size, context: appContext });
+  await requireAccount(context, deployment, {
+    stack,
+    size,
+    context: appContext,
+    options: { context: appContext },
+  });
   await confirm(context, {
     text: `Deploy these resources to ${region} for the demo, and destroy them afterwards?`,
     yes: flags.yes === true,

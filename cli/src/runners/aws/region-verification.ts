@@ -8,10 +8,10 @@ import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { until } from '../../basics/timing.ts';
 import type { AwsAccount } from './account.ts';
+import { tryLaunch } from './dry-runs.ts';
 
 const POLL_MS = 15_000;
 const MAX_WAIT_MS = 900_000;
-const ANY_IMAGE = 'resolve:ssm:/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64';
 
 /** Resolves when EC2 no longer reports a verification. Rejects with `CliError` or `Interrupted`. */
 export async function waitForVerification(
@@ -54,17 +54,6 @@ export function watchVerification(
 }
 
 /** Asks with a dry run, which launches nothing. Other errors, such as a missing permission, count as no. */
-async function isBeingVerified({ settings, signal }: AwsAccount): Promise<boolean> {
-  const { EC2Client, RunInstancesCommand } = await import('@aws-sdk/client-ec2');
-  const request = {
-    DryRun: true,
-    ImageId: ANY_IMAGE,
-    InstanceType: 't3.micro',
-    MinCount: 1,
-    MaxCount: 1,
-  } as const;
-  return new EC2Client(settings).send(new RunInstancesCommand(request), { abortSignal: signal }).then(
-    () => false,
-    (error: Error) => error.name === 'PendingVerification',
-  );
+async function isBeingVerified(account: AwsAccount): Promise<boolean> {
+  return (await tryLaunch(account)).name === 'PendingVerification';
 }

@@ -60,7 +60,7 @@ const credentials: AccountCheck = {
 /** Asks AWS whether the default cluster fits into the account. */
 function accountRequirements({ region, profile }: AwsFlags): Requirement[] {
   const size = deploymentSize(ClusterSpec.parse({ name: 'skep' }), { region: region ?? '' });
-  const usual = { stack: DEFAULT_STACK, size, context: {} };
+  const usual = { stack: DEFAULT_STACK, size, context: {}, options: {} };
   return [credentials, ...accountChecks].map((each) => {
     const isUsual = each.applies?.(usual) ?? true;
     return {
@@ -95,6 +95,10 @@ export const awsRunner: Runner = {
   billing: {
     price: async (...run) => (await import('./cost/run-price.ts')).priceOfRun(...run),
     fleet: 'aws',
+    async requireRoom(context, plans, jobs, flags) {
+      const { deployment } = await findStack(context, flags);
+      await (await import('./room.ts')).requireRoom(context, deployment, plans, jobs);
+    },
   },
   demo: async (context, options) => (await import('./demo-stage.ts')).awsStage(context, options),
 };
@@ -104,16 +108,25 @@ function launchMs({ nodes, peers }: RunSize): number {
   return Math.max(peers * launchLimits.ec2FleetEveryMs, (nodes - peers) * launchLimits.ec2RunEveryMs);
 }
 
+async function findStack(context: Context, flags: Partial<StackFlags>) {
+  const deployment = await resolveDeployment(context, { ...flags, stack: flags.stack ?? DEFAULT_STACK });
+  return { deployment, outputs: await deployment.account.outputs(deployment.stack) };
+}
+
 function platformOf(context: Context, flags: RunnerFlags & Partial<StackFlags>): Platform {
   return {
-    async architecture() {
-      const { account, stack } = await resolveDeployment(context, {
-        ...flags,
-        stack: flags.stack ?? DEFAULT_STACK,
-      });
-      return (await account.outputs(stack)).Architecture;
-    },
+    architecture: async () => (await findStack(context, flags)).outputs.Architecture,
     async buildImage(source, architecture) {
+      const { deployment, outputs } = await findStack(context, flags);
+      // A stack with a prebuilt image has no CodeBuild.
+      if (outputs.SourceHash === undefined) {
+        const { image } = await (await import('../shared/docker-build.ts')).buildLocally(
+          context,
+          source,
+          architecture,
+        );
+        return { image: await (await import('./pushed-images.ts')).pushToEcr(context, deployment, image) };
+      }
       const { buildRemotely } = await import('../../api/remote-build.ts');
       const session = await sessionOf(context, { flags, note: (text) => context.output.note(text) });
       try {

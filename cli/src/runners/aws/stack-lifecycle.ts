@@ -10,6 +10,7 @@ import type { AppContext } from '../interface/flags.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { forgetDeployment, rememberDeployment } from './deployments.ts';
 import { findLeftovers, type Leftovers } from './leftovers.ts';
+import { deletePushedImages } from './pushed-images.ts';
 import { changeStack, STACK_ID } from './stack-change.ts';
 import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
 
@@ -74,6 +75,7 @@ export async function destroyStack(
     context: { stack },
   });
   await deleteLogs(deployment, logGroup);
+  await deletePushedImages(deployment);
   const left = await waitForCleanup(context, deployment, more);
   if (left.machines.length + left.others.length === 0) forgetDeployment(stateDirectory(context.env), stack);
   return left;

@@ -19,6 +19,8 @@ export const StackOutputs = z.object({
   AdminTokenSecret: text,
   /** Name of the Auto Scaling group that runs the control API's single instance. */
   ControlGroup: text,
+  /** Skep's image, as `registry/repository@digest`. */
+  Image: text.optional(),
   /** Hash of the source code that the image is built from. A deployment with a prebuilt image has none. */
   SourceHash: text.optional(),
   /** Name of the bucket for bundles and content. */

@@ -1,4 +1,4 @@
-import type { Abilities, NodeView } from '@skep/contract';
+import type { Abilities, NodeView, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun, RunSize } from '@skep/experiments';
 import type { SimRequest, StudyFolder } from '@skep/experiments/study';
 import type { RunnerChoice } from '../../api/runner-choice.ts';
@@ -92,6 +92,13 @@ export interface Billing {
     timeMs: number,
     flags: RegionFlags & { jobs?: number },
   ): Promise<number>;
+  /** Rejects with `CliError` if the account has no room for the nodes of any `jobs` of the plans. */
+  requireRoom(
+    context: Context,
+    plans: readonly ScenarioPlan[],
+    jobs: number,
+    flags: Partial<StackFlags>,
+  ): Promise<void>;
   /** The simulator's preset with which `skep run` rehearses each variant first. */
   readonly fleet: SimRequest['fleet'];
 }

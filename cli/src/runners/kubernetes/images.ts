@@ -1,11 +1,9 @@
 /** Gets images from this computer to the cluster, through the registry that --registry names. */
 import { Architecture } from '@skep/contract';
-import { packBuildFolder } from '../../api/build-folder.ts';
 import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
-import { builtFile, cloneRoot, isInstalled } from '../../basics/programs.ts';
 import { localArchitecture } from '../interface/platform.ts';
-import { buildLocally, pushImage } from '../shared/docker-build.ts';
+import { buildOwnImage, pushImage } from '../shared/docker-build.ts';
 import { call } from './target.ts';
 
 const ARCHITECTURE_LABEL = 'kubernetes.io/arch';
@@ -40,8 +38,5 @@ export async function supplyOwnImage(
   registry: string,
   architecture = localArchitecture,
 ): Promise<string> {
-  // tools/pack.ts adds the sources to the package.
-  const source = await packBuildFolder(isInstalled ? builtFile('image-source') : cloneRoot);
-  const { image } = await buildLocally(context, { title: 'Skep’s image', ...source }, architecture, 'skep');
-  return pushImage(context, image, registry);
+  return pushImage(context, await buildOwnImage(context, architecture), registry);
 }

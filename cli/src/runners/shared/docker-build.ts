@@ -1,16 +1,20 @@
-/** Builds images with the `docker` command, and pushes them. The runners for Docker and Kubernetes both use it. */
+/** Builds images with the `docker` command, and pushes them. The runners for Docker, Kubernetes and AWS use it. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type Architecture, dockerOptions } from '@skep/contract';
 import { toHex } from '@skep/host/bytes';
 import { describeRemedy, installing } from '@skep/linux/computer';
-import type { BuildSource } from '../../api/build-folder.ts';
+import { type BuildSource, packBuildFolder } from '../../api/build-folder.ts';
 import { BuildProgress } from '../../api/build-progress.ts';
 import { withTimes } from '../../api/packs.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { builtFile, cloneRoot, isInstalled } from '../../basics/programs.ts';
 import { printable } from '../../basics/terminal/format.ts';
 
 /** The repository of the images that groups get from `build`. */
@@ -96,6 +100,57 @@ export async function pushImage(context: Context, image: string, registry: strin
   const [repository] = image.split(':');
   const advice = `Check --registry, and run \`docker login ${host}\`. On ECR, create the repository ${repository} first.`;
   throw new CliError('push-failed', exitCodes.refused, `The push failed: ${pushed.lastLine} ${advice}`);
+}
+
+/**
+ * Pushes a local image as `name`, and resolves with its digest. `auth` is `USER:PASSWORD` in Base64. It stays out of the
+ * arguments and of the user's own settings. Rejects with `CliError`.
+ */
+export async function pushWithToken(
+  context: Context,
+  image: string,
+  name: string,
+  auth: string,
+): Promise<string> {
+  // The other settings would have named the engine.
+  const { lastLine: engine } = await docker(context, [
+    'context',
+    'inspect',
+    '--format={{.Endpoints.docker.Host}}',
+  ]);
+  const settings = mkdtempSync(join(tmpdir(), 'skep-push-'));
+  const env = { DOCKER_HOST: engine, ...context.env, DOCKER_CONFIG: settings, DOCKER_CONTEXT: undefined };
+  try {
+    writeFileSync(
+      join(settings, 'config.json'),
+      JSON.stringify({ auths: { [name.split('/')[0]!]: { auth } } }),
+    );
+    const tagged = await docker(context, ['tag', image, name]);
+    const pushed = tagged.isOk ? await docker({ ...context, env }, ['push', name]) : tagged;
+    const [, digest] = /digest: (sha256:[0-9a-f]{64})/.exec(pushed.stdout) ?? [];
+    if (pushed.isOk && digest !== undefined) return digest;
+    throw new CliError('push-failed', exitCodes.refused, `The push of ${name} failed: ${pushed.lastLine}`);
+  } finally {
+    rmSync(settings, { recursive: true, force: true });
+    await docker(context, ['image', 'rm', name]).catch(() => undefined);
+  }
+}
+
+/** Builds Skep's own image from its sources. `args` are those of its Dockerfile. */
+export async function buildOwnImage(
+  context: Context,
+  architecture: Architecture,
+  args: Record<string, string> = {},
+) {
+  // tools/pack.ts adds the sources to the package.
+  const source = await packBuildFolder(isInstalled ? builtFile('image-source') : cloneRoot);
+  const { image } = await buildLocally(
+    context,
+    { title: 'Skep’s image', ...source, args },
+    architecture,
+    'skep',
+  );
+  return image;
 }
 
 interface DockerOptions {

@@ -21,6 +21,7 @@ export interface HttpClientOptions {
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000;
+const PART_BYTES = 65_536;
 /** Shorter than the 5 s after which Node's server closes an idle connection. */
 const IDLE_MS = 4_000;
 /** Some web firewalls reject requests without these headers. */
@@ -69,15 +70,24 @@ export async function fetchPlain(
     const advice = 'check that it is up, or allow more time';
     fail(new HostError('timeout', `${url.origin} did not answer within ${timeoutMs} ms; ${advice}`));
   };
-  const timer = timeoutMs < 2 ** 31 ? setTimeout(onTimeout, timeoutMs) : undefined;
+  let timer = timeoutMs < 2 ** 31 ? setTimeout(onTimeout, timeoutMs) : undefined;
+  const progress = { sent: 0, received: 0 };
+  const count = (way: keyof typeof progress) => (bytes: number) => {
+    if (init.onProgress === undefined) return;
+    progress[way] += bytes;
+    timer?.refresh();
+    init.onProgress({ ...progress });
+  };
   signal?.addEventListener('abort', onAbort);
   const end = (): void => {
     clearTimeout(timer);
+    timer = undefined;
     signal?.removeEventListener('abort', onAbort);
   };
 
   try {
     request = send(url, init, options).on('response', head.resolve).on('error', head.reject);
+    writeBody(request, init, count('sent'));
     // After status 101, Node closes the connection without an error.
     request.on('close', () => head.reject(new HostError('reset', `${url.origin} sent no usable response`)));
     const incoming = await head.promise;
@@ -95,7 +105,7 @@ export async function fetchPlain(
     body = decompressed(incoming)
       .on('error', () => {})
       .on('close', end);
-    return { ...response, body: streamOf(body, action) };
+    return { ...response, body: streamOf(body, action, count('received')) };
   } catch (error) {
     end();
     request?.destroy();
@@ -130,7 +140,33 @@ function send(url: URL, init: HttpInit, { isOffline, outgoingHostFor, socketFile
   if (isIP(host) === 0) request.on('socket', (socket) => checkAddresses(socket, check));
   // If an upload fails just after the response has ended, Node has no listener for the socket's error, and would exit.
   request.on('socket', (socket) => request.reusedSocket || socket.on('error', () => {}));
-  return request.end(body);
+  return request;
+}
+
+/** To report its progress, this writes a large body in parts. */
+function writeBody(
+  request: ClientRequest,
+  { body, onProgress }: HttpInit,
+  onSent: (bytes: number) => void,
+): void {
+  if (onProgress === undefined || body === undefined || body.length <= PART_BYTES) {
+    request.end(body);
+    return;
+  }
+  const bytes = typeof body === 'string' ? Buffer.from(body) : body;
+  const writeFrom = (at: number): void => {
+    if (at >= bytes.length) {
+      request.end();
+      return;
+    }
+    const part = bytes.subarray(at, at + PART_BYTES);
+    request.write(part, (error) => {
+      if (error) return;
+      onSent(part.length);
+      writeFrom(at + part.length);
+    });
+  };
+  writeFrom(0);
 }
 
 /**
@@ -194,14 +230,19 @@ function decompressed(incoming: IncomingMessage): Readable {
 }
 
 /** Reads `body` only as fast as the caller does, and converts its errors to HostErrors. */
-function streamOf(body: Readable, action: string): ReadableStream<Uint8Array> {
+function streamOf(
+  body: Readable,
+  action: string,
+  onRead: (bytes: number) => void,
+): ReadableStream<Uint8Array> {
   const chunks: AsyncIterator<Buffer> = body[Symbol.asyncIterator]();
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
     const { done, value } = await chunks.next().catch((error) => {
       throw hostErrorFrom(error, action);
     });
-    if (done) controller.close();
-    else controller.enqueue(new Uint8Array(value.buffer, value.byteOffset, value.length));
+    if (done) return controller.close();
+    onRead(value.length);
+    controller.enqueue(new Uint8Array(value.buffer, value.byteOffset, value.length));
   };
   return new ReadableStream({ pull, cancel: () => void body.destroy() }, { highWaterMark: 0 });
 }

@@ -16,8 +16,8 @@ const MAX_CONNECTIONS = 4_096;
 const MAX_HEADERS = 64;
 /** Time for the TLS handshake, and again for the headers of a request. */
 const HEADERS_TIMEOUT_MS = 20_000;
-/** Time for a whole request, including its body. */
-const REQUEST_TIMEOUT_MS = 300_000;
+/** Time for a whole request. The largest upload needs 13 minutes through a tunnel of AWS's Session Manager. */
+const REQUEST_TIMEOUT_MS = 3_600_000;
 /** Longer than the idle timeout of Skep's load balancer, which must be the one that closes a connection. */
 const TLS_KEEP_ALIVE_MS = 310_000;
 const TIMEOUT_CHECK_MS = 5_000;
@@ -118,7 +118,8 @@ async function answer(
   outgoing.on('close', () => gone.abort(closedReason));
   // A silent connection with nothing to send stays open, because it may be a long poll or an event stream.
   outgoing.setTimeout(UNREAD_TIMEOUT_MS, () => {
-    if (outgoing.writableLength > 0) socket.destroy();
+    const hasUploadStalled = !incoming.complete && incoming.readableLength === 0;
+    if (outgoing.writableLength > 0 || hasUploadStalled) socket.destroy();
   });
   const body = incoming.iterator({ destroyOnReturn: false });
   const request = makeRequest(incoming, body, gone.signal);

@@ -4,6 +4,7 @@ import type * as z from 'zod';
 import { checkFilters, type Filterable, matches } from './filters.ts';
 import { Fleets } from './fleets.ts';
 import { holdsItsAddress, type Instance, type Instances } from './instances.ts';
+import { vcpusOf } from './limits.ts';
 import {
   type Answer,
   Ec2Error,
@@ -13,9 +14,11 @@ import {
   writeResponse,
 } from './query-protocol.ts';
 import {
+  AnyLaunch,
   CreateFleet,
   DeleteNetworkInterface,
   DescribeInstances,
+  DescribeInstanceTypes,
   DescribeNetworkInterfaces,
   GetConsoleOutput,
   RunInstances,
@@ -54,8 +57,21 @@ export class Ec2 {
     this.#account = account;
     const fleets = new Fleets({ instances });
     this.#actions = {
-      CreateFleet: (parameters) => fleets.create(read(CreateFleet, parameters)),
+      CreateFleet: (parameters) => {
+        this.#denyInProject('ec2:CreateFleet');
+        if (read(AnyLaunch, parameters).DryRun)
+          throw new Ec2Error('DryRunOperation', 'Request would have succeeded.', 412);
+        return fleets.create(read(CreateFleet, parameters));
+      },
+      DescribeInstanceTypes: (parameters) => ({
+        instanceTypeSet: read(DescribeInstanceTypes, parameters).InstanceType.map((instanceType) => ({
+          instanceType,
+          vCpuInfo: { defaultVCpus: vcpusOf(instanceType) },
+        })),
+      }),
       RunInstances: async (parameters) => {
+        const isSpot = read(AnyLaunch, parameters).InstanceMarketOptions !== undefined;
+        if (isSpot) this.#denyInProject('ec2:RunInstances');
         const instance = await instances.run(read(RunInstances, parameters));
         return this.#reservation(instance);
       },
@@ -82,6 +98,12 @@ export class Ec2 {
         error instanceof Ec2Error ? error : new Ec2Error('InternalError', (error as Error).message, 500);
       return { status: refusal.httpStatus, body: writeError(refusal) };
     }
+  }
+
+  #denyInProject(action: string): void {
+    if (!this.#instances.limits.isProject) return;
+    const message = `You are not authorized to perform: ${action} with an explicit deny in a service control policy.`;
+    throw new Ec2Error('UnauthorizedOperation', message, 403);
   }
 
   #describeInstances({ InstanceId, Filter }: z.infer<typeof DescribeInstances>): Content {

@@ -98,6 +98,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
       builds,
       groups,
       permissions,
+      limits: instances.limits,
     },
     { upstream },
   );

@@ -8,6 +8,7 @@ import { takeAddress } from './addresses.ts';
 import { ClientTokens } from './client-tokens.ts';
 import type { Guest, Guests } from './guests.ts';
 import { type Launch, launchOf } from './launch.ts';
+import { establishedAccount, type Limits, vcpusOf } from './limits.ts';
 import { Ec2Error } from './query-protocol.ts';
 import type { Records, Subnet } from './records.ts';
 import type { RunInstances, Tag } from './requests.ts';
@@ -63,6 +64,7 @@ const CONSOLE_BYTES = 65_536;
 export class Instances {
   /** While AWS verifies an account for a region, EC2 refuses all launches after the first few. */
   readonly verification = { isPending: false, allowedLaunches: 1, refusedLaunches: 0 };
+  readonly limits: Limits = { ...establishedAccount };
   readonly #records: Records;
   readonly #guests: Guests;
   readonly #onChange: (instance: Instance) => void;
@@ -146,6 +148,7 @@ export class Instances {
     const template = request.LaunchTemplate && (await this.#records.template(request.LaunchTemplate));
     const ordered = launchOf(request, template);
     const launch = { ...ordered, instanceTags: [...ordered.instanceTags, ...extraTags] };
+    this.#requireVcpus(launch.instanceType);
     const subnet = await this.#records.subnet(launch.subnetId);
     const image = await this.#records.containerImage(launch.imageId);
     const taken = new Set(
@@ -167,6 +170,15 @@ export class Instances {
     this.#setState(instance, 'pending');
     this.#follow(this.#boot(instance, image));
     return instance;
+  }
+
+  #requireVcpus(instanceType: string): void {
+    const running = this.all().filter(({ state }) => state === 'pending' || state === 'running');
+    const used = running.reduce((sum, { launch }) => sum + vcpusOf(launch.instanceType), 0);
+    const { vcpus } = this.limits;
+    if (used + vcpusOf(instanceType) <= vcpus) return;
+    const message = `You have requested more vCPU capacity than your current vCPU limit of ${vcpus} allows.`;
+    throw new Ec2Error('VcpuLimitExceeded', message);
   }
 
   async #boot(instance: InstanceRecord, image: string): Promise<void> {

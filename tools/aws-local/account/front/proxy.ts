@@ -8,6 +8,7 @@ import { refuseRemoteCallers } from '../gateway.ts';
 import type { Call } from './actions.ts';
 import type { Builds } from './builds.ts';
 import type { Ec2 } from './ec2.ts';
+import { answerByLimits, type Limits } from './limits.ts';
 import type { Permissions } from './permissions.ts';
 import { Ec2Error, writeError } from './query-protocol.ts';
 import type { ScalingGroups } from './scaling-groups.ts';
@@ -22,22 +23,26 @@ export class MiniStackProxy {
   readonly #builds: Builds;
   readonly #groups: ScalingGroups;
   readonly #permissions: Permissions;
+  readonly #limits: Limits;
   readonly #upstream: URL;
+  #port = 0;
   readonly #servers: Server[] = [];
 
   constructor(
-    components: { ec2: Ec2; builds: Builds; groups: ScalingGroups; permissions: Permissions },
+    components: { ec2: Ec2; builds: Builds; groups: ScalingGroups; permissions: Permissions; limits: Limits },
     { upstream }: ProxyOptions,
   ) {
     this.#ec2 = components.ec2;
     this.#builds = components.builds;
     this.#groups = components.groups;
     this.#permissions = components.permissions;
+    this.#limits = components.limits;
     this.#upstream = new URL(upstream);
   }
 
   /** Call once for each address. */
   async listen(host: string, port: number): Promise<void> {
+    this.#port = port;
     const server = createServer((incoming, outgoing) => {
       this.#handle(incoming, outgoing).catch(() => outgoing.destroy());
     });
@@ -69,6 +74,13 @@ export class MiniStackProxy {
     const denial = await this.#permissions.denialOf(incoming, call);
     if (denial !== undefined) return deny(outgoing, call, denial);
 
+    const limited = answerByLimits(this.#limits, operation, body);
+    if (limited !== undefined) {
+      outgoing
+        .writeHead(limited.status, { 'content-type': 'application/x-amz-json-1.1' })
+        .end(JSON.stringify(limited.answer));
+      return;
+    }
     const ofEc2 = service === 'ec2' ? await this.#ec2.answer(body) : undefined;
     if (ofEc2 !== undefined) {
       outgoing.writeHead(ofEc2.status, { 'content-type': 'text/xml;charset=UTF-8' }).end(ofEc2.body);
@@ -88,6 +100,9 @@ export class MiniStackProxy {
   #correctionOf({ service, operation, body }: Call): ((answer: string) => string) | undefined {
     if (service === 'autoscaling') return (answer) => this.#groups.corrected(answer);
     if (service === 'cloudformation') return withOwnArchitecture;
+    // ECR's host name does not exist here, so this computer's Docker engine must push to the proxy.
+    if (operation === 'GetAuthorizationToken')
+      return (answer) => answer.replace(/(?<="proxyEndpoint": ?")[^"]+/, `http://127.0.0.1:${this.#port}`);
     if (service !== 'codebuild') return undefined;
     if (operation === 'StopBuild') this.#builds.stopBuild(JSON.parse(body).id);
     if (operation === 'StartBuild')

@@ -92,3 +92,11 @@ export const DescribeNetworkInterfaces = z.object({
 });
 
 export const DeleteNetworkInterface = z.object({ NetworkInterfaceId: z.string() });
+
+export const DescribeInstanceTypes = z.object({ InstanceType: z.array(z.string()).max(100).default([]) });
+
+/** The parameters that EC2 reads before it validates the rest of a launch. */
+export const AnyLaunch = z.object({
+  DryRun: z.stringbool().optional(),
+  InstanceMarketOptions: z.unknown().optional(),
+});

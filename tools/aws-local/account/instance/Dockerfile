@@ -12,9 +12,6 @@ RUN cd /opt/instance && chmod +x *.ts poweroff \
   && ln -s /opt/instance/systemctl.ts /usr/local/bin/systemctl \
   && ln -s /opt/instance/poweroff /usr/local/bin/poweroff \
   && mkdir -p /run/systemd/system
-# The fake Docker recognises this image by its id, and does not unpack it.
-ARG PRODUCT_IMAGE_ID
-RUN echo "${PRODUCT_IMAGE_ID}" > /opt/instance/product-image-id
 HEALTHCHECK NONE
 ENTRYPOINT ["tini", "--", "node", "/opt/instance/main.ts"]
 CMD []

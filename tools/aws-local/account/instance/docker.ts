@@ -33,6 +33,7 @@ interface ImageConfig {
   readonly WorkingDir: string;
   readonly Entrypoint: readonly string[] | null;
   readonly Cmd: readonly string[] | null;
+  readonly Labels?: Readonly<Record<string, string>> | null;
   /** The folder with the image's files. Absent for Skep's image. */
   readonly root?: string;
 }
@@ -79,7 +80,9 @@ async function pull(reference: string): Promise<void> {
   const manifest = (await (await fromRegistry('manifests', version)).json()) as Manifest;
   const id = manifest.config.digest;
   const { config } = (await (await fromRegistry('blobs', id)).json()) as { config: ImageConfig };
-  const isSkep = id === readFileSync('/opt/instance/product-image-id', 'utf8').trim();
+  // The guest has its own copy of Skep's image, whoever has built the one in the registry.
+  const isSkep =
+    config.Labels?.['org.opencontainers.image.title'] === 'skep' && config.Cmd?.join() === 'agent';
   const root = isSkep ? undefined : join(IMAGES, id.replace('sha256:', ''));
   if (root !== undefined) {
     for (const { digest } of manifest.layers)

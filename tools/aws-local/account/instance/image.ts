@@ -19,16 +19,7 @@ export function buildInstanceImage(productImage: string): string {
     const image = `skep-test-instance:${productImageId.replace('sha256:', '').slice(0, 16)}`;
     execFileSync(
       'docker',
-      [
-        ...['build', '--quiet', '--tag', image],
-        ...[
-          '--build-arg',
-          `PRODUCT_IMAGE=${productImage}`,
-          '--build-arg',
-          `PRODUCT_IMAGE_ID=${productImageId}`,
-        ],
-        context,
-      ],
+      [...['build', '--quiet', '--tag', image], ...['--build-arg', `PRODUCT_IMAGE=${productImage}`], context],
       { stdio: ['ignore', 'ignore', 'pipe'] },
     );
     return image;

@@ -1,8 +1,8 @@
-/** Loads and validates the built-in price table (prices.json), and looks up prices. */
+/** Loads and validates the built-in price table (contract/src/aws/prices.json), and looks up prices. */
+import { prices as data } from '@skep/contract/aws/prices';
 import * as z from 'zod';
 import { exitCodes } from '../../../basics/exit-codes.ts';
 import { CliError } from '../../../basics/failure.ts';
-import data from './prices.json' with { type: 'json' };
 
 const price = z.number().positive();
 

@@ -30,17 +30,18 @@ export async function runOnMachines(
 }
 
 async function runInSession(
-  { host, interrupts, env }: Context,
+  context: Context,
   plan: ScenarioPlan,
   options: LocalRunOptions,
 ): Promise<RunRecord> {
+  const { host, interrupts, env } = context;
   const { seed, runner, machines, listener, note, flags, bundle } = options;
   const session = new PrivateSession(host, { cluster: 'run', keep: false, runner, machines, note });
   const signal = AbortSignal.any([interrupts.signal, session.failure]);
   try {
     requireSpace(session.directory, spaceFor(plan));
     await session.start();
-    await sendPacks(session.api, plan.packs, signal);
+    await sendPacks(context, session.api, plan.packs);
     session.expectCluster();
     session.announce(
       stateDirectory(env),

@@ -22,8 +22,6 @@ import { RemoteStudy, type RunFollower } from './remote-study.ts';
 export interface RemoteSession {
   readonly api: ApiClient;
   readonly url: string;
-  /** Rejects with `CliError` if there is no room for the nodes of any `jobs` of the plans. Needs no `start`. */
-  requireRoom?(plans: readonly ScenarioPlan[], jobs: number): Promise<void>;
   start(): Promise<void>;
   end(hurry: AbortSignal): Promise<void>;
 }
@@ -37,9 +35,8 @@ export async function runRemotely(
   plan: ScenarioPlan,
   options: RunOptions,
 ): Promise<RunRecord> {
-  await session.requireRoom?.([plan], 1);
   return withSession(context, session, options, async (open) => {
-    await sendPacks(session.api, plan.packs, context.interrupts.signal);
+    await sendPacks(context, session.api, plan.packs);
     return runOnce(context, session, open(newId()), plan, options);
   });
 }
@@ -71,10 +68,11 @@ async function runOnce(
 
 /** Workers for a hunt. They share one session and one set of files, and leave no results in the control API. */
 export async function remoteWorkers(
-  { host, interrupts }: Context,
+  context: Context,
   session: RemoteSession,
   count: number,
 ): Promise<RunWorker[]> {
+  const { host, interrupts } = context;
   let closed: Promise<void> | undefined;
   const close = () => {
     closed ??= session.end(interrupts.hurry);
@@ -82,12 +80,9 @@ export async function remoteWorkers(
   };
   await session.start().catch((error) => close().then(() => Promise.reject(error)));
   let prepared: Promise<void> | undefined;
-  const prepare = async (plan: ScenarioPlan) => {
-    await session.requireRoom?.(Array(count).fill(plan), count);
-    await sendPacks(session.api, plan.packs, interrupts.signal);
-  };
+  const sendFiles = (plan: ScenarioPlan) => sendPacks(context, session.api, plan.packs);
   const run: RunWorker['run'] = async (context, plan, options) => {
-    prepared ??= prepare(plan);
+    prepared ??= sendFiles(plan);
     await prepared;
     const parts = { api: session.api, clock: host.clock, interrupts: context.interrupts, note: options.note };
     const remote = new RemoteStudy({ ...parts, isQuiet: true }, newId());
@@ -109,19 +104,13 @@ export async function runStudyRemotely(
   const { jobs } = options;
   const pending = join(folder.path, PENDING_FILE);
   const missing = new Map(runs.map((run) => [run.number, run]));
-  // A study that was already sent may be running, and its nodes would count twice.
-  if (!existsSync(pending))
-    await session.requireRoom?.(
-      runs.map(({ variant }) => variant.plan),
-      jobs,
-    );
   return withSession(context, session, options, async (open) => {
     const earlier = existsSync(pending) ? open(readFileSync(pending, 'utf8')) : undefined;
     if (earlier && (await earlier.exists()))
       await earlier.follow(collector(session, earlier, folder, missing, options));
     if (missing.size > 0) {
       const { packs, builds } = runs[0]!.variant.plan;
-      await sendPacks(session.api, packs, context.interrupts.signal);
+      await sendPacks(context, session.api, packs);
       const id = newId();
       const remote = open(id);
       writeFileSync(pending, id, { flush: true });

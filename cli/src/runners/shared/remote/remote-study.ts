@@ -16,6 +16,7 @@ import { type Clock, HostError } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 import * as yaml from 'yaml';
 import { obstacleNotes } from '../../../api/refusals.ts';
+import { transferNotes } from '../../../api/transfer-notes.ts';
 import type { Context } from '../../../basics/context.ts';
 import { exitCodes } from '../../../basics/exit-codes.ts';
 import { CliError, isTransient } from '../../../basics/failure.ts';
@@ -136,17 +137,35 @@ export class RemoteStudy {
     for (const slot of record.logs ?? [])
       listener.onLog(
         slot,
-        await this.#call(async (api) => (await api.getRunLog({ params: { run: id, slot } })).text()),
+        await this.#text(`the log of ${slot}`, (api, onProgress) =>
+          api.getRunLog({ params: { run: id, slot }, onProgress }),
+        ),
       );
-    const history = await this.#call(async (api) => (await api.getRunHistory({ params })).text());
+    const history = await this.#text('the history', (api, onProgress) =>
+      api.getRunHistory({ params, onProgress }),
+    );
     const lines = history.split('\n').filter(Boolean);
     if (lines.length > 0) listener.onHistory(lines.map((line) => JSON.parse(line)));
     for (const table of BundleTable.options) {
       if (!(table === 'observations.csv' ? record.observations : record.messages)) continue;
       const request = { params: { run: id, table } };
-      listener.onTable(table, await this.#call(async (api) => (await api.getRunTable(request)).text()));
+      listener.onTable(
+        table,
+        await this.#text(table, (api, onProgress) => api.getRunTable({ ...request, onProgress })),
+      );
     }
     return record;
+  }
+
+  /** Downloads a file. If that takes long, it shows the progress. */
+  #text(
+    name: string,
+    request: (api: ApiClient, onProgress: ReturnType<typeof transferNotes>) => Promise<Response>,
+  ) {
+    const { clock, note } = this.#parts;
+    return this.#call(async (api) =>
+      (await request(api, transferNotes(clock, note, `Downloading ${name}`))).text(),
+    );
   }
 
   /** Reports the changes since the last call. Returns true if all runs have ended. */

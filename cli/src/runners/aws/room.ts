@@ -1,0 +1,44 @@
+/** Checks whether an account has room for runs, beside its deployment. */
+import { peersAdded, type ScenarioPlan } from '@skep/contract';
+import type { Context } from '../../basics/context.ts';
+import { instanceChecks, requireAccount } from './account-checks.ts';
+import { deploymentSize } from './cost/deployment-size.ts';
+import { optionsOfStack } from './deploy-options.ts';
+import type { TargetDeployment } from './deployment.ts';
+
+/** Rejects with `CliError` if the account's plan or its vCPU quota does not allow the instances of `jobs` runs. */
+export async function requireRoom(
+  context: Context,
+  deployment: TargetDeployment,
+  plans: readonly ScenarioPlan[],
+  jobs: number,
+): Promise<void> {
+  const outputs = await deployment.account.outputs(deployment.stack);
+  const sizing = { region: deployment.region, nodeInstanceType: outputs.NodeInstanceType };
+  const runs = plans.map(({ name, cluster, timeline }) => {
+    // The peers of a churn also leave, so their total says little about the largest size.
+    const peers = cluster.peers + peersAdded(timeline.filter(({ churn }) => churn === undefined));
+    const { nodes, zones } = deploymentSize({ ...cluster, name, ephemeral: false, peers }, sizing);
+    const count = cluster.bootstrap + cluster.index + peers;
+    return { size: { nodes, zones }, placement: cluster.placement, count };
+  });
+  // Only the largest runs of each list of instance types matter.
+  runs.sort((a, b) => b.count - a.count);
+  const options = optionsOfStack(deployment, outputs);
+  const needs = {
+    stack: deployment.stack,
+    options,
+    context: { ...options.context, spot: outputs.Spot, onDemandFallback: outputs.OnDemandFallback },
+  };
+  if (jobs > 1) context.output.note(`Checking the quota for ${jobs} runs at a time. Fewer --jobs need less.`);
+  for (const alike of Map.groupBy(runs, ({ placement }) => placement?.instanceTypes?.join()).values()) {
+    const { size, placement } = alike[0]!;
+    const nodes = alike.slice(0, jobs).flatMap((run) => run.size.nodes);
+    await requireAccount(
+      context,
+      deployment,
+      { ...needs, size: { ...size, nodes }, placement },
+      instanceChecks,
+    );
+  }
+}

@@ -1,0 +1,54 @@
+/** The quotas and the policies of the emulated account. Tests may change them at any time. */
+
+export interface Limits {
+  /** The on-demand vCPUs of all standard instances. */
+  vcpus: number;
+  /** The number of concurrent builds that Service Quotas shows. */
+  shownBuilds: number;
+  /** CodeBuild can refuse every build although it shows a quota. */
+  refusesBuilds: boolean;
+  /** The service control policies of AWS's project accounts deny EC2 Fleet and Spot. */
+  isProject: boolean;
+  isOnFreePlan: boolean;
+  /** The speed of Session Manager's tunnel, in each direction. */
+  tunnelBytesPerSecond: number;
+}
+
+export const establishedAccount: Readonly<Limits> = {
+  vcpus: 10_000,
+  shownBuilds: 15,
+  refusesBuilds: false,
+  isProject: false,
+  isOnFreePlan: false,
+  tunnelBytesPerSecond: Number.POSITIVE_INFINITY,
+};
+
+/** docs/how-to/deploy-on-aws.md#a-new-account has the sources. */
+export const newAccount: Readonly<Limits> = {
+  vcpus: 5,
+  shownBuilds: 0,
+  refusesBuilds: true,
+  isProject: true,
+  isOnFreePlan: false,
+  tunnelBytesPerSecond: 700_000,
+};
+
+/** Burstable types have at least two vCPUs. In other families, a `medium` has one, and each larger size doubles that. */
+export function vcpusOf(instanceType: string): number {
+  const [, family, factor, size] = /^(\w)[\w-]*\.(\d*)(\w+)$/.exec(instanceType) ?? [];
+  const count = size === 'xlarge' ? 4 * Number(factor || 1) : size === 'large' ? 2 : 1;
+  return family === 't' ? Math.max(2, count) : count;
+}
+
+/** The answer to a call of a JSON API that only the limits decide. Undefined for any other call. */
+export function answerByLimits(limits: Limits, operation: string | undefined, body: string) {
+  if (operation === 'GetAccountPlanState')
+    return { status: 200, answer: { accountPlanType: limits.isOnFreePlan ? 'FREE' : 'PAID' } };
+  if (operation === 'GetServiceQuota') {
+    const Value = JSON.parse(body).ServiceCode === 'codebuild' ? limits.shownBuilds : limits.vcpus;
+    return { status: 200, answer: { Quota: { Value } } };
+  }
+  if (operation !== 'StartBuild' || !limits.refusesBuilds) return undefined;
+  const message = 'Cannot have more than 0 builds in queue for the account';
+  return { status: 400, answer: { __type: 'AccountLimitExceededException', message } };
+}
