@@ -65,7 +65,7 @@ describe('a new account', { timeout: STEP_MS }, () => {
     const { stderr } = await skep('run', REDIS, '--runner', 'aws');
     expect(stderr).not.toContain('Building');
     advised = commandIn(stderr);
-    expect(advised).toEqual(expect.arrayContaining(['--local-build', '--instance-type']));
+    expect(advised).toEqual(expect.arrayContaining(['--local-build', '--instance-type', '4h']));
   });
 
   it('runs the Redis scenario after that deployment', async () => {

@@ -246,7 +246,7 @@ async function checkPlan(account: AwsAccount, needs: AccountNeeds): Promise<Find
   if (refused.length === 0)
     return {
       state: 'ok',
-      note: 'The account is on the Free plan, which may lack a service that Skep needs.',
+      note: 'The account is on the Free plan, which allows these instance types.',
     };
   const either = new Intl.ListFormat('en', { type: 'disjunction' });
   const problem = `The account is on the Free plan, which does not allow ${either.format(refused)}.`;

@@ -1,10 +1,14 @@
 /** Checks whether an account has room for runs, beside its deployment. */
 import { peersAdded, type ScenarioPlan } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 import { instanceChecks, requireAccount } from './account-checks.ts';
 import { deploymentSize } from './cost/deployment-size.ts';
 import { optionsOfStack } from './deploy-options.ts';
 import type { TargetDeployment } from './deployment.ts';
+import { recallDeployment } from './deployments.ts';
+
+const HOUR_MS = 3_600_000;
 
 /** Rejects with `CliError` if the account's plan or its vCPU quota does not allow the instances of `jobs` runs. */
 export async function requireRoom(
@@ -24,7 +28,7 @@ export async function requireRoom(
   });
   // Only the largest runs of each list of instance types matter.
   runs.sort((a, b) => b.count - a.count);
-  const options = optionsOfStack(deployment, outputs);
+  const options = { ...optionsOfStack(deployment, outputs), ...remainingTime(context, deployment.stack) };
   const needs = {
     stack: deployment.stack,
     options,
@@ -41,4 +45,11 @@ export async function requireRoom(
       instanceChecks,
     );
   }
+}
+
+/** A deployment without `--ttl` would get the default time, and so could cost more than the user has planned. */
+function remainingTime({ env, host }: Context, stack: string): { ttl?: number } {
+  const known = recallDeployment(stateDirectory(env), stack);
+  if (known === undefined) return {};
+  return { ttl: Math.max(1, Math.round((Date.parse(known.expiresAt) - host.clock.wallTime()) / HOUR_MS)) };
 }

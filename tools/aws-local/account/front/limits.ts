@@ -48,6 +48,15 @@ export function answerByLimits(limits: Limits, operation: string | undefined, bo
     const Value = JSON.parse(body).ServiceCode === 'codebuild' ? limits.shownBuilds : limits.vcpus;
     return { status: 200, answer: { Quota: { Value } } };
   }
+  // AWS needs hours or days for such a request. The emulator grants more vCPUs at once, and never more builds.
+  if (operation === 'RequestServiceQuotaIncrease') {
+    const { ServiceCode, DesiredValue } = JSON.parse(body);
+    if (ServiceCode === 'ec2') limits.vcpus = Math.max(limits.vcpus, DesiredValue);
+    return {
+      status: 200,
+      answer: { RequestedQuota: { Status: ServiceCode === 'ec2' ? 'APPROVED' : 'PENDING' } },
+    };
+  }
   if (operation !== 'StartBuild' || !limits.refusesBuilds) return undefined;
   const message = 'Cannot have more than 0 builds in queue for the account';
   return { status: 400, answer: { __type: 'AccountLimitExceededException', message } };
