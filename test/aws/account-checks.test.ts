@@ -71,10 +71,11 @@ it('a new account fails before the confirmation, and learns what fits and how to
   const { code, stderr } = await skep('aws', 'deploy');
   expect(stderr).toContain('Run: npx cdk bootstrap aws://123456789012/eu-central-1');
   expect(stderr).toContain('Skep needs 18 for 9 instances. Only 2 would fit');
-  for (const request of ['L-1216C47A --desired-value 64', 'L-5ED1D25B', 'L-B99A9384'])
+  for (const request of ['L-1216C47A --desired-value 64', 'L-B99A9384'])
     expect(stderr).toMatch(
       new RegExp(`Run: aws service-quotas request-service-quota-increase .* ${request} `),
     );
+  expect(stderr).toMatch(/concurrent CodeBuild builds\n.*\n +Run: npx skep aws deploy .*--local-build/);
   expect(code).toBe(5);
 });
 
