@@ -23,6 +23,8 @@ export interface PathConditions {
    * follow all single hosts, and must not overlap.
    */
   readonly with: 'any' | readonly string[];
+  /** Limits the entry to TCP and UDP packets from or to these ports. Only the kernel takes this. */
+  readonly ports?: readonly number[];
   /** One-way delay of outgoing traffic. The round-trip time grows by the same amount. */
   readonly delayMs?: number;
   /** Maximum extra delay per message, uniformly distributed. TCP streams stay in order. */

@@ -7,6 +7,7 @@ import { createNodeHost } from '@skep/host/node';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { expectSlowStoreNotToFail } from '../cli/planted-store.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
@@ -154,6 +155,8 @@ describe('a group with build on AWS', { timeout: STEP_MS }, () => {
   });
 
   it('runs the Redis example', () => runRedis(onAws, { builds: true }));
+
+  it('has resets, faults on ports and custom faults', () => expectFaultsToReachPrograms(onAws));
 
   it('does not blame a slow store', () => expectSlowStoreNotToFail(onAws));
 

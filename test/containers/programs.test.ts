@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
 import { expectLossToBeFound } from '../cli/planted-store.ts';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
@@ -50,6 +51,8 @@ describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
 const prepare = async () => ({ flags: onDocker([]) });
 describeDebugging('commands on Docker', { prepare });
 describeDebugging('images on Docker', { prepare, image: () => OWN_IMAGE });
+
+it('has resets, faults on ports and custom faults', () => expectFaultsToReachPrograms(run), 240_000);
 
 it('runs a workload in the image of a group', () => expectLossToBeFound(run, productImage()), 240_000);
 

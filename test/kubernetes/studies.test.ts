@@ -4,6 +4,7 @@ import { chmodSync, cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { root } from '../../tools/current-build.ts';
+import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
 import { expectLossToBeFound, expectSlowStoreNotToFail } from '../cli/planted-store.ts';
 import { runRumours } from '../cli/rumours.ts';
 import { run } from './cluster.ts';
@@ -59,6 +60,11 @@ timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
     await expectSlowStoreNotToFail((args) => lab.skep(...args, ...flags));
     await lab.helm('uninstall', 'skep');
     await lab.expectNothingLeft();
+  });
+
+  it('programs get resets, faults on ports and custom faults', async () => {
+    const lab = await openLab('', 'privileged');
+    await expectFaultsToReachPrograms((args) => lab.skep(...args, ...lab.flags));
   });
 
   it('the documented Indexed Job gives the same results as one computer', async () => {

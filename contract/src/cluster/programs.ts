@@ -1,6 +1,7 @@
 /** Programs: commands and images of the user's that run as nodes. See docs/reference/programs.md. */
 
 import * as z from 'zod';
+import { CustomFaultSettings } from '../faults/fault.ts';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { BuildPlan, ImageName, plainPath } from './builds.ts';
 import { Address, Sha256 } from './identity.ts';
@@ -157,16 +158,17 @@ export const ProgramChange = z
   .meta({ id: 'ProgramChange' });
 export type ProgramChange = z.infer<typeof ProgramChange>;
 
-/** A fault that acts on the processes or the address of a program. The agent applies each `id` once. */
+/** A fault that the agent of a program applies once for each `id`. */
 const ProgramFault = z.object({
   id: FaultId,
-  kind: z.enum(['crash', 'stop', 'pause', 'restart', 'move']),
+  kind: z.enum(['crash', 'stop', 'pause', 'restart', 'move', 'reset', 'custom']),
   /** Missing for a fault without a duration. The program comes back or resumes when this becomes false. */
   isActive: z.boolean().optional(),
   /** The shortest time for which the fault lasts once it has taken effect. Missing if it was cancelled. */
   forMs: z.number().optional(),
   losesDisk: z.boolean(),
   cutsPower: z.literal(true).optional(),
+  custom: CustomFaultSettings.optional(),
 });
 export type ProgramFault = z.infer<typeof ProgramFault>;
 

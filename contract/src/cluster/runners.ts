@@ -68,6 +68,8 @@ export interface Abilities {
   readonly kernelProblem?: (() => string | undefined) | undefined;
   /** Says why the kernel of this computer cannot limit downloads, and what to do. */
   readonly downloadLimitProblem?: (() => string | undefined) | undefined;
+  /** Says why the kernel of this computer cannot reset connections, and what to do. */
+  readonly resetProblem?: (() => string | undefined) | undefined;
   /** Says why Skep cannot act as root on this computer, or cannot switch to `user`, and what to do. */
   readonly rootProblem?: ((user?: string) => string | undefined) | undefined;
   /** Says which limits of this computer's kernel are too low for a cluster, and how to raise them. */
@@ -85,7 +87,7 @@ export interface ClusterSize {
 /** The abilities that are known only on the computer that runs the nodes. */
 export type LocalAbilities = Pick<
   Abilities,
-  'linuxProblem' | 'kernelProblem' | 'downloadLimitProblem' | 'rootProblem' | 'sizeProblem'
+  'linuxProblem' | 'kernelProblem' | 'downloadLimitProblem' | 'resetProblem' | 'rootProblem' | 'sizeProblem'
 >;
 
 const containers = { runsPrograms: true, runsImages: true };

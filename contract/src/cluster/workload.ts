@@ -32,11 +32,12 @@ export const WorkloadState = z
     keepsOrder: z.boolean().describe('Whether the history keeps the order of the values in each read.'),
     timeoutMs: z.int().min(1).describe('A node kills a command after this time.'),
     retryMs: z.int().min(0).describe('How long a node tries to get an add acknowledged in `final-adds`.'),
+    addsForMs: z.int().min(0).optional().describe('After this time, a node adds nothing until `final-adds`.'),
     phase: z
-      .enum(['first-adds', 'faults', 'recovery', 'final-adds', 'final-reads', 'done'])
+      .enum(['first-adds', 'faults', 'recovery', 'quiet-reads', 'final-adds', 'final-reads', 'done'])
       .describe(
         'In `first-adds` and `final-adds`, a node retries quickly until one add succeeds. During `faults`, it keeps ' +
-          'only a few operations open.',
+          'only a few operations open. In `quiet-reads`, it repeats its reads as in `final-reads`.',
       ),
   })
   .meta({ id: 'WorkloadState' });

@@ -39,6 +39,7 @@ export interface NodeRow {
 
 const outageAfter: Partial<Record<StoryEvent['kind'], Outage | 'none'>> = {
   'program-stopped': 'down',
+  'program-exited-by-fault': 'down',
   'program-failed': 'down',
   'node-dead': 'down',
   'node-removed': 'gone',

@@ -106,3 +106,19 @@ describe('combineConditions', () => {
     );
   });
 });
+
+it('adds the layers for all ports to those for some, and lists those first', () => {
+  const layers: Conditions[] = [
+    { paths: [{ with: 'any', delayMs: 10 }] },
+    { paths: [{ with: ['10.0.0.1'] }, { with: 'any', ports: [80, 443], delayMs: 5 }] },
+    { paths: [{ with: ['10.0.0.2'], ports: [443], cut: 'both' }] },
+  ];
+  expect(combineConditions(layers).paths).toEqual([
+    { with: ['10.0.0.1'], ports: [80], delayMs: 10 },
+    { with: 'any', ports: [80], delayMs: 15 },
+    { with: ['10.0.0.1'], ports: [443], delayMs: 10 },
+    { with: ['10.0.0.2'], ports: [443], delayMs: 15, cut: 'both' },
+    { with: 'any', ports: [443], delayMs: 15 },
+    { with: 'any', delayMs: 10 },
+  ]);
+});

@@ -12,17 +12,37 @@ interface Lookup {
 
 /**
  * Adds up delays, jitter and skews, takes the lowest byte rate, and treats probabilities as independent. A
- * direction is cut if any layer cuts it. Fields that no layer sets are absent from the result.
+ * direction is cut if any layer cuts it. If a path has `ports`, its whole layer applies only to these.
+ * Fields that no layer sets are absent from the result.
  */
 export function combineConditions(layers: readonly Conditions[]): Conditions {
   const link = compact({
     upBytesPerSecond: min(layers.map((layer) => layer.link?.upBytesPerSecond)),
     downBytesPerSecond: min(layers.map((layer) => layer.link?.downBytesPerSecond)),
   });
-  const paths = combinePaths(layers.flatMap(({ paths }) => (paths === undefined ? [] : [lookup(paths)])));
+  const paths = combineByPort(layers.flatMap(({ paths }) => (paths === undefined ? [] : [paths])));
   const clock = compact({ skewMs: sum(layers.map((layer) => layer.clock?.skewMs)) });
   const disk = combineDisks(layers.flatMap((layer) => layer.disk ?? []));
   return compact({ link, paths, clock, disk }) ?? {};
+}
+
+/** The first entry that matches a packet applies. So those with ports come first, and include the layers for all ports. */
+function combineByPort(layers: readonly (readonly PathConditions[])[]): PathConditions[] | undefined {
+  const portsOf = (layer: readonly PathConditions[]) => layer.find(({ ports }) => ports)?.ports;
+  const layersAt = (port?: number) => layers.filter((layer) => portsOf(layer)?.includes(port!) ?? true);
+  const named = new Set(layers.flatMap((layer) => portsOf(layer) ?? []));
+  const alike = Map.groupBy(named, (port) =>
+    layersAt(port)
+      .map((layer) => layers.indexOf(layer))
+      .join(),
+  );
+  const paths = [
+    ...[...alike.values()].flatMap((ports) =>
+      combinePaths(layersAt(ports[0])).map((path) => ({ ...path, ports })),
+    ),
+    ...combinePaths(layersAt()),
+  ];
+  return paths.length === 0 ? undefined : paths;
 }
 
 function lookup(paths: readonly PathConditions[]): Lookup {
@@ -35,7 +55,8 @@ function lookup(paths: readonly PathConditions[]): Lookup {
 }
 
 /** Remotes with equal conditions share an entry, so a partition of 1,000 nodes needs only one entry. */
-function combinePaths(layers: readonly Lookup[]): PathConditions[] | undefined {
+function combinePaths(lists: readonly (readonly PathConditions[])[]): PathConditions[] {
+  const layers = lists.map(lookup);
   const others = combinePath(layers.flatMap((layer) => layer.others ?? []));
   const remotes = [...new Set(layers.flatMap((layer) => [...layer.byRemote.keys()]))];
   const ranges = remotes.filter(isRange);
@@ -57,7 +78,7 @@ function combinePaths(layers: readonly Lookup[]): PathConditions[] | undefined {
     ...ranges.map((range) => ({ with: [range], ...pathTo(range) })),
   ];
   if (Object.keys(others).length > 0) paths.push({ with: 'any', ...others });
-  return paths.length === 0 ? undefined : paths;
+  return paths;
 }
 
 const isRange = (remote: string) => remote.includes('-');

@@ -35,6 +35,11 @@ export const PathImpairments = z.strictObject({
   reorderRate: Rate.optional().describe('Fraction of datagrams that arrive out of order, from 0 to 1.'),
 });
 
+export const Ports = z
+  .array(z.int().min(1).max(65_535), { error: 'Write a list of ports, such as [7001].' })
+  .min(1)
+  .max(100);
+
 export const PathConditions = z.strictObject({
   with: z.union([
     z.literal('any'),
@@ -44,6 +49,7 @@ export const PathConditions = z.strictObject({
       .max(MAX_REMOTES)
       .readonly(),
   ]),
+  ports: Ports.readonly().optional(),
   ...PathImpairments.shape,
   cut: z.enum(['both', 'in', 'out']).optional(),
 } satisfies Fields<core.PathConditions>);

@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { nameList, SlotName } from '../cluster/identity.ts';
-import { DiskConditions, LinkConditions, MAX_REMOTES, PathImpairments, SkewMs } from './conditions.ts';
+import { DiskConditions, LinkConditions, MAX_REMOTES, PathImpairments, Ports, SkewMs } from './conditions.ts';
 import { FaultId } from './fault-id.ts';
 
 /** The name of the control API in a fault's node lists. */
@@ -92,21 +92,92 @@ const MoveFault = z.strictObject({
   nodes: Slots,
 });
 
-const PartitionFault = z.strictObject({
+const MayFail = z
+  .boolean()
+  .optional()
+  .describe('If true, a run still counts if this fault does not happen. Hunts set this.');
+
+const ResetFault = z.strictObject({
   kind: z
-    .literal('partition')
-    .describe('Blocks traffic between `nodes` and `from`. Traffic within each group is not affected.'),
-  nodes: Nodes,
-  from: Nodes.optional().describe(
-    'The other side of the partition, excluding any in `nodes`. By default, all other nodes and the ' +
-      'control API. The node of a program still reaches the control API, unless `from` names `control-api`.',
-  ),
-  way: z
-    .enum(['both', 'in', 'out'])
-    .default('both')
-    .describe('The direction to block: traffic from `nodes` (`out`), traffic to `nodes` (`in`), or `both`.'),
-  forMs: ForMs,
+    .literal('reset')
+    .describe('Resets the open TCP connections between a program and other nodes. Both ends notice at once.'),
+  nodes: Slots,
+  mayFail: MayFail,
 });
+
+const ShellCommand = z
+  .string({ error: 'Write one shell command.' })
+  .regex(/\S/, 'Write a shell command.')
+  .max(4_096);
+
+/** The fields that define a fault of the user's own. A hunt adds its nodes and its duration. */
+export const CustomFaultSettings = z.strictObject({
+  name: z
+    .string({ error: 'Give the fault a name, such as compaction.' })
+    .regex(
+      /^[a-z][a-z0-9-]{0,39}$/,
+      'Use up to 40 lower-case letters, digits and dashes, starting with a letter.',
+    )
+    .describe('The name of the fault in reports, such as `compaction`.'),
+  start: ShellCommand.describe('Starts the fault. It runs where the program runs, and must exit with 0.'),
+  end: ShellCommand.optional().describe(
+    'Ends the fault, also after a failed `start`. Skep repeats it until it exits with 0.',
+  ),
+  exits: z
+    .boolean()
+    .optional()
+    .describe('If true, the program must exit once during the fault. Skep then starts it again.'),
+  limitMs: z
+    .int()
+    .min(1)
+    .max(600_000)
+    .optional()
+    .describe('A node kills each command after this time. By default, 30s.'),
+});
+export type CustomFaultSettings = z.infer<typeof CustomFaultSettings>;
+
+const CustomFault = z
+  .strictObject({
+    kind: z.literal('custom').describe('Runs your own commands beside a program, such as for a compaction.'),
+    nodes: Slots,
+    ...CustomFaultSettings.shape,
+    forMs: ForMs.optional().describe('Time from the end of `start` until `end`.'),
+    mayFail: MayFail,
+  })
+  .refine(({ end, forMs }) => end === undefined || forMs !== undefined, {
+    path: ['end'],
+    message: 'Skep must know when to end the fault: add forMs',
+  });
+
+const FaultPorts = Ports.optional().describe(
+  'Limits the fault to the TCP and UDP traffic from and to these ports. Only for programs.',
+);
+const portsRule = [
+  (fault: { ports?: unknown; nodes: string[]; from?: string[] | undefined; with?: string[] | undefined }) =>
+    fault.ports === undefined || ![fault.nodes, fault.from, fault.with].flat().includes(CONTROL_API_NODE),
+  { path: ['ports'] as string[], message: 'this works only between nodes: remove control-api' },
+] as const;
+
+const PartitionFault = z
+  .strictObject({
+    kind: z
+      .literal('partition')
+      .describe('Blocks traffic between `nodes` and `from`. Traffic within each group is not affected.'),
+    nodes: Nodes,
+    from: Nodes.optional().describe(
+      'The other side of the partition, excluding any in `nodes`. By default, all other nodes and the ' +
+        'control API. The node of a program still reaches the control API, unless `from` names `control-api`.',
+    ),
+    way: z
+      .enum(['both', 'in', 'out'])
+      .default('both')
+      .describe(
+        'The direction to block: traffic from `nodes` (`out`), traffic to `nodes` (`in`), or `both`.',
+      ),
+    ports: FaultPorts,
+    forMs: ForMs,
+  })
+  .refine(...portsRule);
 
 const DegradeFault = z
   .strictObject({
@@ -121,13 +192,23 @@ const DegradeFault = z
       'The other end of the degraded paths. By default, every node and the control API, so the paths ' +
         'between two of `nodes` are degraded too.',
     ),
+    ports: FaultPorts,
     forMs: ForMs,
     ...LinkConditions.shape,
     ...PathImpairments.shape,
   })
   .refine(
-    ({ kind: _kind, nodes: _nodes, with: _with, forMs: _forMs, ...impairments }) => hasAny(impairments),
+    ({ kind: _kind, nodes: _nodes, with: _with, ports: _ports, forMs: _forMs, ...impairments }) =>
+      hasAny(impairments),
     'the fault has no effect: set a field such as delayMs, lossRate or upBytesPerSecond',
+  )
+  .refine(...portsRule)
+  .refine(
+    ({ ports, upBytesPerSecond, downBytesPerSecond }) => !ports || !(upBytesPerSecond ?? downBytesPerSecond),
+    {
+      path: ['ports'],
+      message: 'a rate limits the whole link: remove this field, or limit the rate in another fault',
+    },
   );
 
 const ClockFault = z.strictObject({
@@ -160,6 +241,8 @@ export const Fault = z
     ClockFault,
     DiskFault,
     MoveFault,
+    ResetFault,
+    CustomFault,
   ])
   .meta({
     id: 'Fault',

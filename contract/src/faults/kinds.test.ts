@@ -22,6 +22,7 @@ const table: Record<FaultKind, [fields: object, words: string, state?: string][]
     [{ forMs }, 'cut off', 'cut off'],
     [{ forMs, way: 'in' }, 'cut off (incoming only)', 'cut off'],
     [{ forMs, way: 'out' }, 'cut off (outgoing only)', 'cut off'],
+    [{ forMs, ports: [80, 443] }, 'cut off at ports 80, 443', 'cut off'],
   ],
   degrade: [
     [{ forMs, delayMs: 50, lossRate: 0 }, 'slowed down', 'slowed down'],
@@ -34,6 +35,8 @@ const table: Record<FaultKind, [fields: object, words: string, state?: string][]
   clock: [[{ skewMs: 5 }, 'given a wrong clock']],
   disk: [[{ forMs, full: true }, 'given a bad disk']],
   move: [[{}, 'given a new address']],
+  reset: [[{}, 'disconnected by a TCP reset']],
+  custom: [[{ name: 'compaction', start: 'true' }, 'hit by compaction']],
 };
 const cases = Object.entries(table).flatMap(([kind, rows]) =>
   rows.map(([fields, words, state]) => ({ fault: Fault.parse({ kind, nodes, ...fields }), words, state })),

@@ -15,11 +15,15 @@ export interface FaultFields {
   readonly lossRate?: number;
   readonly power?: boolean;
   readonly disk?: 'keep' | 'lose';
+  /** An event has the ports as one text. */
+  readonly ports?: readonly number[] | string;
+  readonly name?: string;
+  readonly exits?: boolean;
 }
 
 interface Definition {
   /** Faults of `paths` have two sides. Faults of the `host` reach only Skep's own engine. */
-  readonly actsOn: 'processes' | 'address' | 'paths' | 'host';
+  readonly actsOn: 'processes' | 'address' | 'connections' | 'commands' | 'paths' | 'host';
   /** Whether it ends the processes of a node. */
   readonly kills: boolean;
   /** Whether it has no effect on a node that is down. */
@@ -55,18 +59,20 @@ const definitions = {
     actsOn: 'paths',
     silences: 'always',
     state: () => 'cut off',
-    words: ({ way = 'both' }) => `cut off${ways[way]}`,
+    words: withPorts(({ way = 'both' }) => `cut off${ways[way]}`),
   },
   degrade: {
     ...sparing,
     actsOn: 'paths',
     silences: 'possibly',
     state: ({ lossRate }) => (lossRate === 1 ? 'cut off' : 'slowed down'),
-    words: degradeWords,
+    words: withPorts(degradeWords),
   },
   clock: { ...sparing, actsOn: 'host', words: () => 'given a wrong clock' },
   disk: { ...sparing, actsOn: 'host', words: () => 'given a bad disk' },
   move: { ...sparing, actsOn: 'address', words: () => 'given a new address' },
+  reset: { ...sparing, actsOn: 'connections', words: () => 'disconnected by a TCP reset' },
+  custom: { ...sparing, actsOn: 'commands', words: ({ name }) => `hit by ${name ?? 'a custom fault'}` },
 } satisfies Record<FaultKind, Definition>;
 
 export const faultKinds: Readonly<Record<FaultKind, Definition>> = definitions;
@@ -74,6 +80,13 @@ export const faultKinds: Readonly<Record<FaultKind, Definition>> = definitions;
 function withLosses(verb: string): Definition['words'] {
   return ({ power, disk }) =>
     `${verb}${power ? ' by a power cut' : ''}${disk === 'lose' ? ' with disk loss' : ''}`;
+}
+
+function withPorts(words: Definition['words']): Definition['words'] {
+  return (fault) => {
+    const ports = String(fault.ports ?? '').match(/\d+/g);
+    return ports ? `${words(fault)} at port${ports.length > 1 ? 's' : ''} ${ports.join(', ')}` : words(fault);
+  };
 }
 
 function degradeWords({ lossRate, nodes = [], with: others = [] }: FaultFields): string {
@@ -101,11 +114,17 @@ function actingOn<Target extends Definition['actsOn']>(...targets: Target[]) {
 /** Whether a fault acts on the processes of a node, and not on its network, clock or disk. */
 export const isProcessFault = actingOn('processes');
 /** Whether the agent of a program applies a fault once, instead of keeping conditions up for some time. */
-export const isProgramFault = actingOn('processes', 'address');
+export const isProgramFault = actingOn('processes', 'address', 'connections', 'commands');
+/** Whether a fault can fail to happen, so that its nodes report its result. */
+export const isFallible = actingOn('connections', 'commands');
+/** Whether a fault ends or freezes a program, or makes it exit. */
+export const interrupts = (fault: FaultFields): boolean => isProcessFault(fault) || fault.exits === true;
+/** The name of a custom fault, or else the kind. */
+export const faultName = ({ name, kind }: FaultFields): string => name ?? kind;
 /** Whether a fault acts on the traffic between its nodes and another side. */
 export const isPathFault = actingOn('paths');
 /** Whether a fault needs kernel shaping to reach programs and other clients. */
-export const isNetworkFault = actingOn('paths', 'address');
+export const isNetworkFault = actingOn('paths', 'address', 'connections');
 
 /** Ends a switch over kinds of faults. The compiler rejects the call if the switch lacks a kind. */
 export function unknownFault(fault: never): never {

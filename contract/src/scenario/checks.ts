@@ -28,7 +28,7 @@ import {
   windowProblems,
 } from './expectation-checks.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
-import { type ContentPlan, ScenarioForm, type ScenarioPlan } from './scenario.ts';
+import { type ContentPlan, huntFaultKinds, ScenarioForm, type ScenarioPlan } from './scenario.ts';
 import {
   choiceRefusal,
   choicesOf,
@@ -47,6 +47,7 @@ import {
   type ChurnPlan,
   countActions,
   firstTimeMs,
+  isCheck,
   type JoinPlan,
   peersAdded,
   type ScriptPlan,
@@ -91,6 +92,7 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
     ...(plan.hunt?.actions ?? []).flatMap((action, index) =>
       below(['hunt', 'actions', index], entryProblems(plan, { ...action, atMs: 0 })),
     ),
+    ...below(['hunt'], huntFaultProblems(plan)),
     ...(plan.expect.metrics ?? []).flatMap((each, index) =>
       below(
         ['expect', 'metrics', index],
@@ -159,6 +161,13 @@ function expectationProblems({
     problem(['for'], 'the run would end as soon as the programs are ready: set a duration, such as for: 30s');
   if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
   return found;
+}
+
+/** A hunt counts its faults by their names. */
+function huntFaultProblems({ hunt }: ScenarioPlan): Contradiction[] {
+  const names = (hunt?.faults ?? []).flatMap((each) => (typeof each === 'string' ? [] : each.name));
+  const taken = names.find((name, at) => [...huntFaultKinds, ...names.slice(0, at)].includes(name));
+  return broken([taken !== undefined, 'faults', `another fault has the name ${taken}: choose a new one`]);
 }
 
 function messageProblems({ messages, cluster, limitMs }: ScenarioPlan): Contradiction[] {
@@ -298,6 +307,7 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
       ],
       [!isKnownContent, 'addContent', `there is no content named ${addContent}`],
     ),
+    ...checkProblems(entry),
     ...(when === undefined ? [] : below(['when'], conditionProblems(plan, when))),
     ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
     ...(entry.join === undefined ? [] : joinProblems(plan, entry.join)),
@@ -307,6 +317,25 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
     ...(typeof script === 'object' ? below(['script'], scriptProblems(plan, script)) : []),
     ...(upgrade === undefined ? [] : below(['upgrade'], upgradeProblems(plan, upgrade))),
   ];
+}
+
+function checkProblems(entry: TimelineEntry): Contradiction[] {
+  const { withinMs, everyMs, when, script } = entry;
+  if (!isCheck(entry))
+    return broken([
+      withinMs !== undefined,
+      'within',
+      'only a check repeats: set at: end, or remove this field',
+    ]);
+  return broken(
+    [script === undefined, 'at', 'only a script can run at the end: use a time'],
+    [(everyMs ?? when) !== undefined, 'at', 'a check runs once, at the end: remove every and when'],
+    [
+      typeof script === 'object' && script.mayFail === true,
+      'script',
+      'a check always counts: remove mayFail',
+    ],
+  );
 }
 
 function topologyProblems({ cluster, network }: ScenarioPlan, entry: TimelineEntry): Contradiction[] {

@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { ClusterSpec } from '../cluster/cluster.ts';
 import { SlotName } from '../cluster/identity.ts';
+import { CustomFaultSettings } from '../faults/fault.ts';
 import { MessagesPlan } from '../study/messages.ts';
 import { RunnerName } from '../study/runner-name.ts';
 import { Measure, VariantExpectations } from './answers.ts';
@@ -113,6 +114,7 @@ export const defaultHuntFaults = [
   'partial',
   'loss',
   'stop',
+  'reset',
 ] as const;
 /** A power cut needs root, and many servers do not promise to survive a move. So the user must ask for these. */
 export const huntFaultKinds = [...defaultHuntFaults, 'power', 'move'] as const;
@@ -133,17 +135,23 @@ export const HuntSettings = z.strictObject({
       'Time from when the nodes are back until the expectations about the end are judged. By default, that of `workload` or `messages`.',
     ),
   faults: z
-    .array(z.enum(huntFaultKinds))
+    .array(
+      z.union([z.enum(huntFaultKinds), CustomFaultSettings], {
+        error: `Name one of ${huntFaultKinds.join(', ')}, or write your own fault as { name: NAME, start: COMMAND }.`,
+      }),
+    )
     .min(1)
     .optional()
-    .describe('The kinds of faults to try. By default, all except `power` and `move`.'),
+    .describe(
+      'The kinds of faults to try, and faults of your own. By default, all kinds except `power` and `move`.',
+    ),
   longestMs: z.int().min(1_000).max(3_600_000).default(40_000).describe('Max duration of a fault.'),
   actions: z
-    .array(Actions.pick({ script: true, upgrade: true, join: true, leave: true }))
+    .array(Actions.pick({ upgrade: true, join: true, leave: true }))
     .max(20)
     .optional()
     .describe(
-      'Timeline entries without a time. Random timelines mix them with the faults, each at most once.',
+      'Upgrades, joins and leaves, as in a timeline but without a time. Random timelines mix them with the faults, each at most once.',
     ),
   loseDisks: z
     .int()

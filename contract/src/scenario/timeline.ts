@@ -5,6 +5,7 @@ import { BuildPlan } from '../cluster/builds.ts';
 import { arrivalPattern, type Grouping, OTHERS } from '../cluster/groups.ts';
 import { ProgramChange } from '../cluster/programs.ts';
 import { Script } from '../cluster/script.ts';
+import type { CustomFaultSettings } from '../faults/fault.ts';
 import { Condition, TimeMs } from './conditions.ts';
 import { FaultPlans, NodeSelector } from './selectors.ts';
 
@@ -108,9 +109,15 @@ export const actionNames = Actions.keyof().options;
 export type ActionName = (typeof actionNames)[number];
 
 export const TimelineEntry = z.strictObject({
-  atMs: TimeMs.optional().describe(
-    'When to perform the action, measured from when the cluster is ready. With `every`, the first time. ' +
-      'With `when`, the earliest time.',
+  atMs: z
+    .union([TimeMs, z.literal('end')], { error: 'Write a time, such as 5s, or the word end.' })
+    .optional()
+    .describe(
+      'When to perform the action, measured from when the cluster is ready. With `every`, the first time. ' +
+        'With `when`, the earliest time. With `end`, a script becomes a check after the faults, the recovery and the workload.',
+    ),
+  withinMs: TimeMs.optional().describe(
+    'With `at: end`: Skep repeats the check for this long, until it passes.',
   ),
   everyMs: IntervalMs.optional().describe('Repeats the action at this interval. Requires `until`.'),
   untilMs: TimeMs.optional().describe('The latest time at which `every` performs the action.'),
@@ -122,9 +129,12 @@ export const TimelineEntry = z.strictObject({
 });
 export type TimelineEntry = z.infer<typeof TimelineEntry>;
 
+/** Whether an entry is a check at the end. Such an entry has no time of its own. */
+export const isCheck = ({ atMs }: TimelineEntry): boolean => atMs === 'end';
+
 /** The earliest time at which an entry can act. */
 export function firstTimeMs({ atMs, everyMs, afterMs = 0 }: TimelineEntry): number {
-  return (atMs ?? everyMs ?? 0) + afterMs;
+  return atMs === 'end' ? 0 : (atMs ?? everyMs ?? 0) + afterMs;
 }
 
 /** How often an entry acts up to and including the time `byMs`, if its condition holds at once. */
@@ -162,4 +172,20 @@ export function withPlannedPeers<Spec extends Grouping>(
     }
   }
   return { ...cluster, joined };
+}
+
+/** The shell commands of the scripts and the custom faults, in the form that groups and upgrades have. */
+export function timelineCommands({
+  timeline = [],
+  hunt,
+}: {
+  timeline?: readonly TimelineEntry[] | undefined;
+  hunt?: { faults?: readonly (string | CustomFaultSettings)[] | undefined } | undefined;
+}): { command: string }[] {
+  const faults = [...timeline.map(({ fault }) => fault), ...(hunt?.faults ?? [])];
+  const commands = [
+    ...timeline.map(({ script }) => script && scriptFields(script).command),
+    ...faults.flatMap((each) => (typeof each === 'object' && 'start' in each ? [each.start, each.end] : [])),
+  ];
+  return commands.flatMap((command) => (command ? { command } : []));
 }

@@ -16,5 +16,11 @@ export const WorkloadPlan = z.strictObject({
   recoveryMs: TimeMs.min(2_000)
     .default(20_000)
     .describe('How long the adds go on after the last fault. The final reads may take as long again.'),
+  quietRecovery: z
+    .boolean()
+    .optional()
+    .describe(
+      'If true, the adds stop when the last fault ends. The nodes must then converge without new writes.',
+    ),
 });
 export type WorkloadPlan = z.infer<typeof WorkloadPlan>;

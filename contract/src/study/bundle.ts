@@ -143,6 +143,11 @@ export const FaultRecord = z.strictObject({
   forMs: z.number(),
   /** How long after `atMs` a crash or pause hit its first program, if that is over a second. `forMs` includes it. */
   lateMs: z.number().optional(),
+  /** The name of a custom fault. */
+  name: z.string().optional(),
+  /** Only for a reset or a custom fault: whether one of its nodes has confirmed it, and else why not. */
+  hasHappened: z.boolean().optional(),
+  problem: z.string().optional(),
   cutsPower: z.literal(true).optional(),
   losesDisk: z.literal(true).optional(),
   /** The parts of the kernel that made a network fault. Absent if the agents or the runner made it. */

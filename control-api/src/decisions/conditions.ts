@@ -170,11 +170,17 @@ function sideConditions(
       return { disk };
     }
     case 'partition': {
-      const { nodes, from, way } = fault;
+      const { nodes, from, way, ports } = fault;
       const cut = side === 'named' || way === 'both' ? way : way === 'in' ? 'out' : 'in';
       const ownGroup = side === 'named' ? nodes : [];
       return nonEmpty({
-        paths: pathsOf(side === 'named' ? from : nodes, ownGroup, state, networkContext, { cut }),
+        paths: pathsOf(
+          side === 'named' ? from : nodes,
+          ownGroup,
+          state,
+          networkContext,
+          defined({ cut, ports }),
+        ),
       });
     }
     case 'degrade': {

@@ -186,6 +186,9 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
     case 'address':
       if (fault.nodes.length <= MAX_MOVED) return undefined;
       return impossible(`A move can name at most ${MAX_MOVED} nodes. Split it into several faults.`);
+    case 'connections':
+    case 'commands':
+      return undefined;
     case 'paths':
     case 'host': {
       if (isPathFault(fault) && sharesHost(state)) {

@@ -13,7 +13,7 @@ import { amend } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
 import type { Player } from './player.ts';
 
-type Kind = Exclude<Fault['kind'], 'stop' | 'move'>;
+type Kind = Exclude<Fault['kind'], 'stop' | 'move' | 'reset' | 'custom'>;
 
 interface Form {
   readonly action: string;

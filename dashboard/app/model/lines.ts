@@ -143,6 +143,13 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return data.start > 1 ? ['ok', `The program of ${slot} is ready again.`] : undefined;
     case 'program-exited':
       return ['gone', `The program of ${slot} has finished.`];
+    case 'program-exited-by-fault':
+      return ['dead', `The program of ${slot} has exited, as its fault had declared.`];
+    case 'fault-started':
+    case 'fault-finished':
+      return data.problem
+        ? ['doubt', `Fault ${data.fault} had a problem on ${slot}. ${data.problem}`]
+        : undefined;
     case 'program-failed':
       return ['dead', `The program of ${slot} failed: ${data.message}`];
     case 'events-lost':

@@ -42,6 +42,7 @@ const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
   'program-failed': 'failed',
   'program-stopped': 'stopped',
   'program-exited': 'stopped',
+  'program-exited-by-fault': 'stopped',
 } as const;
 
 export class Recording {

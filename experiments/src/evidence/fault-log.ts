@@ -8,8 +8,10 @@ import {
   type FaultRecord,
   faultDurationMs,
   faultKinds,
+  faultName,
   faultWords,
-  isProcessFault,
+  interrupts,
+  isFallible,
   type JournalEvent,
   type KernelFacts,
   MAX_LATE_MS,
@@ -29,6 +31,9 @@ export class LoggedFault {
   /** How long it lasts on each of its nodes. That is the planned time, until something shows another one. */
   readonly #lengthsMs: Map<string, number>;
   readonly #startsMs = new Map<string, number>();
+  /** For a reset or a custom fault: the nodes that have reported each step, with the problem if the step failed. */
+  readonly started = new Map<string, string | undefined>();
+  readonly finished = new Map<string, string | undefined>();
 
   constructor(fault: Fault, kind: FaultRecord['kind'], atMs: number, nodes: readonly NodeView[]) {
     this.fault = fault;
@@ -73,6 +78,25 @@ export class LoggedFault {
   shorten(slot: string, endMs: number): void {
     if (this.hits(slot) && endMs < this.endOn(slot))
       this.#lengthsMs.set(slot, Math.max(0, Math.round(endMs - this.atMs)));
+  }
+
+  /** Whether one of its nodes has confirmed a reset or a custom fault. */
+  get hasHappened(): boolean {
+    return this.started.values().some((problem) => problem === undefined);
+  }
+
+  /** Says on which node a reset or a custom fault did not happen, and why. */
+  get problem(): string | undefined {
+    // The first node resets a connection for both ends, so the other one may find none.
+    if (this.kind === 'reset' && this.hasHappened) return undefined;
+    const [slot, problem] = this.started.entries().find(([, problem]) => problem !== undefined) ?? [];
+    return slot && `The ${faultName(this.fault)} fault did not happen on ${slot}. ${problem}`;
+  }
+
+  /** A custom fault lasts until its commands have ended, also if it has no duration. */
+  finish(slot: string, atMs: number, problem: string | undefined): void {
+    this.finished.set(slot, problem);
+    if (this.kind === 'custom') this.#lengthsMs.set(slot, Math.max(0, atMs - Math.floor(this.atMs)));
   }
 
   /** Records that it lasted at least until `endMs` on this node. A fault without a duration keeps having none. */
@@ -128,7 +152,15 @@ export class FaultLog {
       const cancelled = this.#faults.find(({ id }) => id === data.fault);
       for (const node of cancelled?.fault.nodes ?? []) cancelled!.shorten(node, atMs);
     }
-    if (kind === 'program-stopped' || kind === 'program-paused')
+    if (kind === 'fault-started' || kind === 'fault-finished') {
+      // The node's event can overtake the answer that has the fault's id.
+      const logged =
+        this.#faults.find(({ id }) => id === data.fault) ??
+        this.#faults.find((each) => each.id === undefined && each.hits(slot) && isFallible(each.fault));
+      if (kind === 'fault-started') logged?.started.set(slot, data.problem);
+      else logged?.finish(slot, atMs, data.problem);
+    }
+    if (kind === 'program-stopped' || kind === 'program-paused' || kind === 'program-exited-by-fault')
       this.lastProcessFault(slot, atMs)?.takeEffect(slot, atMs);
     // A program comes back late if its fault took effect late.
     if (kind === 'program-started' || kind === 'program-resumed')
@@ -157,11 +189,9 @@ export class FaultLog {
     return Math.max(atMs, this.#acceptedMs.get(id) ?? atMs, ...times);
   }
 
-  /** The latest crash, stop, pause or restart of a node that began by this time. */
+  /** The latest fault that began by this time, and that ends or freezes the program or the machine of a node. */
   lastProcessFault(slot: string, atMs = Infinity): LoggedFault | undefined {
-    return this.#faults.findLast(
-      (each) => each.atMs <= atMs && each.hits(slot) && isProcessFault(each.fault),
-    );
+    return this.#faults.findLast((each) => each.atMs <= atMs && each.hits(slot) && interrupts(each.fault));
   }
 
   /** The faults as a bundle has them. `kernel` is set if the kernel shapes the network. */
@@ -173,6 +203,10 @@ export class FaultLog {
       const record: FaultRecord = { atMs: Math.floor(atMs), kind, words, nodes: fault.nodes, forMs };
       const lateMs = Math.round(Math.min(...fault.nodes.map((slot) => logged.startOn(slot))) - atMs);
       if (isImmediate(fault) && lateMs > MAX_LATE_MS) record.lateMs = lateMs;
+      if (fault.kind === 'custom') record.name = fault.name;
+      if (isFallible(fault)) record.hasHappened = logged.hasHappened;
+      if (logged.problem !== undefined) record.problem = logged.problem;
+      if (logged.problem !== undefined && !logged.hasHappened) record.words += ' (did not happen)';
       if (cutsPower(fault)) record.cutsPower = true;
       if ('disk' in fault && fault.disk === 'lose') record.losesDisk = true;
       if (madeWith) record.madeWith = madeWith;

@@ -15,7 +15,7 @@ export function lossesOf({ history, running, status }: WorkloadEvidence) {
 
 /** A workload that did not reach its end has no figures. */
 export function workloadFigures(evidence: WorkloadEvidence): RunRecord['metrics'] {
-  const { history, status } = evidence;
+  const { history, status, quiet, recoveredAtMs } = evidence;
   if (status !== 'complete') return {};
   const { lost, missing } = lossesOf(evidence);
   const acknowledged = acknowledgedIn(history).filter(({ endedMs }) => endedMs >= 0);
@@ -23,6 +23,10 @@ export function workloadFigures(evidence: WorkloadEvidence): RunRecord['metrics'
   const stops = history.filter(({ kind }) => kind === 'stop').map(({ beganMs }) => beganMs);
   const lastMs = acknowledgedIn(finalAdds(evidence))[0]?.endedMs ?? Math.max(...stops);
   const ends = [0, ...acknowledged.map(({ endedMs }) => endedMs).filter((endMs) => endMs < lastMs), lastMs];
+  // Nor is a quiet recovery, in which Skep tries no add.
+  const quietMs = (fromMs: number, untilMs: number) =>
+    Math.max(0, Math.min(untilMs, recoveredAtMs) - Math.max(fromMs, quiet?.fromMs ?? Infinity));
+  const outagesMs = ends.slice(1).map((endMs, at) => endMs - ends[at]! - quietMs(ends[at]!, endMs));
   const times = acknowledged.map(({ beganMs, endedMs }) => endedMs - beganMs);
   const timeAt = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
   return defined({
@@ -30,7 +34,7 @@ export function workloadFigures(evidence: WorkloadEvidence): RunRecord['metrics'
     lost: lost?.length,
     missing: lost && missing.length - lost.length,
     stale: staleReads(history, lost).length,
-    longestOutage: ends.slice(1).reduce((most, endMs, at) => Math.max(most, endMs - ends[at]!), 0),
+    longestOutage: outagesMs.reduce((most, ms) => Math.max(most, ms), 0),
     addMedian: timeAt(0.5),
     addP95: timeAt(0.95),
     addP99: timeAt(0.99),

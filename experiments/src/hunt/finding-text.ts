@@ -1,8 +1,24 @@
 /** Describes a finding: in one sentence, and as a bug report for a reader who does not know Skep. */
-import { buildName, cutsPower, faultWords, type HuntFaultKind, programGroups } from '@skep/contract';
+import {
+  buildName,
+  cutsPower,
+  faultWords,
+  type HuntFaultKind,
+  isCheck,
+  programGroups,
+  scriptFields,
+  type TimelineEntry,
+} from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { countOf } from '@skep/contract/words';
-import { faultsIn, type HuntPlan, type Targets, type Timed, type TimedFault } from '../plan/hunt/targets.ts';
+import {
+  faultsIn,
+  type HuntPlan,
+  type Targets,
+  type Timed,
+  type TimedFault,
+  timedEntries,
+} from '../plan/hunt/targets.ts';
 import { shellCommand } from '../plan/shell-command.ts';
 import type { Finding } from './hunt.ts';
 import { listed, timelineInWords } from './symptoms.ts';
@@ -35,6 +51,7 @@ const checks: Record<string, readonly [failure: string, promise: string]> = {
     'All reads have the values in the same order, and no value twice.',
   ],
   programs: ['a program fails', 'No program exits by itself, and each becomes ready again after the faults.'],
+  check: ['a check fails', 'After the recovery, the checks in the last steps exit with 0.'],
   assertions: ['an assertion fails', "The program's own assertions hold."],
 };
 
@@ -46,6 +63,7 @@ const faultNames: Record<HuntFaultKind, string> = {
   partial: 'a partial partition',
   loss: 'packet loss',
   stop: 'a restart',
+  reset: 'a reset of connections',
   power: 'a power cut',
   move: 'a change of address',
 };
@@ -92,6 +110,12 @@ const POWER_CUT = `A power cut loses the writes that the program has not synced.
 const seconds = (ms: number) => `${ms / 1_000} s`;
 const fenced = (text: string, language = 'text') => `\`\`\`\`${language}\n${text.trimEnd()}\n\`\`\`\``;
 
+/** A command inside an item of a list. One with several lines needs a block of its own. */
+const quoted = (command: string) =>
+  command.trim().includes('\n')
+    ? `this script\n${fenced(command, 'sh')}\n`.replaceAll('\n', '\n   ')
+    : `\`\` ${command.trim()} \`\``;
+
 /** For example "4 of 5 reruns". */
 function countInWords({ reruns, isInProgress }: Finding): string {
   if (reruns === undefined) return 'not confirmed';
@@ -132,6 +156,13 @@ function instructionFor({ fault, role }: TimedFault): string {
       return `freeze the program on ${nodes} with SIGSTOP. Send SIGCONT ${time} later.`;
     case 'move':
       return `give ${nodes} a new IP address, without telling the program.`;
+    case 'reset':
+      return `reset the open TCP connections of ${nodes} to the other nodes, for example with \`ss -K\`.`;
+    case 'custom': {
+      const again = fault.exits ? ' When the program has exited, start it again.' : '';
+      const end = fault.end ? ` Run ${quoted(fault.end)} there ${time} later, until it succeeds.` : '';
+      return `run ${quoted(fault.start)} on ${nodes}.${again}${end}`;
+    }
     case 'partition': {
       const others = role
         ? `the others of ${listed([...fault.nodes, ...fault.from!].sort())}`
@@ -155,8 +186,8 @@ function instructionFor({ fault, role }: TimedFault): string {
 /** A list gets double quotes, because its words may use variables. */
 function commandLine(command: string | readonly unknown[]): string {
   if (typeof command === 'string') return command;
-  const quoted = (word: string) => (/^[\w./:=@,-]+$/.test(word) ? word : JSON.stringify(word));
-  return command.map(String).map(quoted).join(' ');
+  const wordOf = (word: string) => (/^[\w./:=@,-]+$/.test(word) ? word : JSON.stringify(word));
+  return command.map(String).map(wordOf).join(' ');
 }
 
 function setUpOf(plan: HuntPlan, scripts: Iterable<string>): string[] {
@@ -185,7 +216,7 @@ function setUpOf(plan: HuntPlan, scripts: Iterable<string>): string[] {
     ...groups,
     workload?.add ?? '',
     workload?.read ?? '',
-    JSON.stringify(plan.hunt.actions ?? []),
+    JSON.stringify([plan.hunt, plan.timeline]),
   ];
   return [
     ...(setup ? ['Prepare the programs:', fenced(setup, 'sh')] : []),
@@ -200,6 +231,9 @@ function setUpOf(plan: HuntPlan, scripts: Iterable<string>): string[] {
     ...(workload
       ? [
           `During the whole test, the nodes of ${workload.nodes} together add about ${workload.rate} values per second. ` +
+            (workload.quietRecovery
+              ? 'They add nothing from the end of the last fault until the end of the recovery. '
+              : '') +
             'Each value is a new word in `SKEP_VALUE`. It is *acknowledged* if this command exits with 0:',
           fenced(workload.add, 'sh'),
           'Each of these nodes also reads all values, from time to time and at the end:',
@@ -209,6 +243,13 @@ function setUpOf(plan: HuntPlan, scripts: Iterable<string>): string[] {
   ];
 }
 
+function checkInWords({ script, withinMs }: TimelineEntry): string {
+  const { file, command, nodes } = scriptFields(script!);
+  const place =
+    nodes === undefined ? 'every node' : typeof nodes === 'string' ? nodes : JSON.stringify(nodes);
+  return `Run ${quoted(command ?? file!)} on ${place}.${withinMs ? ` Repeat it for ${seconds(withinMs)} if it fails.` : ''}`;
+}
+
 function stepsOf({ run }: Finding, { plan }: Targets): string {
   const stepFor = (each: Timed) =>
     'fault' in each
@@ -216,7 +257,7 @@ function stepsOf({ run }: Finding, { plan }: Targets): string {
       : `perform this action: \`${JSON.stringify(plan.hunt.actions![each.action])}\``;
   const steps = [
     'Wait until all nodes are ready. The times below count from then.',
-    ...(plan.timeline.length > 0
+    ...(timedEntries(plan).length > 0
       ? [
           `Also perform the first ${plan.timeline.length} of the entries under \`timeline\` in \`scenario.yaml\`.`,
         ]
@@ -225,6 +266,7 @@ function stepsOf({ run }: Finding, { plan }: Targets): string {
     run.timeline.length === 0
       ? `Let the nodes run for ${seconds(run.forMs!)}, without any fault.`
       : `Wait until the nodes are ready again, and give them ${seconds(plan.hunt.recoveryMs)} to recover.`,
+    ...plan.timeline.filter(isCheck).map(checkInWords),
   ];
   const list = steps.map((step, index) => `${index + 1}. ${step}`).join('\n');
   return faultsIn(run.timeline).some(({ fault }) => cutsPower(fault)) ? `${list}\n\n${POWER_CUT}` : list;
@@ -252,7 +294,7 @@ export function findingReport(finding: Finding, facts: ReportFacts): string {
     `${expectation} is not ${expected}`,
     `The measurement \`${expectation}\` is ${expected}.`,
   ];
-  const kinds = [...new Set(faultsIn(timeline).map(({ kind }) => faultNames[kind]))];
+  const kinds = [...new Set(faultsIn(timeline).map(({ kind }) => faultNames[kind as HuntFaultKind] ?? kind))];
   const { acknowledged, lost } = record.metrics;
   const blocks = [
     `# ${targets.plan.name}: ${failure}${kinds.length > 0 ? `, after ${listed(kinds)}` : ''}`,

@@ -46,7 +46,8 @@ expect: { downloads: { within: 1m }, healed: { within: 1m } }`;
 const targetsOf = (text: string) => new Targets(studyOf(text).hunt!.plan);
 const timelinesOf = (targets: Targets, seed = '1', length = 30) =>
   Array.from({ length }, (_, index) => timelineOf(targets, seed, index).timeline);
-const ACTIONS = ', actions: [{ script: ./compact }, { leave: store-3 }, { join: { group: store } }]';
+const ACTIONS =
+  ', actions: [{ upgrade: { nodes: store-1, env: { NEW: 1 } } }, { leave: store-3 }, { join: { group: store } }]';
 
 describe('timelines', () => {
   it('cut only between nodes that have an edge', () => {
@@ -190,17 +191,33 @@ describe('the scenario of a run', () => {
     ]);
   });
 
-  it('needs a script to succeed without faults, but not among them', () => {
-    const text = programs(ACTIONS);
-    const { hunt, variants } = studyOf(text);
-    expect(variants[0]!.plan.timeline).toMatchObject([
-      { script: './compact' },
-      { join: {} },
-      { leave: 'store-3' },
-    ]);
-    const timeline = [...longFaults(targetsOf(text), '1').slice(0, 1), { id: 1, atMs: 3_000, action: 0 }];
-    const [, entry] = studyOf(scenarioWith(text, hunt!.plan, { timeline })).variants[0]!.plan.timeline;
-    expect(entry).toMatchObject({ atMs: 3_000, script: { command: './compact', mayFail: true } });
+  it('has each action once in the run without faults, and a leave last', () => {
+    const { timeline } = studyOf(programs(ACTIONS)).variants[0]!.plan;
+    expect(timeline).toMatchObject([{ upgrade: {} }, { join: {} }, { leave: 'store-3' }]);
+  });
+
+  it('repeats a custom fault, aims it at a role, and never lets it overlap itself on a node', () => {
+    const text = programs(', faults: [partition, { name: mine, start: ./on, end: ./off, limit: 5s }]');
+    const targets = new Targets(targetsOf(text).plan, 0, ['store.isLeader']);
+    const timelines = timelinesOf(targets).map((timeline) =>
+      faultsIn(timeline).filter(({ kind }) => kind === 'mine'),
+    );
+    expect(timelines[0]!.length).toBeGreaterThan(3);
+    for (const faults of timelines)
+      for (const [index, later] of faults.entries()) {
+        const open = faults.slice(0, index).filter((each) => targets.endOf(each) >= later.atMs);
+        expect(
+          open.flatMap(({ fault }) => fault.nodes.filter((slot) => later.fault.nodes.includes(slot))),
+        ).toEqual([]);
+      }
+    const timeline = [{ ...timelines[0]![0]!, role: 'store.isLeader' }];
+    const [entry] = studyOf(scenarioWith(text, targets.plan, { timeline })).variants[0]!.plan.timeline;
+    expect(entry!.fault).toMatchObject({
+      nodes: { highest: 'store.isLeader' },
+      end: './off',
+      limitMs: 5_000,
+      mayFail: true,
+    });
   });
 
   it('takes its nodes and its recovery from a workload, unless that runs on separate clients', () => {
@@ -390,8 +407,8 @@ describe('a hunt', () => {
       has(trial, 'crash') && trial.timeline.some((each) => 'action' in each && each.action === 0) && lost;
     const { smallest } = await hunted(subject, { hunt: ACTIONS });
     expect(smallest[0]!.split(', and ').sort()).toEqual([
-      expect.stringMatching(/^`.\/compact` ran at/),
       expect.stringMatching(/^store-\d was killed/),
+      expect.stringMatching(/^the upgrade began at/),
     ]);
   });
 

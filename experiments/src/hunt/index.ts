@@ -2,7 +2,7 @@
 
 export { scenarioWith } from '../plan/hunt/scenario-text.ts';
 export { faultsIn, type HuntPlan, Targets } from '../plan/hunt/targets.ts';
-export { kindsOf, longFaults } from '../plan/hunt/timelines.ts';
+export { kindsOf, longFaults, nameOf } from '../plan/hunt/timelines.ts';
 export { findingInWords, findingReport, formatNodeLine } from './finding-text.ts';
 export { type Alarm, type Finding, Hunt, type HuntPort, passesIn, repeats, repeatsFor } from './hunt.ts';
 export { Roles } from './roles.ts';

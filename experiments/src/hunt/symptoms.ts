@@ -1,12 +1,5 @@
 /** Tells the failures of a hunt's runs apart, and puts faults and failures into words. */
-import {
-  type ExpectationOutcome,
-  faultWords,
-  prefixOf,
-  type RunRecord,
-  scriptFields,
-  scriptTitle,
-} from '@skep/contract';
+import { type ExpectationOutcome, faultWords, prefixOf, type RunRecord } from '@skep/contract';
 import { firstLineOf } from '@skep/contract/words';
 import { wasExcusedByLoad } from '../judge/excuses.ts';
 import { describeFinding, invariantOutcome } from '../judge/reasons.ts';
@@ -37,6 +30,8 @@ export function crashKey({ slot, cause, ending, crash }: NonNullable<RunRecord['
 
 function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
   const { expectation, detail, reason, notes, expected, violation } = outcome;
+  if (expectation === 'check')
+    return { key: `check ${expected}`, text: `the check ${firstLineOf(detail).replace(/\.$/, '')}` };
   if (reason === undefined)
     return { key: expectation, text: `${expectation} failed: ${firstLineOf(detail)}` };
   if (reason.kind === 'assertion')
@@ -132,11 +127,8 @@ function faultInWords(faults: readonly TimedFault[], targets: Targets): string {
 }
 
 function actionInWords(position: number, { plan }: Targets): string {
-  const { script, upgrade, join } = plan.hunt.actions![position]!;
-  if (script === undefined)
-    return (upgrade && 'the upgrade began') ?? (join ? 'the join began' : 'the leave began');
-  const { file, command = '' } = scriptFields(script);
-  return `\`${scriptTitle({ file, source: command })}\` ran`;
+  const [name] = Object.keys(plan.hunt.actions![position]!);
+  return `the ${name} began`;
 }
 
 /** For example "store-1 was killed at 2 s for 40 s". A long timeline gets only its length and its first entry. */

@@ -5,7 +5,6 @@
 import type {
   Condition,
   DownloadSummary,
-  ExpectationOutcome,
   RunnerName,
   RunRecord,
   ScenarioPlan,
@@ -33,8 +32,10 @@ interface Downloads {
 
 /** How far the timeline has come. */
 export interface TimelineEvidence {
-  /** The outcomes of the scripts that have ended. */
-  readonly scripts: readonly ExpectationOutcome[];
+  /** The outcomes of the scripts and the checks that have ended. */
+  readonly scripts: readonly Assessment[];
+  /** The titles of the checks that have not ended. */
+  readonly openChecks: readonly string[];
   /** The conditions that have not held yet. */
   readonly awaited: readonly Condition[];
   /** Whether an action has yet to begin or to end. */

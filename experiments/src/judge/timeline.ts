@@ -1,10 +1,18 @@
-/** A script that fails ends the run. A part of the timeline that never happened fails a run that reaches its limit. */
+/** A part of the timeline that never happened fails a run that reaches its limit. A check that never ran is no pass. */
 
 import type { Assessment } from './assessment.ts';
 import { describeCondition } from './criterion.ts';
 import type { Judge } from './judge.ts';
-export const judgeTimeline: Judge = ({ timeline: { scripts, awaited, isBusy }, ending }) => {
-  const ofScripts = scripts.map((each) => ({ ...each, isCertain: true, endsRun: each.outcome === 'failed' }));
+
+export const judgeTimeline: Judge = ({ timeline: { scripts, openChecks, awaited, isBusy }, ending }) => {
+  const unchecked = openChecks.map(
+    (title): Assessment => ({
+      expectation: 'check',
+      outcome: 'not-judged',
+      detail: `the run ended before \`${title}\` had a result: increase limit`,
+    }),
+  );
+  const ofScripts = [...scripts, ...unchecked];
   if (ending !== 'complete') return ofScripts;
   const missed = awaited.map((condition) => `the condition never held: ${describeCondition(condition)}`);
   if (isBusy) missed.push('the run ended before all actions had finished: increase limit');

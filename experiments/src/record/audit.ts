@@ -270,6 +270,8 @@ export class Audit {
       case 'clock':
       case 'disk':
       case 'move':
+      case 'reset':
+      case 'custom':
         return undefined;
       default:
         return unknownFault(fault);

@@ -353,7 +353,7 @@ class Experiment {
   }
 
   async #proceed(view: ClusterView): Promise<void> {
-    const { clock, compute, content, listener, onFault } = this.#parts;
+    const { clock, compute, content, listener } = this.#parts;
     const [plan, subject] = [this.#plan, this.#subject];
     const details = new DetailRecorder(this.#parts.readDetail ?? ((infoHash) => subject.detail(infoHash)));
     const monitor = new Monitor(plan, { subject, clock, collector: listener, details }, view);
@@ -363,6 +363,10 @@ class Experiment {
       const nodes = monitor.view.nodes.filter((node) => node.slot === slot && this.#hasUserCode);
       // A program has already stopped here. Any other peer still runs, so a wait would delay its departure.
       return kindOf(slot).faultTarget === 'machine' ? this.#saveLogs(nodes) : this.#saveLogEnds(nodes);
+    };
+    const onFault = async (fault: Fault) => {
+      this.#parts.onFault?.(fault);
+      await this.#workload?.expectFault();
     };
     const timeline = new Timeline({ plan, subject, monitor, content, draw, onFault, saveLog }, clock);
     const ended = new AbortController();
@@ -422,7 +426,8 @@ class Experiment {
   async #watch(monitor: Monitor, timeline: Timeline, recording: Recording): Promise<'complete' | 'early'> {
     const { expect, measure, forMs, limitMs, sampleIntervalMs } = this.#plan;
     // The report needs the final values of these metrics, even if no expectation of this run does.
-    const mustSettle = (measure ?? this.#plan.recoveryMs) !== undefined || expect.variants !== undefined;
+    const needsFinalValues = (measure ?? this.#plan.recoveryMs ?? expect.variants) !== undefined;
+    const mustSettle = needsFinalValues || timeline.hasOpenChecks;
     let decidedAtMs = Infinity;
     for (let dueMs = 0; ; ) {
       await this.#sleep(dueMs - monitor.now());
@@ -443,7 +448,10 @@ class Experiment {
 
       const mayEnd = nowMs >= forMs && timelineDone && (evidence.isSettled || !mustSettle);
       const isDecided = assessments.every(({ outcome }) => outcome !== 'undecided');
-      const isDone = mayEnd && isDecided && !recording.isWorking && monitor.audit.doubt === undefined;
+      const isReady = mayEnd && isDecided && !recording.isWorking && monitor.audit.doubt === undefined;
+      // The checks come last, because they may change what the other expectations measure.
+      if (isReady && nowMs < limitMs) timeline.beginChecks();
+      const isDone = isReady && evidence.timeline.openChecks.length === 0;
       decidedAtMs = isDone ? Math.min(decidedAtMs, nowMs) : Infinity;
       // Wait for one more report from each node, or the totals would lack the last uploads.
       if (nowMs >= limitMs || (isDone && monitor.hasReportsSince(decidedAtMs))) return 'complete';

@@ -1,13 +1,15 @@
 /**
  * Leads a workload through a run, and collects its history from the journal. The phases are:
  * 1. Before the timeline, each node tries to add a value, and all must read one that was acknowledged.
- * 2. The nodes add and read during the timeline, and for the time of `recovery` after it.
+ * 2. The nodes add and read during the timeline, and for the time of `recovery` after it. In a quiet recovery, they
+ *    only read after the last fault, and must agree at its end.
  * 3. Each node tries to add one more value.
  * 4. They end their adds, and read until the final checks hold or the time of `recovery` has passed again.
  */
 
 import {
   type ClusterView,
+  countActions,
   faultDurationMs,
   hasSeparateClients,
   prefixOf,
@@ -22,7 +24,7 @@ import { FailedStart, InconclusiveRun, type Subject } from '../cluster/subject.t
 import { acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from '../evidence/workload/checks.ts';
 import { slotsOf, unstopped, usualMs, type WorkloadEvidence } from '../evidence/workload/evidence.ts';
 import { lossesOf } from '../figures/workload.ts';
-import { areAddsSettled, isSettled, startProblem } from '../judge/workload/findings.ts';
+import { areAddsSettled, hasConvergedQuietly, isSettled, startProblem } from '../judge/workload/findings.ts';
 import { workloadWarnings } from '../judge/workload/warnings.ts';
 import type { Collector, Monitor } from '../record/monitor.ts';
 import type { Recorder } from '../record/recorder.ts';
@@ -44,6 +46,8 @@ const USUAL_TIMES = 5;
 const OPEN_READS_MS = 5_000;
 /** An operation may stay open for this much longer than the longest fault, because a late answer can be the wrong one. */
 const PATIENCE_MS = 30_000;
+/** The adds of a quiet recovery stop this long before the last fault ends, because the nodes hear of it a little late. */
+const QUIET_MARGIN_MS = 500;
 /** Extra time for the last entries of the nodes to arrive. */
 const DELIVERY_MS = 30_000;
 
@@ -71,6 +75,7 @@ export class WorkloadRun implements Recorder {
   #initial: readonly string[] = [];
   #recoveredAtMs = Infinity;
   #retryMs = 0;
+  #quiet: WorkloadEvidence['quiet'];
   #monitor: Monitor | undefined;
   /** Since when the nodes only read. */
   #finalSinceMs = Infinity;
@@ -131,19 +136,54 @@ export class WorkloadRun implements Recorder {
     const { recoveryMs } = this.#plan;
     const nowMs = monitor.now();
     const areFaultsOver = isTimelineDone && nowMs >= (monitor.healing.lastEndMs ?? 0);
-    if (this.#phase === 'faults' && areFaultsOver) await this.#enter('recovery');
+    if (this.#phase === 'faults' && areFaultsOver) {
+      this.#planQuiet(nowMs);
+      await this.#enter('recovery');
+    }
     if (this.#phase === 'recovery') {
       const { forMs, recoveryMs: ofScenario = 0 } = this.#scenario;
       if (monitor.recoveringMs(isTimelineDone) < Math.max(recoveryMs, ofScenario) || nowMs < forMs) return;
-      this.#recoveredAtMs = nowMs;
-      this.#retryMs = Math.round(FINAL_TRIES_MS + this.#allowanceMs('add'));
-      await this.#enter('final-adds');
+      if (this.#quiet === undefined) await this.#beginFinalAdds(nowMs);
+      else {
+        this.#quiet = { ...this.#quiet, readsFromMs: nowMs };
+        await this.#enter('quiet-reads');
+      }
+    }
+    if (this.#phase === 'quiet-reads') {
+      this.#quiet = { ...this.#quiet!, history: [...this.#history] };
+      const dueMs = this.#quiet.readsFromMs + FINAL_TRIES_MS + this.#allowanceMs('read');
+      if (nowMs >= dueMs || hasConvergedQuietly(this.evidence)) await this.#beginFinalAdds(nowMs);
     }
     if (this.#phase === 'final-adds' && this.#areAddsOver(nowMs)) {
       this.#finalSinceMs = nowMs;
       await this.#enter('final-reads');
     }
     if (this.#phase === 'final-reads') await this.#finishIfDue(nowMs);
+  }
+
+  /**
+   * Call this just before each fault is sent. The next sample could come too late for a quiet recovery, so the nodes learn
+   * in advance when the last fault ends.
+   */
+  async expectFault(): Promise<void> {
+    const { timeline } = this.#scenario;
+    // Nobody knows in advance which of their faults is the last one.
+    if (!this.#plan.quietRecovery || timeline.some(({ churn, upgrade }) => churn ?? upgrade)) return;
+    const { faults } = this.#monitor!;
+    const planned = timeline.reduce((sum, entry) => sum + (entry.fault ? countActions(entry) : 0), 0);
+    if (faults.all.length < planned) return;
+    this.#planQuiet(faults.lastEndMs! - QUIET_MARGIN_MS);
+    await this.#enter(this.#phase);
+  }
+
+  #planQuiet(fromMs: number): void {
+    if (this.#plan.quietRecovery) this.#quiet ??= { fromMs, readsFromMs: Infinity, history: [] };
+  }
+
+  async #beginFinalAdds(nowMs: number): Promise<void> {
+    this.#recoveredAtMs = nowMs;
+    this.#retryMs = Math.round(FINAL_TRIES_MS + this.#allowanceMs('add'));
+    await this.#enter('final-adds');
   }
 
   /** Ends the commands of a run that has ended early. Never rejects. */
@@ -226,6 +266,7 @@ export class WorkloadRun implements Recorder {
       history: this.#history,
       initial: this.#initial,
       recoveredAtMs: this.#recoveredAtMs,
+      quiet: this.#quiet,
       running: own.filter((slot) => !absent.has(slot)),
       skipped: own.filter((slot) => absent.has(slot)),
       absent,
@@ -249,6 +290,7 @@ export class WorkloadRun implements Recorder {
       keepsOrder,
       timeoutMs,
       retryMs: this.#retryMs,
+      ...(this.#quiet && { addsForMs: Math.max(0, Math.round(this.#quiet.fromMs - this.#monitor!.now())) }),
       phase,
     });
   }

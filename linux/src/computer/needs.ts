@@ -71,6 +71,14 @@ export const downloadLimitNeed = {
   remedy: () => loading('ifb'),
 };
 
+/** Resets a connection on loopback. The script fails if the connection is still there. */
+const RESET_SCRIPT = `${TOOLS_PATH}; ${UNSHARE} sh -ec 'ip link set lo up; python3 -c "$0"' '
+import socket, subprocess
+server = socket.create_server(("127.0.0.1", 1))
+client = socket.create_connection(("127.0.0.1", 1))
+subprocess.run(["ss", "--tcp", "--kill", "dport = :1"])
+exit(client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == 0)'`;
+
 function loading(modules: string): Remedy {
   const fix = `sudo modprobe -a ${modules}`;
   return isInContainer() ? onTheEngine(fix) : { fix };
@@ -87,6 +95,7 @@ export const computerProblems = {
   linuxProblem,
   kernelProblem,
   downloadLimitProblem,
+  resetProblem,
   rootProblem,
   sizeProblem,
 };
@@ -116,6 +125,15 @@ function downloadLimitProblem(): string | undefined {
   canLimitDownloads ||= spawnSync('/bin/sh', ['-c', script]).status === 0;
   if (canLimitDownloads) return undefined;
   return `A download limit needs ${name}. ${describeRemedy(remedy())} If the kernel has neither, remove \`down\`.`;
+}
+
+let canReset = false;
+
+function resetProblem(): string | undefined {
+  // The refusal of kernel shaping says more.
+  canReset ||= kernelProblem() !== undefined || spawnSync('/bin/sh', ['-c', RESET_SCRIPT]).status === 0;
+  if (canReset) return undefined;
+  return 'This kernel cannot reset connections, because it lacks CONFIG_INET_DIAG_DESTROY. Use another kernel, or remove this fault.';
 }
 
 /** False in an ordinary container, in which even root lacks the capability. */

@@ -24,6 +24,7 @@ import type {
   Nat,
   NatKind,
   NetworkHelper,
+  ResetCounts,
   Tool,
 } from './target.ts';
 
@@ -185,6 +186,14 @@ class KernelNetwork implements KernelTarget {
         await this.#helper.ask({ forgetConnections: true });
       }
     });
+  }
+
+  async resetConnections(hosts: readonly string[]): Promise<ResetCounts> {
+    const spared = [...this.#exemptHosts, this.#address, this.#nat?.ownAddress];
+    const { reset = 0, left = 0 } = await this.#helper.ask({
+      reset: hosts.filter((host) => !spared.includes(host)),
+    });
+    return { reset, left };
   }
 
   /** After one failure, all later tasks fail too, because the state of the rules is unknown. */

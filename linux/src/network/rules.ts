@@ -102,9 +102,13 @@ export function pathRules(
   ) => {
     // A table without any rule stays the same when the paths change.
     const listed = paths.some((path) => rulesOf(path).some(Boolean)) ? paths : [];
-    const choices = listed.map(
-      (path, at) => `${path.with === 'any' ? '' : `ip ${field} { ${path.with.join()} }`} goto path${at}`,
-    );
+    const choices = listed.flatMap(({ with: hosts, ports }, at) => {
+      const ofHosts = hosts === 'any' ? '' : `ip ${field} { ${hosts.join()} }`;
+      const ofPorts = ports
+        ? ['sport', 'dport'].map((end) => ` meta l4proto { tcp, udp } th ${end} { ${ports.join()} }`)
+        : [''];
+      return ofPorts.map((match) => `${ofHosts}${match} goto path${at}`);
+    });
     // Deleting a hook of the family ip would drop all packets that wait in the netfilter queue.
     const clear = name.startsWith('ip ') ? 'flush' : 'delete';
     return `table ${name}

@@ -28,7 +28,7 @@ export interface KernelFacts {
 /** The rules in the node's own network namespace. */
 export interface KernelTarget {
   readonly facts?: KernelFacts;
-  /** Resolves if the rules stop working, or if any call below fails. */
+  /** Resolves if the rules stop working, or if a call fails that changes or reads them. */
   readonly lost: Promise<Error>;
   setConditions(conditions: Conditions): Promise<void>;
   counters(): Promise<Counters>;
@@ -38,7 +38,11 @@ export interface KernelTarget {
   setPower(hasPower: boolean): Promise<void>;
   /** Replaces the address at which other nodes reach this one. */
   moveTo(address: string): Promise<void>;
+  /** Resets the open TCP connections with these addresses. `left` counts those that the kernel could not reset. */
+  resetConnections(hosts: readonly string[]): Promise<ResetCounts>;
 }
+
+export type ResetCounts = Record<'reset' | 'left', number>;
 
 /** The bytes since the machine started, by the address of the other end. */
 export interface Counters extends Record<'sent' | 'received', Record<string, number>> {
@@ -63,6 +67,8 @@ export type HelperRequest =
   | { delays: readonly DelayClass[] }
   // Makes the router send the packets for a new address to this node, and drop those for the old one.
   | { reroute: readonly [from: string, to: string] }
+  // Resets the TCP connections with these addresses. The answer has the `ResetCounts`.
+  | { reset: readonly string[] }
   // Deletes the mappings of the node's NAT.
   | { forgetConnections: true }
   // Applies the later requests to the network of this process. `link` is the router's device that leads there.
@@ -77,7 +83,7 @@ export type HelperRequest =
 /** The program that has the capability NET_ADMIN. */
 export interface NetworkHelper {
   /** Rejects with the helper's message if the request fails. */
-  ask(request: HelperRequest): Promise<Counters & { readonly output: string }>;
+  ask(request: HelperRequest): Promise<Counters & Partial<ResetCounts> & { readonly output: string }>;
   /** Resolves when the helper has ended. */
   readonly lost: Promise<Error>;
 }

@@ -71,6 +71,7 @@ export function brokenNetwork(error: Error): KernelTarget {
     isMulticastOrBroadcast: () => false,
     setPower: fail,
     moveTo: fail,
+    resetConnections: fail,
   };
 }
 

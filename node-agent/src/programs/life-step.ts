@@ -31,8 +31,10 @@ export type StartNews =
   | { readonly kind: 'printed-ready' }
   /** The answer to the output `check-ready` or `scrape`. `missing` says why the program is not ready. */
   | { readonly kind: 'checked'; readonly missing?: string | undefined }
-  /** All its processes have ended, and all its output has been read. */
-  | { readonly kind: 'exited'; readonly exit: ProgramExit }
+  /** All its processes have ended, and all its output has been read. A custom fault can expect that. */
+  | { readonly kind: 'exited'; readonly exit: ProgramExit; readonly isExpected?: boolean }
+  /** After an expected exit: the command that caused it has ended. */
+  | { readonly kind: 'may-restart' }
   | { readonly kind: 'failed'; readonly failure: Failure };
 
 export type LifeInput =

@@ -167,16 +167,37 @@ export class ProgramLife {
     } else if (input.kind === 'task-done') this.#finishTask(nowMs, outputs);
     else if (input.kind === 'close') this.#closing ??= { graceMs: input.graceMs, isDone: false };
     else if (input.kind === 'timer' || input.start !== this.start) return;
+    else if (input.kind === 'may-restart') this.#allowRestart(nowMs);
     else if (this.#phase.name === 'running') this.#receiveNews(nowMs, this.#phase, input, outputs);
     else if (input.kind === 'exited' && this.#work !== undefined) this.#work.exit = input.exit;
   }
 
   /** Once Skep has begun to stop a program, only its exit matters. See `endOfStop`. */
-  #receiveNews(nowMs: number, running: Running, news: StartNews, outputs: LifeOutput[]): void {
+  #receiveNews(
+    nowMs: number,
+    running: Running,
+    news: Exclude<StartNews, { kind: 'may-restart' }>,
+    outputs: LifeOutput[],
+  ): void {
     if (news.kind === 'printed-ready') running.hasPrintedReady = true;
     else if (news.kind === 'checked') this.#finishCheck(nowMs, running, news.missing, outputs);
+    else if (news.kind === 'exited' && news.isExpected) this.#exitByFault(news.exit, outputs);
     else if (news.kind === 'exited') this.#exit(nowMs, running, news.exit, outputs);
     else this.#fail(nowMs, news.failure, outputs);
+  }
+
+  #exitByFault(exit: ProgramExit, outputs: LifeOutput[]): void {
+    this.#phase = { name: 'down', state: 'restarting', startAtMs: Infinity, needsStop: true };
+    outputs.push({
+      kind: 'event',
+      event: { kind: 'program-exited-by-fault', data: { ending: endingOf(exit) } },
+    });
+    outputs.push({ kind: 'drop-values', start: this.start });
+  }
+
+  #allowRestart(nowMs: number): void {
+    const phase = this.#phase;
+    if (phase.name === 'down' && phase.state === 'restarting') this.#phase = { ...phase, startAtMs: nowMs };
   }
 
   #exit(nowMs: number, running: Running, exit: ProgramExit, outputs: LifeOutput[]): void {
@@ -273,8 +294,8 @@ export class ProgramLife {
 
   #applyFault(nowMs: number, fault: ProgramFault, outputs: LifeOutput[]): void {
     const faults = this.#faults;
-    if (fault.kind === 'move') {
-      // The service has set the address before it passed on the command, so no task is left.
+    if (fault.kind === 'move' || fault.kind === 'reset' || fault.kind === 'custom') {
+      // The service performs these itself, so no task is left.
       this.#markApplied(fault);
       this.#chooseTask(nowMs, outputs);
       return;

@@ -57,6 +57,8 @@ export class Workload {
   #stoppedMs: number | undefined;
   /** The start of the newest add that was acknowledged. */
   #acknowledgedSinceMs = -Infinity;
+  /** When the adds stop for a quiet recovery. */
+  #quietFromMs = Infinity;
   /** Lines of the history that are not in an event yet. */
   #unsent = '';
 
@@ -83,6 +85,8 @@ export class Workload {
   update(command: ListedProgram): void {
     if (command.workload!.phase !== this.#state.phase) this.#phaseSinceMs = this.#context.host.clock.now();
     this.#command = command;
+    const { addsForMs = Infinity } = this.#state;
+    this.#quietFromMs = Math.min(this.#quietFromMs, this.#context.host.clock.now() + addsForMs);
     if (this.#state.phase === 'done') this.#closing.abort();
   }
 
@@ -152,7 +156,12 @@ export class Workload {
   /** The run needs reads to start and to end. A node cannot know whether its reads are good enough for that. */
   #needs(kind: Kind): boolean {
     if (kind === 'add') return this.#isRetrying();
-    return this.#state.phase === 'first-adds' || this.#stoppedMs !== undefined;
+    return ['first-adds', 'quiet-reads'].includes(this.#state.phase) || this.#stoppedMs !== undefined;
+  }
+
+  #isQuiet(kind: Kind): boolean {
+    const isDue = this.#context.host.clock.now() >= this.#quietFromMs;
+    return kind === 'add' && isDue && this.#state.phase !== 'final-adds';
   }
 
   async #repeat(kind: Kind, intervalMs: () => number, goesOn: () => boolean): Promise<void> {
@@ -167,9 +176,11 @@ export class Workload {
         isNeeded: this.#needs(kind),
         intervalMs: jitter * intervalMs(),
       };
-      return this.#hasPower ? pace.dueAtMs(demand) - clock.now() : Infinity;
+      return this.#hasPower && !this.#isQuiet(kind) ? pace.dueAtMs(demand) - clock.now() : Infinity;
     };
     while ((await this.#sleep(Math.min(POLL_MS, waitMs()))) && goesOn()) {
+      // An open add could arrive after the last fault, and make the store repair itself.
+      for (const each of this.#open) if (this.#isQuiet(each.kind)) each.kill.abort();
       if (waitMs() > 0) continue;
       // The intervals vary, so that the nodes do not act in step.
       jitter = 0.5 + random.float();

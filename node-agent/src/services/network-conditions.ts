@@ -111,9 +111,10 @@ export class NetworkConditionsService implements Service {
     const layers = active.map(({ conditions }) => conditions);
     // A topology must not cut the control link, even while the control API cannot resolve its own address.
     const uncut = this.#base.paths?.filter(({ cut }) => cut === undefined) ?? [];
+    const controlPaths = combineConditions([{ paths: uncut }, ...layers]).paths;
     const result = this.#target.setConditions(
       combineConditions([this.#base, ...layers]),
-      combineConditions([{ paths: uncut }, ...layers]).paths,
+      controlPaths?.filter(({ ports }) => ports === undefined),
     );
     if (active.length > 0) {
       const nextMs = Math.min(...active.map(({ endsAtMs }) => endsAtMs));

@@ -123,6 +123,8 @@ export class Injection {
         break;
       case 'stop':
       case 'move':
+      case 'reset':
+      case 'custom':
         throw new Error(
           `A ${fault.kind} fault needs a program, and the simulator runs none. Use another runner.`,
         );

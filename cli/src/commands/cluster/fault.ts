@@ -21,6 +21,9 @@ const FAULT_HELP = `
   {kind: restart, nodes: peer-1, disk: lose}          \`disk\` is lose or keep
   {kind: partition, nodes: leader, for: 3s}           also: \`way: in\`, \`way: out\`, and \`from\` for the other side
   {kind: degrade, nodes: seeder, for: 20s, delay: 100ms, lossRate: 5%, up: 1 Mbit/s}
+  {kind: partition, nodes: redis-1, ports: [6379], for: 5s}   spares the other ports; degrade takes \`ports\` too
+  {kind: reset, nodes: redis-1}                       resets a program's open TCP connections to other nodes
+  {kind: custom, name: rewrite, nodes: redis-1, start: redis-cli bgrewriteaof}   also: end, for, \`exits: true\`
   {kind: move, nodes: redis-1}                        gives a program's node a new IP address
   {kind: clock, nodes: [peer-1, peer-2], skew: -1m, for: 20s}
   {kind: disk, nodes: peer-1, full: true, for: 20s}   also: delay, readErrorRate, corruptReadRate, ...

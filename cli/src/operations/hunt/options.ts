@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { hasPrograms } from '@skep/contract';
 import { planStudy, runSizeOf, type StudyPlan } from '@skep/experiments';
-import { type HuntPlan, longFaults, scenarioWith, Targets, type Trial } from '@skep/experiments/hunt';
+import { type HuntPlan, longFaults, nameOf, scenarioWith, Targets, type Trial } from '@skep/experiments/hunt';
 import { version } from '@skep/host/version';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
@@ -110,7 +110,7 @@ function requireFaults(plan: HuntPlan, refusalOf: (timeline: Trial['timeline']) 
     });
     if (longFaults(ofKind, '1').length === 0)
       throw usageError(
-        `No ${kind ?? 'generated'} fault fits these nodes and this timeline. Change hunt.nodes or hunt.faults.`,
+        `No ${kind ? nameOf(kind) : 'generated'} fault fits these nodes and this timeline. Change hunt.nodes or hunt.faults.`,
       );
   }
   for (const each of longFaults(targets, '1')) {

@@ -8,7 +8,7 @@ const run = (verdict: string, entry: object, phase = 'long') => ({
   phase,
   bundle: 'run',
   timeline: [entry],
-  record: { verdict, expectations: [], metrics: { acknowledged: 40 } },
+  record: { verdict, expectations: [], faults: [], metrics: { acknowledged: 40 } },
 });
 
 function summaryOf(results: object[], settings: object = {}, more: object = {}): string[] {
@@ -37,8 +37,8 @@ function summaryOf(results: object[], settings: object = {}, more: object = {}):
 
 it('does not count the faults of a run that could not be completed', () => {
   const results = [
-    run('passed', { atMs: 0, kind: 'stop', fault: {} }),
-    run('inconclusive', { atMs: 0, kind: 'crash', fault: {} }),
+    run('passed', { atMs: 0, kind: 'stop', fault: { kind: 'stop' } }),
+    run('inconclusive', { atMs: 0, kind: 'crash', fault: { kind: 'crash' } }),
   ];
   expect(summaryOf(results)).toContain('  faults        1 stop');
 });
@@ -50,7 +50,7 @@ it('counts the completed runs that had an action among their faults', () => {
 });
 
 it('names the kinds that it has not tried, counts the adds, and advises power only if it is not listed', () => {
-  const results = [1, 2].map(() => run('passed', { atMs: 0, kind: 'crash', fault: {} }));
+  const results = [1, 2].map(() => run('passed', { atMs: 0, kind: 'crash', fault: { kind: 'crash' } }));
   const lines = summaryOf(results, { faults: ['crash', 'one-way', 'power'] });
   expect(lines).toContain('  not tried     one-way and power');
   expect(lines).toContain('  adds          80 acknowledged');
@@ -70,7 +70,7 @@ it('reports a crash at the start once, with its count', () => {
     const failedStart = { slot: `app-${number}`, crash: `panic: peer ${number}` };
     return {
       ...run('', {}),
-      record: { verdict: 'inconclusive', expectations: [], problem: 'It died.', failedStart },
+      record: { verdict: 'inconclusive', expectations: [], faults: [], problem: 'It died.', failedStart },
     };
   });
   const lines = summaryOf([run('passed', { action: 0 }), failedStarts[1]!], {}, { failedStarts });
@@ -80,7 +80,10 @@ it('reports a crash at the start once, with its count', () => {
 });
 
 it('does not say "No finding" after it has set a failure aside, and warns that load hides bugs', () => {
-  const overloaded = { ...run('passed', { atMs: 0, kind: 'stop', fault: {} }), wasOverloaded: true };
+  const overloaded = {
+    ...run('passed', { atMs: 0, kind: 'stop', fault: { kind: 'stop' } }),
+    wasOverloaded: true,
+  };
   const symptom = { key: 'converges', text: 'app-2 lacks 3 values' };
   const doubts = [{ run: overloaded, symptom, runsAlone: 0, starvedAlone: 2 }];
   const text = summaryOf([overloaded, overloaded], {}, { doubts }).join('\n');

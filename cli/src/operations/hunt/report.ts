@@ -4,8 +4,10 @@ import { basename, dirname, join, relative } from 'node:path';
 import {
   BUNDLE_DATA,
   bundleLog,
+  isFallible,
   MERGED_LOG,
   studyFiles,
+  timelineCommands,
   type Verdict,
   workloadCommands,
 } from '@skep/contract';
@@ -22,6 +24,7 @@ import {
   kindsOf,
   listed,
   type NodeLine,
+  nameOf,
   passesIn,
   repeats,
   repeatsFor,
@@ -84,6 +87,7 @@ export class HuntReport {
     const { findings, results, failedStarts } = this.#hunt;
     if (findings.length > 0) return 'failed';
     return results.length > 1 &&
+      faultCounts(results).some(({ happened }) => happened > 0) &&
       failedStarts.length === 0 &&
       results.every(({ record }) => record.verdict === 'passed')
       ? 'passed'
@@ -134,7 +138,11 @@ export class HuntReport {
   #scripts(): Map<string, string> {
     const { plan } = this.#hunt.targets;
     const folder = dirname(this.#source.file);
-    const commands = [...Object.values(plan.cluster.groups ?? {}), ...workloadCommands(plan)];
+    const commands = [
+      ...Object.values(plan.cluster.groups ?? {}),
+      ...timelineCommands(plan),
+      ...workloadCommands(plan),
+    ];
     const paths = namedFiles(folder, commands).filter(
       (path) =>
         /\.(sh|py|[cm]?js|ts|rb|pl|lua)$/.test(path) && statSync(join(folder, path)).size <= MAX_SCRIPT_BYTES,
@@ -235,7 +243,14 @@ export class HuntReport {
     const reason = `${isComplete ? '' : 'It ended early. '}${problem?.text ?? this.#tried()[0]}`;
     this.#showFindings();
     this.#source.watch.conclude({ verdict, reason, folder: found[0]?.bundle ?? problem?.result.bundle });
-    const warnings = runWarnings(results.map(({ record }) => record));
+    // The summary already counts the faults that did not happen.
+    const missed = new Set(results.flatMap(({ record }) => record.faults.map(({ problem }) => problem)));
+    const warnings = runWarnings(
+      results.map(({ record }) => ({
+        ...record,
+        warnings: record.warnings?.filter((text) => !missed.has(text)),
+      })),
+    );
     if (this.#hunt.isBudgetSpent)
       warnings.push('The hunt ended early, because its next run could have exceeded --instance-hours.');
     for (const warning of warnings) output.line(printable(`  ! ${warning}`));
@@ -295,16 +310,18 @@ export class HuntReport {
     const started = results.filter((each) => !failedStarts.includes(each));
     const count = (phase: string) => started.filter((each) => each.phase === phase).length;
     const completed = results.filter(({ record }) => record.verdict !== 'inconclusive');
-    // A run can end at its failure, before its later faults.
-    const kinds = Map.groupBy(
-      completed.flatMap(({ record, timeline }) =>
-        faultsIn(timeline).filter(({ atMs }) => atMs <= (record.durationMs ?? Infinity)),
-      ),
-      ({ kind }) => kind,
+    const counts = faultCounts(completed);
+    const kinds = counts.filter(({ happened }) => happened > 0);
+    const untried = kindsOf(targets)
+      .map(nameOf)
+      .filter((name) => !kinds.some((each) => each.name === name));
+    const reasons = counts.flatMap(({ happened, problem }) =>
+      happened === 0 && problem ? `                ${problem}` : [],
     );
-    const untried = kindsOf(targets).filter((kind) => !kinds.has(kind));
     const adds = completed.reduce((sum, { record }) => sum + (record.metrics.acknowledged ?? 0), 0);
-    const faults = [...kinds].map(([kind, { length }]) => `${length} ${kind}`).join(', ');
+    const faults = kinds
+      .map(({ name, happened, tries }) => `${happened}${happened < tries ? ` of ${tries}` : ''} ${name}`)
+      .join(', ');
     const runs = [
       '1 without faults',
       `${count('series')} with a series of short faults`,
@@ -328,11 +345,14 @@ export class HuntReport {
     const advice = results.every(({ record }) => record.verdict === 'passed')
       ? ['Other faults may still break the system. Hunt longer with --for, or use another --seed.']
       : [];
-    const sparesWrites = targets.arePrograms && kinds.has('crash') && !kindsOf(targets).includes('power');
+    const sparesWrites =
+      targets.arePrograms &&
+      kinds.some(({ name }) => name === 'crash') &&
+      !kindsOf(targets).includes('power');
     return [
       `${outcome} in ${countOf(started.length + failedStarts.length + otherRuns, 'run')}: ${listed(runs)}.`,
       ...(faults ? [`  faults        ${faults}`] : []),
-      ...(untried.length > 0 ? [`  not tried     ${listed(untried)}`] : []),
+      ...(untried.length > 0 ? [`  not tried     ${listed(untried)}`, ...reasons] : []),
       ...(targets.plan.hunt.actions ? [actions] : []),
       ...(targets.plan.workload ? [`  adds          ${adds} acknowledged`] : []),
       ...(sparesWrites ? [UNSYNCED] : []),
@@ -340,6 +360,25 @@ export class HuntReport {
       ...advice,
     ];
   }
+}
+
+/** How often each kind of fault was tried in these runs, and how often it happened. `problem` explains one that did not. */
+function faultCounts(results: readonly TrialResult[]) {
+  const all = results.flatMap(({ record, timeline }) => [
+    // A run can end at its failure, before its later faults.
+    ...faultsIn(timeline)
+      .filter(({ atMs, fault }) => !isFallible(fault) && atMs <= (record.durationMs ?? Infinity))
+      .map(({ kind }) => ({ name: kind, hasHappened: true, problem: undefined })),
+    ...record.faults
+      .filter(({ hasHappened, problem }) => hasHappened || problem)
+      .map(({ kind, name = kind, hasHappened, problem }) => ({ name, hasHappened, problem })),
+  ]);
+  return [...Map.groupBy(all, ({ name }) => name)].map(([name, tries]) => ({
+    name,
+    tries: tries.length,
+    happened: tries.filter(({ hasHappened }) => hasHappened).length,
+    problem: tries.find(({ problem }) => problem)?.problem,
+  }));
 }
 
 function luckWarning({ reruns }: Finding): string[] {

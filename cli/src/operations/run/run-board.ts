@@ -13,6 +13,7 @@ const printedKinds: ReadonlySet<RunEvent['kind']> = new Set([
   'fault-ended',
   'program-event',
   'program-exited',
+  'program-exited-by-fault',
 ]);
 
 export class RunBoard {

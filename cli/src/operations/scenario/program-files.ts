@@ -7,6 +7,7 @@ import {
   nodePathOf,
   type Packs,
   type ScenarioPlan,
+  timelineCommands,
   workloadCommands,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -38,9 +39,7 @@ export function namedFiles(folder: string, commands: readonly (Command | undefin
 function requireNamedFiles(folder: string, plan: CodePlan, seesFolder: boolean): void {
   const { cluster, timeline = [], workload } = plan;
   const groups = Object.entries(cluster.groups ?? {}).filter(([, each]) => hasOwnCommand(each));
-  const steps = timeline.map(
-    ({ upgrade, script }) => upgrade ?? (typeof script === 'object' ? script : undefined),
-  );
+  const steps = [...timeline.map(({ upgrade }) => upgrade), ...timelineCommands(plan)];
   const users = [
     ...groups.map((entry) => ({ among: [entry], commands: [entry[1], entry[1].ready] })),
     { among: groups.filter(([name]) => name === workload?.nodes), commands: workloadCommands(plan) },

@@ -17,8 +17,8 @@ import {
   runsProgram,
   type ScenarioIssue,
   type ScenarioPlan,
-  scriptFields,
   scriptLimits,
+  timelineCommands,
   withPlannedPeers,
   workloadCommands,
 } from '@skep/contract';
@@ -116,9 +116,8 @@ export function scriptWarning({ variants }: StudyPlan): string | undefined {
   const files = new Set(
     variants.flatMap(({ plan }) =>
       plan.timeline.flatMap(({ script, upgrade }) => {
-        const { file, command = upgrade?.command } =
-          script === undefined ? { file: undefined } : scriptFields(script);
-        return file ?? (command === undefined ? [] : quoted(command));
+        if (upgrade?.command !== undefined) return quoted(upgrade.command);
+        return (typeof script === 'object' && script.file) || [];
       }),
     ),
   );
@@ -133,7 +132,10 @@ export function scriptWarning({ variants }: StudyPlan): string | undefined {
     if (image === undefined && command !== undefined && command !== IDLE_COMMAND) files.add(quoted(command));
     if (strategy !== undefined) files.add(printable(strategy));
   }
-  for (const { command } of variants.flatMap(({ plan }) => workloadCommands(plan)))
+  for (const { command } of variants.flatMap(({ plan }) => [
+    ...timelineCommands(plan),
+    ...workloadCommands(plan),
+  ]))
     files.add(quoted(command));
   const { setup } = variants[0]!.plan;
   const places = [

@@ -3,7 +3,14 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { imagesOf, plannedCluster, upgradesOf, withPlannedPeers, workloadCommands } from '@skep/contract';
+import {
+  imagesOf,
+  plannedCluster,
+  timelineCommands,
+  upgradesOf,
+  withPlannedPeers,
+  workloadCommands,
+} from '@skep/contract';
 import { StudyFolder } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
@@ -81,6 +88,7 @@ async function digestsOf(
     ...groups,
     ...groups.map(({ ready }) => ready),
     ...upgrades,
+    ...plans.flatMap(timelineCommands),
     ...plans.flatMap(workloadCommands),
   ];
   for (const path of namedFiles(folder, commands)) {

@@ -18,6 +18,10 @@ export interface WorkloadEvidence {
   readonly faults: readonly LoggedFault[];
   /** The end of the recovery. It is Infinity until then. */
   readonly recoveredAtMs: number;
+  /** Set in a quiet recovery. `history` is the part of the history that the run had before the final adds. */
+  readonly quiet?:
+    | { readonly fromMs: number; readonly readsFromMs: number; readonly history: History }
+    | undefined;
   readonly hasSeparateClients: boolean;
   /** `complete` once the final reads are over. Reads are stored as differences, so a history with a gap proves nothing. */
   readonly status: 'open' | 'complete' | 'has-gap';

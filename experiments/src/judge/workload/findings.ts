@@ -17,6 +17,7 @@ import {
   findAnomaly,
   findDisorder,
   type History,
+  lastReads,
   type Read,
   replay,
   staleReads,
@@ -52,7 +53,7 @@ type Finals = ReturnType<typeof finalReads>;
 type Check = (evidence: WorkloadEvidence, finals: Finals) => Problem | string | undefined;
 
 /** A correct store has these problems if it is slow enough. All others are wrong data. */
-const slowProblems = ['no-add', 'node-refuses', 'no-read', 'diverged', 'missing'];
+const slowProblems = ['no-add', 'node-refuses', 'no-read', 'diverged', 'needs-write', 'missing'];
 const MAX_NAMED = 8;
 
 function named(slots: Iterable<string>): string {
@@ -250,8 +251,50 @@ const converges: Check = (evidence, { finals, unanswered, stoppedAtMs }) => {
   }
   if (unanswered.length > 0) return undefined;
   const note = evidence.hasSeparateClients ? ' (this compares clients, and not replicas)' : '';
-  return `${countOf(finals.length, 'node')} read the same ${countOf(all.size, 'value')}${note}`;
+  const quietly = evidence.quiet ? ', and they had agreed before any new add' : '';
+  const passed = `${countOf(finals.length, 'node')} read the same ${countOf(all.size, 'value')}${quietly}${note}`;
+  return quietProblem(evidence, all) ?? passed;
 };
+
+/** Compares the last reads before the final adds. Only the `kept` values count, because `durable` reports the lost ones. */
+function quietProblem({ quiet, running }: WorkloadEvidence, kept?: ReadonlySet<string>): Problem | undefined {
+  if (quiet === undefined) return undefined;
+  const { fromMs, readsFromMs: atMs, history } = quiet;
+  const reads = [...lastReads(history).values()].filter(
+    ({ read }) => running.includes(read.slot) && read.beganMs >= atMs,
+  );
+  const problem = { problem: 'needs-write', atMs };
+  const since = `The adds stopped at ${time(Math.max(0, fromMs))}.`;
+  const silent = running.find((slot) => !reads.some(({ read }) => read.slot === slot));
+  if (silent !== undefined)
+    return {
+      ...problem,
+      slot: silent,
+      sentence: `${since} From ${time(atMs)} on, ${silent} answered no read until Skep added new values.`,
+    };
+  const known = new Set([
+    ...acknowledgedIn(history).map(({ value }) => value),
+    ...reads.flatMap(({ values }) => [...values]),
+  ]);
+  for (const { read, values } of reads) {
+    const missing = [...known.intersection(kept ?? known).difference(values)];
+    if (missing.length === 0) continue;
+    const lack = `${read.slot} still lacked ${countOf(missing.length, 'value')} at ${time(read.beganMs)}, such as ${missing[0]}`;
+    const sentence = `${since} ${lack}, and caught up only after new adds.`;
+    return {
+      ...problem,
+      sentence,
+      slot: read.slot,
+      shown: [...reads.map((each) => each.read).filter((each) => each !== read), read],
+      value: missing[0]!,
+    };
+  }
+  return undefined;
+}
+
+/** Whether more reads before the final adds could not improve the verdict. */
+export const hasConvergedQuietly = (evidence: WorkloadEvidence): boolean =>
+  quietProblem(evidence) === undefined;
 
 /** Whether every node has reported all its adds. */
 const hasAllAdds = ({ history, running, skipped }: WorkloadEvidence) =>
@@ -377,7 +420,8 @@ export function isSettled(evidence: WorkloadEvidence): boolean {
   const finals = finalReads(evidence.history, evidence.running);
   const awaited = checksOf(evidence.plan).includes('durable') ? [converges, durable] : [converges];
   return (
-    evidence.running.length === 0 || awaited.every((check) => typeof check(evidence, finals) === 'string')
+    evidence.running.length === 0 ||
+    awaited.every((check) => typeof check({ ...evidence, quiet: undefined }, finals) === 'string')
   );
 }
 

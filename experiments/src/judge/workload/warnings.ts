@@ -40,7 +40,11 @@ function rateWarning(evidence: WorkloadEvidence): string | undefined {
 }
 
 /** The times between a node's adds, except while a fault or a slow add could have held them up. */
-function undisturbedIntervals(slot: string, { history, faults, recoveredAtMs }: WorkloadEvidence): number[] {
+function undisturbedIntervals(
+  slot: string,
+  { history, faults, quiet, recoveredAtMs }: WorkloadEvidence,
+): number[] {
+  const untilMs = quiet?.fromMs ?? recoveredAtMs;
   const adds = addsIn(history)
     .filter((add) => add.slot === slot)
     .sort((one, other) => one.beganMs - other.beganMs);
@@ -50,7 +54,7 @@ function undisturbedIntervals(slot: string, { history, faults, recoveredAtMs }: 
     if (endedMs - beganMs > SLOW_ADD_MS) slowUntilMs = Math.max(slowUntilMs, endedMs);
     const nextMs = adds[index + 1]?.beganMs ?? Infinity;
     const hasFault = faults.some(({ atMs, endMs }) => atMs <= nextMs && beganMs <= endMs + SLOW_ADD_MS);
-    if (beganMs >= slowUntilMs && nextMs < recoveredAtMs && !hasFault) intervalsMs.push(nextMs - beganMs);
+    if (beganMs >= slowUntilMs && nextMs < untilMs && !hasFault) intervalsMs.push(nextMs - beganMs);
   }
   return intervalsMs;
 }

@@ -1,5 +1,14 @@
 /** Turns a scenario with `hunt` and some faults into a plain scenario. */
-import { fileField, hasOnlyPrograms, hasPrograms, isOwnMetric, parseMetric } from '@skep/contract';
+import {
+  fileField,
+  hasOnlyPrograms,
+  hasPrograms,
+  isCheck,
+  isOwnMetric,
+  parseMetric,
+  scriptFields,
+  scriptLimits,
+} from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import { type Document, isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
 import { allNodes, endOfTimeline, faultsIn, type HuntPlan, type Timed, type TimedFault } from './targets.ts';
@@ -15,15 +24,20 @@ function entryOf({ atMs, fault, role }: TimedFault): object {
     if (key === 'nodes' && role) return [[key, { highest: role }]];
     // Any node may have the role. A partition leaves its own nodes out of `from`.
     if (key === 'from' && role) return [[key, [...fault.nodes, ...(value as string[])].sort()]];
-    return [[fileField(key).name, key === 'forMs' ? seconds(Number(value)) : value]];
+    return [[fileField(key).name, key.endsWith('Ms') ? seconds(Number(value)) : value]];
   });
   return { at: seconds(atMs), fault: Object.fromEntries(fields) };
 }
 
-/** A script that runs among faults may fail because of them, which is no finding. */
-function amongFaults({ script, ...action }: { script?: string | object }): object {
-  if (script === undefined) return action;
-  return { script: { ...(typeof script === 'string' ? { command: script } : script), mayFail: true } };
+/** The longest time that the checks and the end of a custom fault can take. */
+function commandsMs({ timeline }: HuntPlan, faults: readonly TimedFault[]): number {
+  const ofFaults = faults.map(({ fault }) =>
+    fault.kind === 'custom' ? 3 * (fault.limitMs ?? scriptLimits.defaultMs) : 0,
+  );
+  const ofChecks = timeline
+    .filter(isCheck)
+    .map(({ script, withinMs = 0 }) => withinMs + scriptFields(script!).limitMs);
+  return ofChecks.reduce((sum, ms) => sum + ms, Math.max(0, ...ofFaults));
 }
 
 /** Adds a value to a list, in one line. */
@@ -83,9 +97,8 @@ export function scenarioWith(
   // The runs without a power cut get the same disks, so that a control differs only in its faults.
   if (plan.hunt.faults?.includes('power') && hasPrograms(plan.cluster))
     document.setIn(['cluster', 'powerCuts'], true);
-  const steps = faults.length > 0 ? actions.map(amongFaults) : actions;
   for (const each of timeline) {
-    const entry = 'fault' in each ? entryOf(each) : { at: seconds(each.atMs), ...steps[each.action] };
+    const entry = 'fault' in each ? entryOf(each) : { at: seconds(each.atMs), ...actions[each.action] };
     append(document, ['timeline'], entry);
   }
 
@@ -110,7 +123,8 @@ export function scenarioWith(
   const waitsMs = [downloads, healed, ...metrics].map((each) => quietMs + (each?.withinMs ?? 0));
   const workloadEndMs = endMs + 2 * (plan.workload?.recoveryMs ?? 0);
   const readyMs = Object.values(plan.cluster.groups ?? {}).map(({ ready }) => ready?.withinMs ?? 0);
-  const limitMs = Math.max(workloadEndMs, ...waitsMs) + Math.max(0, ...readyMs) + SLACK_MS;
+  const limitMs =
+    Math.max(workloadEndMs, ...waitsMs) + Math.max(0, ...readyMs) + commandsMs(plan, faults) + SLACK_MS;
   if (!waitsForPrograms) document.set('for', seconds(endMs));
   else if (forMs > plan.forMs) document.set('for', seconds(forMs));
   if (plan.messages || (waitsForPrograms && recoveryMs !== plan.workload?.recoveryMs))

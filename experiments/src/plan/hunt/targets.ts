@@ -7,13 +7,13 @@ import {
   type Fault,
   faultDurationMs,
   firstTimeMs,
-  type HuntFaultKind,
   HuntSettings,
   hasSeparateClients,
   initialEdges,
   initialGraphNodes,
+  interrupts,
+  isCheck,
   isPathFault,
-  isProcessFault,
   isTorrentPeer,
   memberOf,
   type NodeSelector,
@@ -53,7 +53,8 @@ export interface TimedFault {
   /** Stays the same while the timeline shrinks. */
   readonly id: number;
   readonly atMs: number;
-  readonly kind: HuntFaultKind;
+  /** A `HuntFaultKind`, or the name of a custom fault. */
+  readonly kind: string;
   readonly fault: Fault;
   /** The faults that hit each node in turn share this name. Shrinking treats them as one. */
   readonly turn?: string | undefined;
@@ -133,6 +134,10 @@ const timesOf = (entry: TimelineEntry) =>
     (_, round) => firstTimeMs(entry) + round * (entry.everyMs ?? 0),
   );
 
+/** The entries of the file's own timeline, without the checks at the end. */
+export const timedEntries = ({ timeline }: ScenarioPlan): TimelineEntry[] =>
+  timeline.filter((entry) => !isCheck(entry));
+
 const entryOf = (plan: HuntPlan, each: Timed): TimelineEntry =>
   'fault' in each ? ({ fault: each.fault } as TimelineEntry) : plan.hunt.actions![each.action]!;
 
@@ -140,7 +145,7 @@ const entryOf = (plan: HuntPlan, each: Timed): TimelineEntry =>
 export function endOfTimeline(plan: HuntPlan, timeline: readonly Timed[]): number {
   return Math.max(
     ...[0, ...plan.content.map(({ atMs }) => atMs)],
-    ...plan.timeline.map((entry) => timesOf(entry).at(-1)! + entryLength(plan, entry)),
+    ...timedEntries(plan).map((entry) => timesOf(entry).at(-1)! + entryLength(plan, entry)),
     ...timeline.map((each) => each.atMs + entryLength(plan, entryOf(plan, each))),
   );
 }
@@ -175,7 +180,7 @@ export class Targets {
     this.hasOtherGroups = allNodes(plan).length > this.nodes.length;
     this.roles = roles.filter((metric) => [plan.hunt.nodes].flat().includes(metric.split('.')[0]!));
     this.#startMs = this.arePrograms ? PROGRAM_START_MS : Math.ceil(startupMs / 1_000 + 1) * 1_000;
-    this.#planned = plan.timeline.flatMap((entry) => {
+    this.#planned = timedEntries(plan).flatMap((entry) => {
       // A script of the file's own timeline must succeed, so no fault may disturb it.
       const scripted =
         entry.script && candidatesOf(plan, scriptFields(entry.script).nodes ?? plan.hunt.nodes);
@@ -240,7 +245,11 @@ export class Targets {
       const outage = { ...this.#outageOf(entryOf(this.plan, each), each.atMs), fromMs: 0 };
       if (mayBeReplaced) return [{ ...outage, nodes: this.nodes, untilMs: outage.untilMs + this.#healMs }];
       if (!('fault' in each)) return [outage];
-      return isProcessFault(each.fault) ? [{ ...outage, ...(each.role && { nodes: this.nodes }) }] : [];
+      // The command that ends a custom fault would also end a second one of that name.
+      const isSameCustom = each.fault.kind === 'custom' && 'kind' in wanted && wanted.kind === each.kind;
+      return interrupts(each.fault) || isSameCustom
+        ? [{ ...outage, ...(each.role && { nodes: this.nodes }) }]
+        : [];
     });
     const { from = [], with: others = [] } = (entry.fault ?? {}) as {
       from?: NodeSelector;
@@ -283,6 +292,11 @@ export function huntIssues(plan: HuntPlan): ScenarioIssue[] {
   const { loseDisks, faults = ['crash'] } = plan.hunt;
   if (loseDisks && !faults.includes('crash'))
     add(['hunt', 'loseDisks'], 'only a crash loses a disk: add crash to faults, or remove this field');
+  if (!nodes.some(runsProgram) && faults.some((each) => typeof each === 'object'))
+    add(
+      ['hunt', 'faults'],
+      'a fault of your own reaches only programs: name a group that has a command in nodes',
+    );
   plan.timeline.forEach(({ when }, index) => {
     if (when) add(['timeline', index, 'when'], 'a hunt must know the time of each action: use at or every');
   });

@@ -3,26 +3,38 @@
  * - A *series* applies one kind of short fault to each node in turn, to a majority, and to all nodes. It reaches the
  *   leader without knowing it. One early series also has a fault of every kind that would otherwise come late.
  * - A *long* fault outlasts the timeouts of a program, and lets a node fall far behind.
- * - A *random* timeline mixes the kinds, lets them overlap, and has the user's own actions.
+ * - A *random* timeline mixes the kinds, lets them overlap, and has the user's `actions`.
  */
-import { defaultHuntFaults, Fault, type HuntFaultKind, huntFaultKinds, unknownFault } from '@skep/contract';
+import {
+  type CustomFaultSettings,
+  defaultHuntFaults,
+  Fault,
+  type HuntFaultKind,
+  huntFaultKinds,
+  unknownFault,
+} from '@skep/contract';
 import { exp, log, type Random, RandomStream, randomInt, shuffle } from '@skep/host';
 import { allNodes, candidatesOf, type Targets, type Timed, type TimedFault } from './targets.ts';
 
 export type Style = 'series' | 'long' | 'random';
 
+/** An entry of `hunt.faults`. */
+type Kind = HuntFaultKind | CustomFaultSettings;
+
+export const nameOf = (kind: Kind): string => (typeof kind === 'string' ? kind : kind.name);
+
 /** The styles of the runs repeat in this order. */
 const styles: readonly Style[] = ['series', 'series', 'long', 'series', 'long', 'random'];
 /** The other kinds are variants of these, so these come first. */
-const basicKinds: readonly HuntFaultKind[] = ['crash', 'partition', 'pause'];
+const basicKinds: readonly Kind[] = ['crash', 'partition', 'pause'];
 /** These take a node down. Their series end with two faults that overlap. */
-const downKinds: readonly HuntFaultKind[] = ['crash', 'power', 'stop', 'pause'];
+const downKinds: readonly Kind[] = ['crash', 'power', 'stop', 'pause'];
 /** The series with this number, counted from 0, is the last one in the first round of `styles`. */
 const MIXED_SERIES = 2;
 const scopes = ['one', 'majority', 'all'] as const;
 
 interface Recipe {
-  readonly kind: HuntFaultKind;
+  readonly kind: Kind;
   readonly scope: (typeof scopes)[number];
   readonly forMs: number;
   readonly lossRate: number;
@@ -68,6 +80,8 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
     const fault = Fault.safeParse({ nodes, ...fields }).data;
     return fault && targets.hasEffect(fault) ? fault : undefined;
   };
+  if (typeof kind === 'object')
+    return parse({ kind: 'custom', ...kind, ...(kind.end && { forMs }), mayFail: true });
   switch (kind) {
     case 'crash':
     case 'stop':
@@ -80,6 +94,8 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
       });
     case 'move':
       return parse({ kind });
+    case 'reset':
+      return targets.arePrograms ? parse({ kind, mayFail: true }) : undefined;
     case 'pause':
       return parse({ kind, forMs });
     case 'loss':
@@ -123,12 +139,18 @@ function drawLosing({ plan, nodes }: Targets, random: Random): string[] | undefi
 }
 
 /** The kinds of faults that a hunt tries. */
-export const kindsOf = ({ plan }: Targets): HuntFaultKind[] =>
-  huntFaultKinds.filter((kind) => new Set(plan.hunt.faults ?? defaultHuntFaults).has(kind));
+export function kindsOf({ plan, arePrograms }: Targets): Kind[] {
+  const listed: readonly Kind[] =
+    plan.hunt.faults ?? defaultHuntFaults.filter((kind) => arePrograms || kind !== 'reset');
+  return [
+    ...huntFaultKinds.filter((kind) => listed.includes(kind)),
+    ...listed.filter((kind) => typeof kind === 'object'),
+  ];
+}
 
 /** The user has asked for this variant, and so probably suspects it. */
 const isAdded = ({ kind, losing }: Variant) =>
-  losing !== undefined || !new Set<string>(defaultHuntFaults).has(kind);
+  losing !== undefined || !new Set<Kind>(defaultHuntFaults).has(kind);
 
 /** The kinds of faults, and a crash with the loss of disks if the scenario allows that. The added ones come first. */
 function variantsOf(targets: Targets, random: Random): Variant[] {
@@ -235,7 +257,7 @@ function seriesOf(targets: Targets, seed: string, number: number): Timed[] {
   const { longestMs } = targets.plan.hunt;
   const forMs = Math.min(SHORT_FAULT_MS, longestMs);
   const entryFor = (fields: Pick<Recipe, 'scope'> & Partial<Recipe>, of: Variant = variant) => ({
-    kind: of.kind,
+    kind: nameOf(of.kind),
     fault: faultOf(targets, { ...of, forMs, lossRate: LOSS_RATE, ...fields }, random),
   });
   const pool = shuffle(random, [...(variant.losing ?? targets.nodes)]);
@@ -302,7 +324,7 @@ export function longFaults(targets: Targets, seed: string): TimedFault[] {
     if (fault === undefined) return [];
     // Only a leader has a lease to lose at a coordinator.
     const role = recipe.isolates ? targets.roles[0] : undefined;
-    const wanted = { id: 0, atMs: FIRST_FAULT_MS, kind: recipe.kind, fault, role };
+    const wanted = { id: 0, atMs: FIRST_FAULT_MS, kind: nameOf(recipe.kind), fault, role };
     const atMs = targets.firstFreeTime(wanted, []);
     return atMs < Infinity ? { ...wanted, atMs } : [];
   });
@@ -371,7 +393,10 @@ function randomTimeline(targets: Targets, seed: string, number: number): Timed[]
       },
       random,
     );
-    if (fault === undefined || !append(targets, timeline, { id: timeline.length, atMs: nextMs, kind, fault }))
+    if (
+      fault === undefined ||
+      !append(targets, timeline, { id: timeline.length, atMs: nextMs, kind: nameOf(kind), fault })
+    )
       continue;
     added += 1;
     advance();

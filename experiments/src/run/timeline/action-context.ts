@@ -1,9 +1,13 @@
 /** The parts of a run with which an action works. */
-import type { Draw, ExpectationOutcome, Fault, ScenarioPlan } from '@skep/contract';
+import type { Draw, Fault, ScenarioPlan } from '@skep/contract';
 import type { ContentPort } from '../../cluster/content.ts';
 import type { Subject } from '../../cluster/subject.ts';
+import type { Assessment } from '../../judge/assessment.ts';
 import type { Monitor } from '../../record/monitor.ts';
 import type { ActionLog, Schedule } from './action-log.ts';
+
+/** Max time that an action waits for an election. */
+export const ELECTION_TIMEOUT_MS = 60_000;
 
 /** The parts of a run that actions use. */
 export interface RunParts {
@@ -12,7 +16,8 @@ export interface RunParts {
   readonly monitor: Monitor;
   readonly content: ContentPort;
   readonly draw: Draw;
-  readonly onFault: ((fault: Fault) => void) | undefined;
+  /** Call this just before a fault is sent. */
+  readonly onFault: (fault: Fault) => Promise<void>;
   /** Call this before a node is removed, because its log goes with it. */
   readonly saveLog: (slot: string) => Promise<void>;
 }
@@ -27,7 +32,7 @@ export interface ActionContext extends RunParts {
   /** Runs slow work without delaying later entries. The run waits for it. An error makes it inconclusive. */
   background(work: () => Promise<void>): void;
   /** Adds an outcome to the run's verdict. */
-  judge(outcome: ExpectationOutcome): void;
+  judge(outcome: Assessment): void;
 }
 
 /** Records that an action other than a fault happens now. */

@@ -16,7 +16,7 @@ import { seedersOf } from '../../cluster/content.ts';
 import { InconclusiveRun } from '../../cluster/subject.ts';
 import { minimumDistributionMs, slotRates } from '../../plan/bound.ts';
 import { swarmOf } from '../../record/sampled-metrics.ts';
-import { type ActionContext, inOwnSequence, logAction } from './action-context.ts';
+import { type ActionContext, ELECTION_TIMEOUT_MS, inOwnSequence, logAction } from './action-context.ts';
 import { churn, depart } from './churn.ts';
 import { injectFault, send } from './inject.ts';
 import { runScript } from './script.ts';
@@ -33,8 +33,6 @@ const actions: { [Name in ActionName]: (plan: Plans[Name], run: ActionContext) =
   upgrade,
 };
 
-/** Max time that an action waits for an election. */
-const ELECTION_TIMEOUT_MS = 60_000;
 const ELECTION_POLL_MS = 200;
 
 /**

@@ -1,5 +1,5 @@
 /** Injects the faults of a timeline, and tells the monitor about them. */
-import { type Fault, type FaultPlan, resolveFault } from '@skep/contract';
+import { type Fault, type FaultPlan, faultName, isFallible, resolveFault } from '@skep/contract';
 import { faultEventOf } from '@skep/contract/events/story';
 import { InconclusiveRun } from '../../cluster/subject.ts';
 import type { LoggedFault } from '../../evidence/fault-log.ts';
@@ -9,7 +9,7 @@ import { awaitedRestart } from './restarts.ts';
 
 /** Max time that a fault waits for a program after the planned time of its restart. */
 const RESTART_TIMEOUT_MS = 60_000;
-const RESTART_POLL_MS = 100;
+const POLL_MS = 100;
 
 /** Later entries wait with the fault. Otherwise a `restart` could overtake the crash that it should end. */
 export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
@@ -30,16 +30,30 @@ export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<
       throw new InconclusiveRun(
         `The ${fault.kind} fault waited for ${restart.slot}, whose restart is a minute late. Check its log and the load of its computer.`,
       );
-    await run.sleep(RESTART_POLL_MS);
+    await run.sleep(POLL_MS);
   }
 }
 
-function injectNow(fault: Fault, run: ActionContext): Promise<void> {
+async function injectNow(fault: Fault, run: ActionContext): Promise<void> {
   const logged = run.monitor.trackFault(fault);
   run.actions.add(run.schedule, fault.kind, logged.atMs, logged);
   run.monitor.emit(faultEventOf(fault));
-  run.onFault?.(fault);
-  return send(logged, run);
+  await run.onFault(fault);
+  await send(logged, run);
+  if (isFallible(fault)) run.background(() => awaitResult(logged, fault.mayFail === true, run));
+}
+
+/** Waits until a reset or a custom fault is over on all its nodes. The run counts only if it has happened, and has ended. */
+async function awaitResult(logged: LoggedFault, mayFail: boolean, run: ActionContext): Promise<void> {
+  const { audit } = run.monitor;
+  const { fault, finished } = logged;
+  const isOver = (slot: string) => finished.has(slot) || audit.departed.has(slot);
+  // A node that has died will never answer.
+  while (!fault.nodes.every(isOver) && audit.problem === undefined) await run.sleep(POLL_MS);
+  if (logged.problem !== undefined && !mayFail) throw new InconclusiveRun(logged.problem);
+  const [slot, problem] = finished.entries().find(([, problem]) => problem !== undefined) ?? [];
+  if (slot !== undefined)
+    throw new InconclusiveRun(`The ${faultName(fault)} fault did not end on ${slot}. ${problem}`);
 }
 
 /** Sends a fault that the monitor already tracks. */

@@ -2,7 +2,7 @@
  * Decides whether a crash, stop or pause must wait for a program that is about to start again. A restart can be late on
  * a busy computer, and the fault would then miss its node.
  */
-import { type Fault, faultKinds, isRunning, isUp, type NodeView } from '@skep/contract';
+import { type Fault, faultKinds, interrupts, isRunning, isUp, type NodeView } from '@skep/contract';
 import type { FaultLog } from '../../evidence/fault-log.ts';
 
 export interface Restart {
@@ -30,7 +30,7 @@ export function awaitedRestart(
 
 function restartOf({ slot, program }: NodeView, log: FaultLog): Restart | undefined {
   if (program === undefined) return undefined;
-  const kills = log.all.filter((each) => each.hits(slot) && faultKinds[each.fault.kind].kills);
+  const kills = log.all.filter((each) => each.hits(slot) && interrupts(each.fault) && each.kind !== 'pause');
   const last = kills.at(-1);
   if (last === undefined) return undefined;
   // Until the node has confirmed that fault, its state may be from the time before it. A node applies its

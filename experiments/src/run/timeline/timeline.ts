@@ -3,8 +3,8 @@ import {
   actionNames,
   type Condition,
   countActions,
-  type ExpectationOutcome,
   firstTimeMs,
+  isCheck,
   type RunRecord,
   type ScenarioPlan,
   type TimelineEntry,
@@ -12,13 +12,15 @@ import {
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 import { describeLateActions } from '../../evidence/late-actions.ts';
+import type { Assessment } from '../../judge/assessment.ts';
 import { criterionOf, describeCondition, isMet } from '../../judge/criterion.ts';
 import type { RunEvidence, TimelineEvidence } from '../../judge/judge.ts';
 import { holdsNow } from '../../judge/metrics/metrics.ts';
 import type { SampledCondition } from '../../record/sampled-metrics.ts';
-import type { RunParts } from './action-context.ts';
+import type { ActionContext, RunParts } from './action-context.ts';
 import { ActionLog, type Schedule } from './action-log.ts';
 import { perform } from './actions.ts';
+import { runCheck, titleOf } from './script.ts';
 
 /** One execution of an entry. */
 interface Step {
@@ -37,7 +39,10 @@ export class Timeline {
   readonly #tasks = new Set<Promise<void>>();
   /** Steps whose condition has not held yet. */
   readonly #waiting = new Set<Step>();
-  readonly #outcomes: ExpectationOutcome[] = [];
+  /** The checks that have not ended, and the work on them once it has begun. */
+  #checks: Step[] = [];
+  #checking: Promise<void> | undefined;
+  readonly #outcomes: Assessment[] = [];
   readonly #errors: unknown[] = [];
 
   constructor(parts: RunParts, clock: Clock) {
@@ -49,7 +54,23 @@ export class Timeline {
   start(): void {
     const steps = stepsOf(this.#parts.plan);
     for (const step of steps) if (step.entry.when !== undefined) this.#waiting.add(step);
-    this.#schedule(steps.filter((step) => !this.#waiting.has(step)));
+    this.#checks = steps.filter(({ entry }) => isCheck(entry));
+    this.#schedule(steps.filter((step) => !this.#waiting.has(step) && !isCheck(step.entry)));
+  }
+
+  /** Begins the checks at the end, unless they have begun. They run in the order of the file. */
+  beginChecks(): void {
+    const runAll = async () => {
+      for (const step of [...this.#checks]) {
+        await runCheck(step.entry, this.#contextOf(step, []));
+        this.#checks.shift();
+      }
+    };
+    this.#checking ??= runAll().catch((error) => void this.#errors.push(error));
+  }
+
+  get hasOpenChecks(): boolean {
+    return this.#checks.length > 0;
   }
 
   /** Starts the entries whose condition holds in the latest sample. Throws the error of a failed action. */
@@ -58,7 +79,7 @@ export class Timeline {
     const { monitor } = this.#parts;
     const nowMs = monitor.now();
     const due = [...this.#waiting].filter(
-      ({ entry: { when, atMs = 0 } }) => nowMs >= atMs && this.#holds(when!, evidence),
+      ({ entry: { when, atMs = 0 } }) => nowMs >= Number(atMs) && this.#holds(when!, evidence),
     );
     for (const step of due) {
       this.#waiting.delete(step);
@@ -73,26 +94,33 @@ export class Timeline {
     return isMet(criterion, this.#parts.monitor.measure(condition as SampledCondition));
   }
 
+  /** The checks do not count, because they wait for the recovery that follows. */
   get isDone(): boolean {
     return this.#tasks.size === 0 && this.#waiting.size === 0 && this.#errors.length === 0;
   }
 
   get evidence(): TimelineEvidence {
     const awaited = [...this.#waiting].map(({ entry }) => entry.when!);
-    return { scripts: this.#outcomes, awaited, isBusy: this.#tasks.size > 0 };
+    const openChecks = this.#checks.map(({ entry }) => titleOf(entry.script!));
+    return { scripts: this.#outcomes, awaited, openChecks, isBusy: this.#tasks.size > 0 };
   }
 
   /** Its fields of the run's record. */
   record(): Partial<RunRecord> {
     const actions = this.actions.records();
     const late = describeLateActions({ actions });
-    return { actions, warnings: late === undefined ? [] : [`Skep was late: ${late}.`] };
+    const missed = this.#parts.monitor.faults.all.filter(({ fault }) => 'mayFail' in fault && fault.mayFail);
+    const warnings = [
+      ...(late ? [`Skep was late: ${late}.`] : []),
+      ...missed.flatMap(({ problem }) => problem ?? []).slice(0, 1),
+    ];
+    return { actions, warnings };
   }
 
   /** Cancels the remaining steps and waits for the actions that are under way. */
   async stop(): Promise<void> {
     this.#stop.abort();
-    await Promise.all(this.#tasks);
+    await Promise.all([...this.#tasks, this.#checking]);
   }
 
   /** Performs steps in time order. Steps with the same time keep their order in the file. */
@@ -100,20 +128,24 @@ export class Timeline {
     if (steps.length === 0) return;
     this.#background(async () => {
       const waits: Schedule['waits'] = [];
-      for (const { entry, atMs, label, path } of steps.toSorted((one, other) => one.atMs - other.atMs)) {
-        await this.#sleep(atMs - this.#parts.monitor.now());
-        const name = actionNames.find((each) => entry[each] !== undefined)!;
-        await perform(name, entry[name]!, {
-          ...this.#parts,
-          label,
-          schedule: { entry: path, plannedMs: atMs, waits },
-          actions: this.actions,
-          sleep: (ms) => this.#sleep(ms),
-          background: (work) => this.#background(work),
-          judge: (outcome) => this.#outcomes.push(outcome),
-        });
+      for (const step of steps.toSorted((one, other) => one.atMs - other.atMs)) {
+        await this.#sleep(step.atMs - this.#parts.monitor.now());
+        const name = actionNames.find((each) => step.entry[each] !== undefined)!;
+        await perform(name, step.entry[name]!, this.#contextOf(step, waits));
       }
     });
+  }
+
+  #contextOf({ atMs, label, path }: Step, waits: Schedule['waits']): ActionContext {
+    return {
+      ...this.#parts,
+      label,
+      schedule: { entry: path, plannedMs: atMs, waits },
+      actions: this.actions,
+      sleep: (ms) => this.#sleep(ms),
+      background: (work) => this.#background(work),
+      judge: (outcome) => this.#outcomes.push(outcome),
+    };
   }
 
   #background(work: () => Promise<void>): void {

@@ -45,6 +45,27 @@ def run_tool(tool: str, commands: str, prefix: Sequence[str] = ()) -> str:
     return done.stdout
 
 
+def reset_connections(hosts: Sequence[str]) -> Json:
+    """Resets the TCP connections with these hosts. The kernel then tells both the program and the other end."""
+
+    def connections(*options: str) -> set[tuple[str, ...]]:
+        line = ["ss", "--tcp", "--numeric", "--no-header", *options, "--filter", "-", "state", "established"]
+        selection = " or ".join(f"dst {host}" for host in hosts)
+        done = subprocess.run(line, input=selection, text=True, capture_output=True, check=False)
+        if done.returncode != 0:
+            raise OSError(" ".join(["ss:", *done.stderr.split()]))
+        return {tuple(row.split()[-2:]) for row in done.stdout.splitlines()}
+
+    # An empty filter would select all connections.
+    before = connections() if hosts else set()
+    if not before:
+        return {"reset": 0, "left": 0}
+    # Without CONFIG_INET_DIAG_DESTROY, ss succeeds too, but the connections stay.
+    connections("--kill")
+    left = before & connections()
+    return {"reset": len(before - left), "left": len(left)}
+
+
 def parse_address(address: str | Json) -> relay.Address:
     return address if isinstance(address, str) else (address["host"], address["port"])
 
@@ -65,6 +86,8 @@ class Session:
             return {"output": run_tool(request["tool"], request["input"])}
         if "counters" in request:
             return self._counters()
+        if "reset" in request:
+            return reset_connections(request["reset"])
         if "enter" in request:
             self._enter(request["enter"]["pid"], request["enter"]["link"])
         elif "reroute" in request:

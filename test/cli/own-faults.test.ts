@@ -1,0 +1,228 @@
+/** Resets, faults on some ports, custom faults, checks at the end and the quiet recovery, seen from inside programs. */
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runCli } from 'skep/testing';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { expectFaultsToReachPrograms, python } from './fault-table.ts';
+
+vi.setConfig({ testTimeout: 300_000 });
+const directory = mkdtempSync(join(tmpdir(), 'skep-own-faults-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+const at = (name: string) => join(directory, name);
+const skep = (args: string[]) => runCli(args, at('state'));
+
+/** Runs or hunts a scenario in a folder of its own. */
+async function perform(command: string, groups: object, fields: object, ...options: string[]) {
+  const folder = mkdtempSync(at('lab-'));
+  const cluster = { reportInterval: '200ms', grace: '1s', groups };
+  const file = join(folder, 'lab.yaml');
+  writeFileSync(file, JSON.stringify({ name: 'lab', cluster, sampleInterval: '200ms', ...fields }));
+  const { code, stdout, stderr } = await skep([command, file, '--out', join(folder, 'runs'), ...options]);
+  const read = (pattern: string) => readFileSync(globSync(join(folder, pattern))[0]!, 'utf8');
+  return { code, said: stdout + stderr, read };
+}
+
+const idle = { app: { count: 2, command: 'echo up; exec sleep 999', ready: { log: 'up' } } };
+const custom = (fields: object) => ({
+  at: '100ms',
+  fault: { kind: 'custom', name: 'mine', nodes: 'app-1', ...fields },
+});
+
+it('programs get resets, faults on ports and custom faults', () => expectFaultsToReachPrograms(skep));
+
+describe('a reset', () => {
+  const reset = { at: '100ms', fault: { kind: 'reset', nodes: 'app' } };
+
+  it('makes the run inconclusive if it finds no connection', async () => {
+    const { code, said } = await perform('run', idle, { timeline: [reset] });
+    expect([code, said]).toEqual([9, expect.stringContaining('It had no open TCP connection')]);
+  });
+});
+
+describe('a custom fault', () => {
+  /** Exits when the file `armed` appears, as a failpoint would. */
+  const fragile = (afterwards = 'rm') => ({
+    app: {
+      command: `echo up; until test -e $SKEP_DATA/armed; do sleep 0.1; done; ${afterwards} $SKEP_DATA/armed; exit 2`,
+      ready: { log: 'up' },
+    },
+  });
+  const arm = 'touch $SKEP_DATA/armed';
+
+  it.each([
+    [
+      'its start fails',
+      { start: 'echo no quorum; exit 3' },
+      /did not happen on app-1.*exit code 3.*no quorum/,
+    ],
+    [
+      'its end keeps failing',
+      { start: 'true', end: 'false', for: '100ms', limit: '2s' },
+      /did not end on app-1/,
+    ],
+    [
+      'the declared exit does not come',
+      { start: 'true', exits: true, for: '1s' },
+      /The program did not exit/,
+    ],
+  ])('makes the run inconclusive if %s', async (_, fields, message) => {
+    const { code, said } = await perform('run', idle, { timeline: [custom(fields)] });
+    expect([code, said]).toEqual([9, expect.stringMatching(message)]);
+  });
+
+  it('lasts until its commands have ended', async () => {
+    const { code, said, read } = await perform('run', idle, { timeline: [custom({ start: 'sleep 2' })] });
+    expect(code, said).toBe(0);
+    const [fault] = JSON.parse(read('runs/*/run.json')).faults;
+    expect(fault).toMatchObject({ name: 'mine', words: 'hit by mine', hasHappened: true });
+    expect(fault.forMs).toBeGreaterThanOrEqual(2_000);
+  });
+
+  it('excuses one exit, and restarts the program only after its start command', async () => {
+    const start = `${arm}; sleep 2; touch $SKEP_DATA/prepared`;
+    const app = { ...fragile().app };
+    app.command = `test $SKEP_GENERATION = 1 || test -e $SKEP_DATA/prepared || exit 7; ${app.command}`;
+    const timeline = [custom({ start, exits: true }), { at: 'end', script: 'test $SKEP_GENERATION = 2' }];
+    const { code, said } = await perform('run', { app }, { timeline });
+    expect(code, said).toBe(0);
+  });
+
+  it.each([
+    ['a second exit', fragile('ls'), { start: arm, exits: true, for: '5s' }],
+    ['an exit that it has not declared', fragile(), { start: arm, for: '5s' }],
+  ])('does not excuse %s', async (_, groups, fields) => {
+    const { code, said } = await perform('run', groups, { timeline: [custom(fields)] });
+    expect([code, said]).toEqual([1, expect.stringContaining('ended with exit code 2')]);
+  });
+
+  it('works through REST, and ends when it is cancelled', async () => {
+    writeFileSync(at('up.yaml'), JSON.stringify({ name: 'lab', for: '1s', cluster: { groups: idle } }));
+    onTestFinished(async () => void (await skep(['down'])));
+    expect(await skep(['up', at('up.yaml')])).toMatchObject({ code: 0 });
+    const log = async () => (await skep(['logs', 'app-1'])).stdout;
+    await skep(['fault', JSON.stringify(custom({ start: 'echo on', end: 'echo off', for: '1h' }).fault)]);
+    await expect.poll(log, { timeout: 30_000 }).toContain('fault start: on');
+    expect(await log()).not.toContain('off');
+    await skep(['fault', 'cancel', '1']);
+    await expect.poll(log, { timeout: 30_000 }).toContain('fault end: off');
+  });
+});
+
+describe('a check at the end', () => {
+  it('waits for the faults and the recovery, and is repeated within its time', async () => {
+    const fault = custom({ start: 'true', end: 'date +%s >$SKEP_DATA/ended', for: '2s' });
+    const command = `test $(date +%s) -ge $(($(cat $SKEP_DATA/ended) + 2)) && touch $SKEP_DATA/in-time || exit 0
+      test -e $SKEP_DATA/tried || { touch $SKEP_DATA/tried; exit 1; }`;
+    const timeline = [
+      { at: 'end', within: '1m', script: { nodes: 'app-1', command } },
+      { at: 'end', script: { nodes: 'app-1', command: 'test -e $SKEP_DATA/in-time' } },
+      fault,
+    ];
+    const { code, said } = await perform('run', idle, { timeline, recovery: '2s' });
+    expect([code, said]).toEqual([0, expect.stringContaining('in try 2, passed on 1 of 1 nodes')]);
+  });
+
+  it('fails the run, and quotes the end of its output', async () => {
+    const script = 'seq 100; test $SKEP_SLOT = app-1';
+    const { code, said } = await perform('run', idle, { timeline: [{ at: 'end', script }] });
+    expect([code, said]).toEqual([
+      1,
+      expect.stringMatching(/failed on 1 of 2 nodes\. app-2.*\b90\n.*\b99\n/s),
+    ]);
+  });
+
+  it('is no pass if it never ran', async () => {
+    const fields = { timeline: [{ at: 'end', script: 'true' }], recovery: '1m', limit: '2s' };
+    const { code, said } = await perform('run', idle, fields);
+    expect([code, said]).toEqual([9, expect.stringContaining('the run ended before `true` had a result')]);
+  });
+});
+
+describe('a hunt with a check and faults of its own', () => {
+  const hunt = (faults: unknown[], script: string, ...options: string[]) =>
+    perform(
+      'hunt',
+      idle,
+      { hunt: { nodes: 'app', recovery: '1s', longest: '1s', faults }, timeline: [{ at: 'end', script }] },
+      ...options,
+    );
+  const never = { name: 'never', start: 'echo refused; false' };
+
+  it('shrinks the failure of the check to one custom fault', async () => {
+    const faults = [{ name: 'spoil', start: 'touch $SKEP_DATA/spoiled' }, 'pause'];
+    const { code, said, read } = await hunt(faults, 'echo looking; ! ls $SKEP_DATA/spoiled');
+    expect([code, said]).toEqual([1, expect.stringMatching(/hit by spoil .*the check .* \(5 of 5 reruns\)/)]);
+    expect(said).toMatch(/It also failed after app-\d was hit by spoil at \d+ s\./);
+    expect(read('lab.found-1.yaml')).not.toContain('pause');
+    expect(read('runs/*/*/finding.md')).toMatch(/touch \$SKEP_DATA\/spoiled.*Run .*ls \$SKEP_DATA\/spoiled/s);
+  });
+
+  it('calls a test broken if its check fails without faults', async () => {
+    expect((await hunt(['pause'], 'false')).said).toContain('The test is broken');
+  });
+
+  it('counts how often each fault really happened', async () => {
+    const first = { name: 'first-only', start: 'test $SKEP_SLOT = app-1' };
+    const { code, said } = await hunt([first, never, 'reset'], 'true', '--runs', '5');
+    expect([code, said]).toEqual([
+      0,
+      expect.stringMatching(/faults +\d+ of \d+ first-only\n +not tried +reset and never\n/),
+    ]);
+    expect(said).toMatch(/The never fault did not happen on app-\d.*refused/);
+  });
+
+  it('does not pass if no fault has happened', async () => {
+    expect((await hunt([never], 'true', '--runs', '2')).code).toBe(9);
+  });
+});
+
+describe('a quiet recovery', () => {
+  /** Sends all its values to the other node at each write. With PERIODIC, it also does that twice a second. */
+  const store = python(`import http.server, os, socket, threading, time
+values = set()
+udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.bind(('', 7000))
+def push(): udp.sendto(' '.join(values.copy()).encode(), (os.environ['SKEP_NEIGHBOURS'], 7000))
+def listen():
+    while True: values.update(udp.recv(65000).decode().split())
+def repair():
+    while os.environ.get('PERIODIC'): time.sleep(0.5); push()
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        if self.path != '/': values.add(self.path[1:]); push()
+        self.send_response(200); self.end_headers(); self.wfile.write(' '.join(values.copy()).encode())
+    def log_message(*_): pass
+for work in (listen, repair): threading.Thread(target=work, daemon=True).start()
+http.server.ThreadingHTTPServer(('', 8000), Handler).serve_forever()`);
+
+  it.each([
+    { quietRecovery: false, env: {}, code: 0, message: /read the same/ },
+    {
+      quietRecovery: true,
+      env: {},
+      code: 1,
+      message: /still lacked \d+ values.*caught up only after new adds/,
+    },
+    { quietRecovery: true, env: { PERIODIC: 1 }, code: 0, message: /agreed before any new add/ },
+  ])(
+    'with $quietRecovery and $env, the run exits with $code',
+    async ({ quietRecovery, env, code, message }) => {
+      const commands = { add: 'curl -fs localhost:8000/$SKEP_VALUE', read: 'curl -fs localhost:8000' };
+      const result = await perform(
+        'run',
+        { store: { ...store, count: 2, env, ready: { tcp: 8000 } } },
+        {
+          workload: { nodes: 'store', ...commands, rate: 8, recovery: '3s', quietRecovery },
+          timeline: [{ at: '500ms', fault: { kind: 'partition', nodes: 'store-1', for: '3s' } }],
+          // A run that waited for its next sample would stop the adds too late.
+          sampleInterval: '2s',
+        },
+      );
+      expect([result.code, result.said]).toEqual([code, expect.stringMatching(message)]);
+      // Skep's own pause is no outage of the store.
+      const { metrics, faults, durationMs } = JSON.parse(result.read('runs/*/run.json'));
+      expect(metrics.longestOutage).toBeLessThan(durationMs - faults[0].forMs - 3_000);
+    },
+  );
+});
