@@ -71,6 +71,18 @@ describe('a custom fault', () => {
     expect([code, said]).toEqual([9, expect.stringMatching(message)]);
   });
 
+  it.each([
+    ['on no node', 'false', 9],
+    ['on one of its nodes', 'test $SKEP_SLOT = app-1', 0],
+  ])('with mayFail, it happens %s', async (_, start, expected) => {
+    const timeline = [custom({ nodes: 'app', start, mayFail: true })];
+    const { code, said } = await perform('run', idle, { timeline });
+    expect([code, said]).toEqual([
+      expected,
+      expect.stringContaining('The mine fault did not happen on app-'),
+    ]);
+  });
+
   it('lasts until its commands have ended', async () => {
     const { code, said, read } = await perform('run', idle, { timeline: [custom({ start: 'sleep 2' })] });
     expect(code, said).toBe(0);
@@ -120,7 +132,7 @@ describe('a check at the end', () => {
       fault,
     ];
     const { code, said } = await perform('run', idle, { timeline, recovery: '2s' });
-    expect([code, said]).toEqual([0, expect.stringContaining('in try 2, passed on 1 of 1 nodes')]);
+    expect([code, said]).toEqual([0, expect.stringContaining('(try 2) passed on 1 of 1 nodes')]);
   });
 
   it('fails the run, and quotes the end of its output', async () => {
@@ -154,7 +166,8 @@ describe('a hunt with a check and faults of its own', () => {
     const { code, said, read } = await hunt(faults, 'echo looking; ! ls $SKEP_DATA/spoiled');
     expect([code, said]).toEqual([1, expect.stringMatching(/hit by spoil .*the check .* \(5 of 5 reruns\)/)]);
     expect(said).toMatch(/It also failed after app-\d was hit by spoil at \d+ s\./);
-    expect(read('lab.found-1.yaml')).not.toContain('pause');
+    expect(read('lab.found-1.yaml')).not.toMatch(/pause|always/);
+    expect(said).toContain('  | looking');
     expect(read('runs/*/*/finding.md')).toMatch(/touch \$SKEP_DATA\/spoiled.*Run .*ls \$SKEP_DATA\/spoiled/s);
   });
 
@@ -169,6 +182,7 @@ describe('a hunt with a check and faults of its own', () => {
       0,
       expect.stringMatching(/faults +\d+ of \d+ first-only\n +not tried +reset and never\n/),
     ]);
+    expect(said).toMatch(/hit by never.*, but \d faults? did not happen/);
     expect(said).toMatch(/The never fault did not happen on app-\d.*refused/);
   });
 

@@ -93,9 +93,12 @@ const MoveFault = z.strictObject({
 });
 
 const MayFail = z
-  .boolean()
+  .union([z.boolean(), z.literal('always')], { error: 'Write true, false or always.' })
   .optional()
-  .describe('If true, a run still counts if this fault does not happen. Hunts set this.');
+  .describe(
+    'If true, this fault need not happen on each node, but a run in which no fault happens cannot pass. With `always`, even ' +
+      'that run can pass. A hunt uses `always`, and saves its findings with true.',
+  );
 
 const ResetFault = z.strictObject({
   kind: z

@@ -89,8 +89,10 @@ export class LoggedFault {
   get problem(): string | undefined {
     // The first node resets a connection for both ends, so the other one may find none.
     if (this.kind === 'reset' && this.hasHappened) return undefined;
-    const [slot, problem] = this.started.entries().find(([, problem]) => problem !== undefined) ?? [];
-    return slot && `The ${faultName(this.fault)} fault did not happen on ${slot}. ${problem}`;
+    const missed = new Map(this.started.entries().filter(([, problem]) => problem !== undefined));
+    const [slot] = missed.keys();
+    const more = missed.size > 1 ? ` and ${missed.size - 1} more` : '';
+    return slot && `The ${faultName(this.fault)} fault did not happen on ${slot}${more}. ${missed.get(slot)}`;
   }
 
   /** A custom fault lasts until its commands have ended, also if it has no duration. */
@@ -116,6 +118,13 @@ export class FaultLog {
   /** In the order of their start. */
   get all(): readonly LoggedFault[] {
     return this.#faults;
+  }
+
+  /** Says why a run must not pass, if none of its faults has happened. */
+  get withoutEffect(): string | undefined {
+    const isMissed = (each: LoggedFault) => each.problem !== undefined && !each.hasHappened;
+    const needed = this.#faults.find(({ fault }) => 'mayFail' in fault && fault.mayFail === true);
+    return needed && this.#faults.every(isMissed) ? needed.problem : undefined;
   }
 
   /** When the last fault ends. Undefined if there was no fault. */

@@ -216,7 +216,7 @@ describe('the scenario of a run', () => {
       nodes: { highest: 'store.isLeader' },
       end: './off',
       limitMs: 5_000,
-      mayFail: true,
+      mayFail: 'always',
     });
   });
 

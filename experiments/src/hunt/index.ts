@@ -1,6 +1,6 @@
 /** The logic of `skep hunt`. */
 
-export { scenarioWith } from '../plan/hunt/scenario-text.ts';
+export { asSaved, scenarioWith } from '../plan/hunt/scenario-text.ts';
 export { faultsIn, type HuntPlan, Targets } from '../plan/hunt/targets.ts';
 export { kindsOf, longFaults, nameOf } from '../plan/hunt/timelines.ts';
 export { findingInWords, findingReport, formatNodeLine } from './finding-text.ts';

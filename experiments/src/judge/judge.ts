@@ -36,6 +36,8 @@ export interface TimelineEvidence {
   readonly scripts: readonly Assessment[];
   /** The titles of the checks that have not ended. */
   readonly openChecks: readonly string[];
+  /** Set if no fault has happened: the reason for one of them. */
+  readonly withoutEffect: string | undefined;
   /** The conditions that have not held yet. */
   readonly awaited: readonly Condition[];
   /** Whether an action has yet to begin or to end. */

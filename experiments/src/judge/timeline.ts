@@ -4,7 +4,10 @@ import type { Assessment } from './assessment.ts';
 import { describeCondition } from './criterion.ts';
 import type { Judge } from './judge.ts';
 
-export const judgeTimeline: Judge = ({ timeline: { scripts, openChecks, awaited, isBusy }, ending }) => {
+export const judgeTimeline: Judge = ({
+  timeline: { scripts, openChecks, withoutEffect, awaited, isBusy },
+  ending,
+}) => {
   const unchecked = openChecks.map(
     (title): Assessment => ({
       expectation: 'check',
@@ -14,6 +17,12 @@ export const judgeTimeline: Judge = ({ timeline: { scripts, openChecks, awaited,
   );
   const ofScripts = [...scripts, ...unchecked];
   if (ending !== 'complete') return ofScripts;
+  if (withoutEffect !== undefined)
+    ofScripts.push({
+      expectation: 'faults',
+      outcome: 'not-judged',
+      detail: `no fault has happened. ${withoutEffect}`,
+    });
   const missed = awaited.map((condition) => `the condition never held: ${describeCondition(condition)}`);
   if (isBusy) missed.push('the run ended before all actions had finished: increase limit');
   return [

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import { studyFiles } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import {
   type Alarm,
   type Hunt,
@@ -71,7 +72,10 @@ export function createHuntBoard(
     // The summary shows such a crash, once for all its runs.
     const failedStart =
       record.failedStart && `${record.failedStart.slot} failed at its start, before any fault`;
-    const words = (failedStart ?? timelineInWords(timeline, hunt.targets)) + (left && ` (${left})`);
+    const { length: missed } = record.faults.filter(({ hasHappened, problem }) => problem && !hasHappened);
+    const ofMissed = missed === 0 ? '' : `, but ${countOf(missed, 'fault')} did not happen`;
+    const words =
+      (failedStart ?? timelineInWords(timeline, hunt.targets) + ofMissed) + (left && ` (${left})`);
     note(printable(`  ${labelOf(result).padEnd(10)} ${record.verdict.padEnd(7)} ${words}`));
     const problem = failedStart === undefined ? record.problem : undefined;
     for (const line of problem?.split('\n') ?? []) note(printable(`             ${line}`));

@@ -14,6 +14,7 @@ import {
 import { countOf } from '@skep/contract/words';
 import { runWarnings, shellCommand, wasExcusedByLoad } from '@skep/experiments';
 import {
+  asSaved,
   crashKey,
   type Finding,
   faultsIn,
@@ -119,7 +120,10 @@ export class HuntReport {
     const bugReport = join(run.bundle!, BUG_REPORT);
     saving(() => {
       recordFinding(run.bundle!, this.#sentence(finding));
-      writeFileSync(path, header + scenarioWith(text, targets.plan, run));
+      writeFileSync(
+        path,
+        header + scenarioWith(text, targets.plan, { ...run, timeline: asSaved(run.timeline) }),
+      );
       writeFileSync(
         bugReport,
         findingReport(finding, {
@@ -212,6 +216,7 @@ export class HuntReport {
         problem: problemOf('failed'),
         lines: [
           summary,
+          ...outputOfCheck(findings[index]!),
           ...this.#smallestFault(findings[index]!),
           ...luckWarning(findings[index]!).map((line) => `  ! ${line}`),
           `  scenario      ${file}`,
@@ -379,6 +384,12 @@ function faultCounts(results: readonly TrialResult[]) {
     happened: tries.filter(({ hasHappened }) => hasHappened).length,
     problem: tries.find(({ problem }) => problem)?.problem,
   }));
+}
+
+/** The sentence of a finding has only the last line of a check's output, and the cause may be above it. */
+function outputOfCheck({ symptom: { outcome } }: Finding): string[] {
+  const [, ...lines] = outcome.expectation === 'check' ? outcome.detail.split('\n') : [];
+  return lines.map((line) => `  | ${line}`);
 }
 
 function luckWarning({ reruns }: Finding): string[] {

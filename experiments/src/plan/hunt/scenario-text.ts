@@ -133,3 +133,10 @@ export function scenarioWith(
   document.set('failFast', true);
   return document.toString({ lineWidth: 0 });
 }
+
+/** The timeline of a finding's file. As a regression test, that must not pass if its faults no longer happen. */
+export function asSaved(timeline: readonly Timed[]): Timed[] {
+  return timeline.map((each) =>
+    'fault' in each && 'mayFail' in each.fault ? { ...each, fault: { ...each.fault, mayFail: true } } : each,
+  );
+}

@@ -81,7 +81,7 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
     return fault && targets.hasEffect(fault) ? fault : undefined;
   };
   if (typeof kind === 'object')
-    return parse({ kind: 'custom', ...kind, ...(kind.end && { forMs }), mayFail: true });
+    return parse({ kind: 'custom', ...kind, ...(kind.end && { forMs }), mayFail: 'always' });
   switch (kind) {
     case 'crash':
     case 'stop':
@@ -95,7 +95,7 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
     case 'move':
       return parse({ kind });
     case 'reset':
-      return targets.arePrograms ? parse({ kind, mayFail: true }) : undefined;
+      return targets.arePrograms ? parse({ kind, mayFail: 'always' }) : undefined;
     case 'pause':
       return parse({ kind, forMs });
     case 'loss':

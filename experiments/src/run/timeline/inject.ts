@@ -40,7 +40,7 @@ async function injectNow(fault: Fault, run: ActionContext): Promise<void> {
   run.monitor.emit(faultEventOf(fault));
   await run.onFault(fault);
   await send(logged, run);
-  if (isFallible(fault)) run.background(() => awaitResult(logged, fault.mayFail === true, run));
+  if (isFallible(fault)) run.background(() => awaitResult(logged, Boolean(fault.mayFail), run));
 }
 
 /** Waits until a reset or a custom fault is over on all its nodes. The run counts only if it has happened, and has ended. */

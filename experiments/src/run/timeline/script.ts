@@ -110,7 +110,7 @@ function checkOutcome(
   atMs: number,
   withinMs: number,
 ): Assessment {
-  const subject = tries > 1 ? `\`${title}\`, in try ${tries},` : `\`${title}\``;
+  const subject = tries > 1 ? `\`${title}\` (try ${tries})` : `\`${title}\``;
   const { outcome, detail } = scriptOutcome(subject, test.results, test.nodes);
   const common = { expectation: 'check', expected: title, outcome, isCertain: true };
   const failed = test.results.find((each) => each.outcome === 'failed');

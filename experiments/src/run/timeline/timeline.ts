@@ -102,7 +102,13 @@ export class Timeline {
   get evidence(): TimelineEvidence {
     const awaited = [...this.#waiting].map(({ entry }) => entry.when!);
     const openChecks = this.#checks.map(({ entry }) => titleOf(entry.script!));
-    return { scripts: this.#outcomes, awaited, openChecks, isBusy: this.#tasks.size > 0 };
+    return {
+      scripts: this.#outcomes,
+      awaited,
+      openChecks,
+      withoutEffect: this.#parts.monitor.faults.withoutEffect,
+      isBusy: this.#tasks.size > 0,
+    };
   }
 
   /** Its fields of the run's record. */
