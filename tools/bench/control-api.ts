@@ -3,7 +3,7 @@
  * node behind it. With BitTorrent peers, the first bootstrap node acts as the leader.
  *
  * It fails if an agent ends or is wrongly replaced. Outside a deliberate outage, it also fails if a request fails or
- * the lease expires.
+ * the lease expires. With `--slowdown 2`, the server gets only half of a core.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,27 +20,34 @@ import type { LaunchRequest } from '../../control-api/src/ports/launcher.ts';
 import { NodeLists } from '../../node-agent/src/programs/node-lists.ts';
 import { LENGTH_BYTES, PIECES, randomTag, SyntheticAgent } from './control-api/agent.ts';
 import type { ServerSettings } from './control-api/server.ts';
+import { slowDown } from './control-api/slow-core.ts';
 import { cpuSecondsOf, median, peakMegabytesOf } from './measure.ts';
 
-const parts = { steady, changes, pause, restart };
+/** `overload` deletes the cluster, so it must come last. */
+const parts = { steady, changes, pause, restart, overload };
 const { values } = parseArgs({
   options: {
     peers: { type: 'string', default: '4000' },
     programs: { type: 'boolean', default: false },
-    parts: { type: 'string', default: Object.keys(parts).join() },
+    parts: { type: 'string', default: 'steady,changes,pause,restart' },
     seconds: { type: 'string', default: '60' },
+    slowdown: { type: 'string', default: '1' },
     profile: { type: 'string' },
   },
 });
-const [peers, seconds] = [Number(values.peers), Number(values.seconds)];
-const chosen = values.parts.split(',') as (keyof typeof parts)[];
+const [peers, seconds, slowdown] = [Number(values.peers), Number(values.seconds), Number(values.slowdown)];
+if (!Number.isInteger(slowdown) || slowdown < 1)
+  throw new Error('--slowdown takes a whole number, such as 2.');
+const chosen = values.parts.split(',').filter(Boolean) as (keyof typeof parts)[];
 if (!chosen.every((name) => Object.hasOwn(parts, name)))
   throw new Error(`--parts names an unknown part. Choose from ${Object.keys(parts).join(', ')}.`);
 /** Agents that start at the same time. They share one process here, which could not serve all at once. */
 const STARTING = 100;
 const TIMEOUT_MS = 900_000;
 const PAUSE_MS = 15_000;
-const RECOVERY_MS = 60_000;
+const RECOVERY_MS = 90_000;
+const MIN_SERVED_SHARE = 0.7;
+const MAX_DELETE_MS = 5_000;
 /** An agent gives up on a report this long after its interval. */
 const REPORT_MARGIN_MS = 5_000;
 /** No change names this program. It fetches its own lists, like an agent that has a machine to itself. */
@@ -67,6 +74,7 @@ async function startServer(port: number): Promise<{ url: string; adminToken: str
   server = fork(join(import.meta.dirname, 'control-api/server.ts'), {
     execArgv: values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`],
   });
+  slowDown(server.pid!, slowdown);
   server.on('message', ({ launch }: { launch?: LaunchRequest }) => launch && launched.push(launch));
   server.send({ directory, port, running: [...running.values()] } satisfies ServerSettings);
   const [listening] = await once(server, 'message');
@@ -83,6 +91,9 @@ async function fetchCounted(...request: Parameters<Host['http']['fetch']>): Prom
 async function startAgents(): Promise<never> {
   const sharedLists = new NodeLists();
   const countingHost = { ...host, http: { ...host.http, fetch: fetchCounted } };
+  // Node has one pool of connections for each address family. Without its own pool, the leader would lose them to new peers.
+  const ownPool: Host['http']['fetch'] = (to, init) => host.http.fetch(to, { ...init, family: 4 });
+  const ringHost = { ...host, http: { ...host.http, fetch: ownPool } };
   let starting: SyntheticAgent[] = [];
   for (;;) {
     // A program waits for all others before it serves, so its first answer must make room.
@@ -92,7 +103,7 @@ async function startAgents(): Promise<never> {
       const agent =
         config.slot === BYSTANDER
           ? new SyntheticAgent(countingHost, config, new NodeLists())
-          : new SyntheticAgent(host, config, sharedLists);
+          : new SyntheticAgent(config.role === 'bootstrap' ? ringHost : host, config, sharedLists);
       running.set(config.slot, request);
       agents.set(config.slot, agent);
       starting.push(agent);
@@ -109,17 +120,21 @@ async function step(
   timeoutMs = TIMEOUT_MS,
 ): Promise<void> {
   const [startMs, startCpu] = [performance.now(), cpuSeconds()];
-  const errorsBefore = SyntheticAgent.errors.length;
+  const [errorsBefore, ownCpuBefore] = [SyntheticAgent.errors.length, cpuSecondsOf('self', 'own')];
   await action();
   while (!isDone()) {
     if (SyntheticAgent.ended.length > 0) throw new Error(`An agent has ended: ${SyntheticAgent.ended[0]}`);
-    if (performance.now() - startMs > timeoutMs) throw new Error(`Timed out: ${name}`);
+    if (performance.now() - startMs > timeoutMs) break;
     await sleep(20);
   }
   const tookSeconds = (performance.now() - startMs) / 1_000;
   const cpu = (cpuSeconds() - startCpu).toFixed(1);
   const errors = SyntheticAgent.errors.length - errorsBefore;
-  console.log(`${name}: ${tookSeconds.toFixed(2)} s, with ${cpu} s of CPU and ${errors} errors`);
+  const ofAgents = (cpuSecondsOf('self', 'own') - ownCpuBefore).toFixed(1);
+  console.log(
+    `${name}: ${tookSeconds.toFixed(2)} s, with ${cpu} s of CPU (agents: ${ofAgents} s) and ${errors} errors`,
+  );
+  if (!isDone()) throw new Error(`Timed out: ${name}`);
 }
 
 /** Reads the event stream, and repeats the calls of an open dashboard. Returns the time of each answer. */
@@ -275,6 +290,49 @@ function restart(): Promise<void> {
     await once(server, 'exit');
     await startServer(Number(new URL(url).port));
   });
+}
+
+/** The reports per second, and the shares of a core that the server and the agents use for them. */
+async function measureReports(forMs: number) {
+  const read = () => [
+    performance.now() / 1_000,
+    SyntheticAgent.reports,
+    cpuSeconds(),
+    cpuSecondsOf('self', 'own'),
+  ];
+  const before = read();
+  await sleep(forMs);
+  const [tookSeconds, ...counts] = read().map((value, at) => value - before[at]!);
+  const [rate, server, agents] = counts.map((count) => count / tookSeconds!) as [number, number, number];
+  return { rate, server, agents };
+}
+
+/** Slows the server down until it can serve at most half of the reports. Then deletes the cluster. */
+async function overload(): Promise<void> {
+  slowDown(server.pid!, 1);
+  await sleep(intervalMs());
+  const usual = await measureReports(2 * intervalMs());
+  // A report costs less when many arrive together, so half of the usual time would be enough for more than half of them.
+  const factor = Math.ceil(3 / usual.server);
+  slowDown(server.pid!, factor);
+  const { rate, server: used, agents } = await measureReports(seconds * 1_000);
+  const capacity = Math.max(usual.rate / usual.server, rate / used) / factor;
+  if (capacity > usual.rate / 2) SyntheticAgent.errors.push('the server was not slow enough for this trial');
+  const [wanted, possible, served] = [usual.rate, capacity, rate].map((each) => each.toFixed(0));
+  console.log(
+    `with 1/${factor} of a core, reports per second: ${wanted} wanted, ${possible} possible, ${served} served`,
+  );
+  console.log(`CPU of the agents meanwhile: ${(100 * agents).toFixed(0)} % of a core`);
+  if (rate < MIN_SERVED_SHARE * capacity) SyntheticAgent.errors.push('the server has served too few reports');
+  // Like `skep down`, this needs a new connection.
+  const fetch: Host['http']['fetch'] = (to, init) =>
+    host.http.fetch(to, { ...init, headers: { ...init?.headers, connection: 'close' } });
+  const startMs = performance.now();
+  SyntheticAgent.isClusterDeleted = true;
+  await createApiClient({ baseUrl: url, token: adminToken, fetch }).deleteCluster({ params });
+  const tookMs = performance.now() - startMs;
+  console.log(`the deletion is accepted after: ${tookMs.toFixed(0)} ms (budget: ${MAX_DELETE_MS})`);
+  if (tookMs > MAX_DELETE_MS) SyntheticAgent.errors.push('the deletion was accepted too late');
 }
 
 /** Errors do not count from the start of `interrupt` until all agents have got an answer again. */

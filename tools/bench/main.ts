@@ -18,7 +18,8 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   'control-api': {
     description:
       'load of the control API with synthetic agents, the cost of a change, and the recovery from an outage',
-    options: '[--peers N] [--programs] [--parts steady,changes,pause,restart] [--seconds N] [--profile DIR]',
+    options:
+      '[--peers N] [--programs] [--parts steady,changes,pause,restart,overload] [--slowdown N] [--seconds N] [--profile DIR]',
   },
   tiny: {
     description: 'time to download 3,000 tiny files, compared with cp',

@@ -21,6 +21,7 @@ import {
 import { IndexStatus, ServeIndex, UseIndex } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
 import { commandFields, EntryLogSettings, ProgramStatus, RunProgram } from './programs.ts';
+import { MAX_REPORT_DELAY_MS } from './report-interval.ts';
 import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
@@ -352,6 +353,8 @@ export const ReportAnswer = z
     wantsQueues: z.literal(true).optional(),
     /** Replaces the interval of the agent's configuration. Only the peers of a large cluster get it. */
     reportIntervalMs: z.int().min(50).optional(),
+    /** The control API is overloaded, so its next answer may take this much longer. That time does not count as an outage. */
+    delayMs: z.int().min(0).max(MAX_REPORT_DELAY_MS).optional(),
     /** Events up to this sequence are in the journal and need not be sent again. */
     eventsTaken: z.int().min(0),
     /** The control API's Lamport time, which the node merges into its own. */

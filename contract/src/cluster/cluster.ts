@@ -317,6 +317,12 @@ export const ClusterView = z
     spec: ClusterSpec,
     createdAtMs: z.number(),
     lease: LeaseView,
+    reportDelayMs: z
+      .int()
+      .optional()
+      .describe(
+        'Set while the control API is overloaded: how late the reports and the commands of the peers are.',
+      ),
     nodes: z.array(NodeView),
   })
   .meta({ id: 'Cluster' });

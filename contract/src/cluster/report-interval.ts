@@ -13,6 +13,9 @@ const INTERVALS_PER_ORPHAN = 3;
 /** A retry needs a new connection, whose TLS handshake costs the control API more than a report does. */
 const INTERVALS_PER_RETRY = 5;
 
+/** The longest extra wait that an overloaded control API may ask for. */
+export const MAX_REPORT_DELAY_MS = 60_000;
+
 const DEFAULT_ORPHAN_MS = 60_000;
 
 /** How long agents run without the control API. The control API writes a runner's own default into the spec. */
@@ -35,8 +38,8 @@ export function peerReportIntervalMs(spec: Spec, nodes: number): number {
 }
 
 /**
- * The longest wait before a retry, for a node that reports every `intervalMs`. It is 0 unless the size of the cluster
- * has raised the configured interval. Faster retries of so many peers would keep the control API overloaded.
+ * How long a node that reports every `intervalMs` waits for a late answer, or before a retry. It is 0 unless the size of the
+ * cluster has raised the configured interval. So many peers would overload the control API with faster retries.
  */
 export function slowRetryMs(configured: Pick<Spec, 'reportIntervalMs'>, intervalMs: number): number {
   return intervalMs > configured.reportIntervalMs ? INTERVALS_PER_RETRY * intervalMs : 0;

@@ -3,7 +3,6 @@
  */
 import {
   type Command,
-  isLargeCluster,
   type MachineId,
   memberOf,
   type NodeListParts,
@@ -25,6 +24,7 @@ import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { type Clusters, gone } from '../clusters/clusters.ts';
 import { commandsFor, revisionOf, type Silent } from '../decisions/commands.ts';
 import type { NetworkContext } from '../decisions/conditions.ts';
+import { isPeerOfLargeCluster } from '../decisions/decision.ts';
 import { ProblemError, tooMany } from '../decisions/problem-error.ts';
 import { decideStart, isDueToStart } from '../decisions/programs.ts';
 import { changesAnything, decideReport, hasNewTags, isOver, journalCharacters } from '../decisions/report.ts';
@@ -129,10 +129,12 @@ export class AgentReports {
     if (report.reputation !== undefined) this.reputation.answer(topic, report.reputation);
     const answer = await this.#whenDue(record, report, eventsTaken, signal);
     const reportIntervalMs = reportIntervalOf(record, record.slots.get(report.machine.slot)?.role);
+    const delayMs = liveness.delayOf(record, report.machine);
     return {
       ...answer,
       ...(reportIntervalMs !== record.about.spec.reportIntervalMs && { reportIntervalMs }),
-      ...swarmWatch.wanted(record),
+      // The details of torrents make a report much larger.
+      ...(delayMs > 0 ? { delayMs } : swarmWatch.wanted(record)),
       lamport: record.lamport,
       ...(this.reputation.isOpen(topic) && { wantsReputation: true }),
     };
@@ -154,7 +156,7 @@ export class AgentReports {
     // Skipping the commit loses nothing: the agent repeats its state and events in its next report.
     if (commitAllowance.left(record, machine) < 1) return machine.eventsTaken;
     commitAllowance.spend(record, machine, 1);
-    const { eventsTaken } = await clusters.transact(record, (state, now) =>
+    const { eventsTaken } = await clusters.transactFor(record, machine, 'report', (state, now) =>
       decideReport(state, report, now, journalAllowance.left(record, machine)),
     );
     if (bringsTags) this.#tagBatches.add(record);
@@ -193,8 +195,9 @@ export class AgentReports {
         if (isReleased || this.reputation.takeUnsent(key) || leftMs <= 0)
           return { revision: report.revision, eventsTaken };
         const waitMs = isChanged ? Math.min(leftMs, POLL_MS) : leftMs;
-        const topics = isPeerOfLargeCluster(record, machine) ? [peersTopic] : [rowsTopic, silenceTopic];
-        await wakeups.wait([...topics.map((topicOf) => topicOf(record.uid)), key], waitMs, signal);
+        const isPaced = isPeerOfLargeCluster(record, machine);
+        const topics = isPaced ? [peersTopic] : [rowsTopic, silenceTopic];
+        await wakeups.wait([...topics.map((topicOf) => topicOf(record.uid)), key], waitMs, signal, isPaced);
       }
     } finally {
       if (this.#newest.get(key) === self) this.#newest.delete(key);
@@ -264,10 +267,6 @@ export class AgentReports {
       ...(current === undefined ? {} : { current }),
     });
   }
-}
-
-function isPeerOfLargeCluster({ about, slots }: ClusterRecord, { slot }: MachineId): boolean {
-  return isLargeCluster(about.spec, slots.size) && slots.get(slot)?.role === 'peer';
 }
 
 /**

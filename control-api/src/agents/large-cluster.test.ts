@@ -1,4 +1,5 @@
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { Pacer } from '../basics/pacer.ts';
 import { ADMIN_TOKEN, createWorld, type FakeAgent, type World } from '../testing/world.ts';
 
 const INTERVAL_MS = 2_000;
@@ -78,4 +79,25 @@ it('sends a fault to waiting peers at once, but not to all in the same moment', 
   await world.advance(20);
   expect(polls.filter(({ kinds }) => kinds?.includes('set-conditions'))).toHaveLength(peers.length);
   expect(new Set(polls.map(({ atMs }) => atMs)).size).toBeGreaterThan(1);
+});
+
+it('shows an overload, tells the peers about it, and does not call them silent because of it', async () => {
+  const peer = await serve('peer-1');
+  const delay = vi.spyOn(Pacer.prototype, 'delayMs', 'get').mockReturnValue(20_000);
+  onTestFinished(() => delay.mockRestore());
+  expect([(await peer.report()).delayMs, (await leader.report()).delayMs]).toEqual([20_000, undefined]);
+  const admin = world.client(ADMIN_TOKEN);
+  expect(await admin.getCluster({ params })).toMatchObject({ reportDelayMs: 20_000 });
+  const startMs = world.host.clock.now();
+  let metrics = '';
+  void admin.getMetrics({ query: {} }).then(async (response) => {
+    metrics = await response.text();
+  });
+  await world.until(() => metrics !== '');
+  expect(metrics).toContain('skep_report_delay_seconds{cluster="hive"} 20');
+  const isListed = async () =>
+    (await leader.report()).commands?.some((command) => command.kind === 'apply-deaths' && command.silent);
+  while (!(await isListed()) && world.host.clock.now() < startMs + 60_000) await world.advance(250);
+  expect(world.host.clock.now() - startMs).toBeGreaterThan(9_000 + 20_000);
+  expect(world.host.clock.now() - startMs).toBeLessThanOrEqual(9_500 + 20_000);
 });

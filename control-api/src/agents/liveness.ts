@@ -3,6 +3,8 @@
  * would be outdated after a restart. Also keeps the history of the reported counters and metrics.
  */
 import { formatMachineId, type Report } from '@skep/contract';
+import type { Pacer } from '../basics/pacer.ts';
+import { type ClusterState, isPeerOfLargeCluster } from '../decisions/decision.ts';
 import { MetricHistory } from './metric-history.ts';
 import { SampleHistory } from './sample-history.ts';
 
@@ -25,8 +27,21 @@ export class Liveness {
   /** When this process began to receive reports. */
   readonly startedMs: number;
 
-  constructor(startedMs = 0) {
+  readonly #pacer: Pick<Pacer, 'delayMs'>;
+
+  constructor(startedMs = 0, pacer = { delayMs: 0 }) {
     this.startedMs = startedMs;
+    this.#pacer = pacer;
+  }
+
+  /** How late the reports of large clusters are, because the control API holds back its answers. */
+  get delayMs(): number {
+    return this.#pacer.delayMs;
+  }
+
+  /** The part of a machine's silence for which the control API itself is to blame. */
+  delayOf(state: ClusterState, machine: { slot: string }): number {
+    return isPeerOfLargeCluster(state, machine) ? this.delayMs : 0;
   }
 
   /** `atMs` must come from `Clusters.now`. */

@@ -17,6 +17,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   // A serving machine without a report has been silent at least since the control API restarted.
   const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
   const reportIntervalMs = reportIntervalOf(state, slot.role);
+  const isSilent =
+    shouldReport && silentMs > maxReportGapMs(state, slot.role) + liveness.delayOf(state, slot);
   return {
     slot: slot.slot,
     role: slot.role,
@@ -31,7 +33,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(machine.reason === undefined ? {} : { reason: machine.reason }),
     ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
     ...(reportIntervalMs !== state.about.spec.reportIntervalMs && { reportIntervalMs }),
-    ...(shouldReport && silentMs > maxReportGapMs(state, slot.role) ? { silent: true as const } : {}),
+    ...(isSilent ? { silent: true as const } : {}),
     ...(slot.role === 'bootstrap' && suspicionOf(state, formatMachineId(machine), liveness)),
     ...(report === undefined ? {} : { lamport: report.lamport }),
     ...(report && kindOf(slot.slot).hasEngine && { dhtNodes: report.dhtNodes }),

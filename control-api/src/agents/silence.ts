@@ -63,12 +63,14 @@ export class Silence {
       const sinceMs = Math.max(reportedAtMs, silenceSinceMs);
       const timeoutMs = timeoutOf(slot.role);
       if (now - sinceMs <= timeoutMs) continue;
+      if (now - sinceMs <= timeoutMs + this.#liveness.delayOf(record, slot)) continue;
       // After an outage of the control API, the machines that ran through it may still be waiting to retry.
       const sawOutage = machine.sinceMs < silenceSinceMs;
       if (sawOutage && now - silenceSinceMs <= timeoutMs + retryMsOf(slot.role)) continue;
       // The program may still run, and a replacement would spoil the experiment. After `orphanMs`, its agent has
       // certainly exited.
-      if (now - sinceMs <= orphanMs && kindOf(slot.slot).isOnlyWatched) continue;
+      if (now - sinceMs <= orphanMs + this.#liveness.delayOf(record, slot) && kindOf(slot.slot).isOnlyWatched)
+        continue;
       // A stuck strategy blocks its agent until the call times out. Only then can the agent name the cause.
       const mayBeStuck = now - sinceMs <= timeoutMs + strategyLimits.callMs;
       if (mayBeStuck && memberOf(record.about.spec, slot.slot)?.strategy) continue;

@@ -1,9 +1,9 @@
 /** Lets tasks wait for changes by topic. Wakeups are batched, so a burst of changes wakes each task once. */
 import type { MachineId } from '@skep/contract';
 import type { Clock, Timer } from '@skep/host';
+import { Pacer } from './pacer.ts';
 
 const BATCH_MS = 2;
-const WAITERS_PER_SLICE = 100;
 const VIEW_PREFIX = 'view/';
 
 interface Batch {
@@ -12,32 +12,32 @@ interface Batch {
 }
 
 export class Wakeups {
+  readonly pacer: Pacer;
   readonly #clock: Clock;
   readonly #waiting = new Map<string, Set<() => void>>();
   /** Viewers have their own batch. Otherwise they would change when agents are woken, and so a simulated run. */
   readonly #viewBatch: Batch = { topics: new Set() };
   readonly #otherBatch: Batch = { topics: new Set() };
-  /** The waiters that `wakeInSlices` has yet to wake, oldest first. */
-  readonly #queued = new Set<() => void>();
-  #sliceTimer: Timer | undefined;
   #closed = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.pacer = new Pacer(clock);
   }
 
-  /** Resolves on a wakeup of any of the topics, on timeout, on abort, or on `close`. */
-  wait(topics: readonly string[], timeoutMs: number, signal?: AbortSignal): Promise<void> {
+  /** Resolves on a wakeup of any of the topics, on timeout, on abort, or on `close`. A paced timeout can come late. */
+  wait(topics: readonly string[], timeoutMs: number, signal?: AbortSignal, isPaced = false): Promise<void> {
     if (this.#closed || timeoutMs <= 0 || signal?.aborted) return Promise.resolve();
     return new Promise((resolve) => {
       const done = (): void => {
         timer?.cancel();
-        this.#queued.delete(done);
+        this.pacer.delete(done);
         signal?.removeEventListener('abort', done);
         for (const topic of topics) this.#leave(topic, done);
         resolve();
       };
-      const timer = Number.isFinite(timeoutMs) ? this.#clock.setTimer(timeoutMs, done) : undefined;
+      const onTimeout = isPaced ? () => this.pacer.add(done, 'routine') : done;
+      const timer = Number.isFinite(timeoutMs) ? this.#clock.setTimer(timeoutMs, onTimeout) : undefined;
       signal?.addEventListener('abort', done);
       for (const topic of topics) {
         const known = this.#waiting.get(topic);
@@ -65,17 +65,7 @@ export class Wakeups {
    * would delay the ring's requests until the leader loses its lease.
    */
   wakeInSlices(topic: string): void {
-    for (const done of this.#waiting.get(topic) ?? []) this.#queued.add(done);
-    this.#scheduleSlice();
-  }
-
-  #scheduleSlice(): void {
-    if (this.#queued.size === 0) return;
-    this.#sliceTimer ??= this.#clock.setTimer(BATCH_MS, () => {
-      this.#sliceTimer = undefined;
-      for (const done of [...this.#queued].slice(0, WAITERS_PER_SLICE)) done();
-      this.#scheduleSlice();
-    });
+    for (const done of this.#waiting.get(topic) ?? []) this.pacer.add(done, 'urgent');
   }
 
   get closed(): boolean {
@@ -85,7 +75,7 @@ export class Wakeups {
   /** Releases all waiters. Later calls to `wait` resolve immediately. */
   close(): void {
     this.#closed = true;
-    this.#sliceTimer?.cancel();
+    this.pacer.close();
     for (const { timer } of [this.#viewBatch, this.#otherBatch]) timer?.cancel();
     for (const waiting of [...this.#waiting.values()]) for (const done of [...waiting]) done();
   }

@@ -5,13 +5,15 @@
  * store. After a conflict, the rows are reloaded and the decision is retried.
  */
 import type { Clock, Host } from '@skep/host';
-import { KeyedQueue } from '@skep/host/timing';
+import { KeyedQueue, sleep } from '@skep/host/timing';
 import { maxLamportTimeAtAge } from '@skep/p2p-core/ring';
+import { TURN_MS } from '../basics/pacer.ts';
 import {
   type ClusterState,
   type Decided,
   type DecidedEvent,
   type Decision,
+  isPeerOfLargeCluster,
   MAX_CHANGES,
 } from '../decisions/decision.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
@@ -36,6 +38,9 @@ export class Clusters {
   readonly #journal: Journal;
   readonly #records = new Map<string, ClusterRecord>();
   readonly #queue = new KeyedQueue();
+  readonly #peerQueue = new KeyedQueue();
+  /** The time that the decisions of that queue have taken since its last pause. */
+  #peerWorkMs = 0;
   readonly #stale = new Set<ClusterRecord>();
   readonly #readAtMs = new WeakMap<ClusterRecord, number>();
   readonly #isShared: boolean;
@@ -167,6 +172,30 @@ export class Clusters {
         this.#stale.add(record);
       }
       throw new StoreError('too many conflicting writes to the store');
+    });
+  }
+
+  /**
+   * Like `transact`, for a decision about one machine. Those about the peers of a large cluster come by the thousand, so they
+   * have a lower priority. Only one of each `kind` is in the cluster's queue at a time, and they let the event loop turn.
+   */
+  transactFor<A>(
+    record: ClusterRecord,
+    machine: { slot: string },
+    kind: 'launch' | 'join' | 'report',
+    decide: (state: ClusterState, now: number) => Decision<A>,
+  ): Promise<A> {
+    if (!isPeerOfLargeCluster(record, machine)) return this.transact(record, decide);
+    return this.#peerQueue.run(`${record.uid} ${kind}`, async () => {
+      // SQLite's commits are synchronous. Without this pause, no request would be read until the queue is empty.
+      if (this.#peerWorkMs >= TURN_MS) {
+        await sleep(this.#clock, 0);
+        this.#peerWorkMs = 0;
+      }
+      const startMs = this.#clock.now();
+      return this.transact(record, decide).finally(() => {
+        this.#peerWorkMs += this.#clock.now() - startMs;
+      });
     });
   }
 

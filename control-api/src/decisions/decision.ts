@@ -4,6 +4,7 @@
  */
 import {
   groupNames,
+  isLargeCluster,
   type JournalEvent,
   type ProblemCode,
   prefixOf,
@@ -155,4 +156,9 @@ export function inSlotOrder({ about }: ClusterState): (one: SlotRow, other: Slot
   const prefixes = [...Role.options, ...groupNames(about.spec)];
   const rankOf = ({ slot }: SlotRow) => prefixes.indexOf(prefixOf(slot));
   return (one, other) => rankOf(one) - rankOf(other) || one.ordinal - other.ordinal;
+}
+
+/** Only these machines wait when the control API is overloaded. */
+export function isPeerOfLargeCluster({ about, slots }: ClusterState, { slot }: { slot: string }): boolean {
+  return isLargeCluster(about.spec, slots.size) && slots.get(slot)?.role === 'peer';
 }

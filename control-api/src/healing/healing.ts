@@ -107,7 +107,10 @@ export class Healing {
     const dead = record.machines.get(machineKey(machine.slot, machine.generation))?.state === 'dead';
     const recentMs = ALIVE_INTERVALS * reportIntervalOf(record, record.slots.get(machine.slot)?.role);
     return {
-      heard: !dead && heardAgoMs !== undefined && heardAgoMs <= recentMs,
+      heard:
+        !dead &&
+        heardAgoMs !== undefined &&
+        heardAgoMs <= recentMs + this.#components.liveness.delayOf(record, machine),
       ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
       isAliveToOthers: this.#isAliveToOthers(record, machine, now - recentMs),
       drainMs: this.#drainMs,

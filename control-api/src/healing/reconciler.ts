@@ -185,7 +185,10 @@ export class Reconciler {
           ...(placement && { placement, choices: record.about.spec.placement }),
         }),
       );
-      await this.#transact(record, (state, now) => decideLaunched(state, effect, launched, now));
+      if (this.#stopped || record.ended) return;
+      await clusters.transactFor(record, effect, 'launch', (state, now) =>
+        decideLaunched(state, effect, launched, now),
+      );
     } catch (error) {
       if (this.#stopped || record.ended) return;
       const reason = messageOf(error);

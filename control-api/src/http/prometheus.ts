@@ -100,6 +100,8 @@ function addCluster(text: MetricsText, labels: Labels, cluster: ClusterSnapshot,
     const silent = nodes.filter((node) => node.silent).length;
     text.add('silent_nodes', 'Nodes whose report is overdue.', { ...labels, role }, silent);
   }
+  const help = 'How late the reports of the peers are, because the control API is overloaded.';
+  text.add('report_delay_seconds', help, labels, seconds(cluster.reportDelayMs ?? 0));
   const { term, held, holder = '', untilMs = nowMs } = cluster.lease;
   text.add('lease_term', 'Term of the latest lease.', labels, term);
   text.add('lease_held', 'Whether a leader or the watchdog holds the lease.', labels, held);

@@ -2,6 +2,7 @@
 import {
   type ClusterView,
   type FaultView,
+  isLargeCluster,
   type LeaseView,
   type RedeploymentView,
   type SelfTestRun,
@@ -35,6 +36,7 @@ export function clusterView(
   nodes = nodeViews(state, liveness, now),
 ): ClusterView {
   const { name, uid, state: stage, spec, createdAtMs } = state.about;
+  const reportDelayMs = isLargeCluster(spec, state.slots.size) ? liveness.delayMs : 0;
   return {
     name,
     uid,
@@ -42,6 +44,7 @@ export function clusterView(
     spec,
     createdAtMs,
     lease: leaseView(state.lease, now),
+    ...(reportDelayMs > 0 && { reportDelayMs }),
     nodes,
   };
 }

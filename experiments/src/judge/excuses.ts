@@ -38,6 +38,16 @@ export function excuseStarvation(
   return { ...outcome, outcome: 'not-judged', excuse: 'starved' };
 }
 
+/** Late reports and late faults can cause the same failures as slow nodes, so the same rule applies. */
+export function excuseOverload(
+  outcome: ExpectationOutcome,
+  overloaded: readonly TimeWindow[],
+  failedAtMs: number,
+): ExpectationOutcome {
+  const excused = excuseStarvation(outcome, overloaded, failedAtMs);
+  return excused === outcome ? outcome : { ...excused, excuse: 'late' };
+}
+
 /** For example "between 2 s and 30 s". The list must not be empty. */
 export function describeSpan(starved: readonly TimeWindow[]): string {
   const [from, until] = [starved[0]!.fromMs, starved.at(-1)!.untilMs].map((ms) => formatMetric(ms, 'ms'));

@@ -64,6 +64,8 @@ export interface RunEvidence extends MetricEvidence, Pick<Sample, 'readingsOf'> 
   readonly unhealthyReason: string | undefined;
   /** See `RunRecord.starved`. */
   readonly starved: readonly TimeWindow[];
+  /** The times in which the control API was overloaded. */
+  readonly overloaded?: readonly TimeWindow[];
   readonly violations: Readonly<RunRecord['violations']>;
 }
 

@@ -1,7 +1,7 @@
 /** Asks all judges, and turns their assessments into the verdict of a run. */
 import type { ExpectationOutcome, Verdict } from '@skep/contract';
 import type { Assessment } from './assessment.ts';
-import { excuseStarvation } from './excuses.ts';
+import { excuseOverload, excuseStarvation } from './excuses.ts';
 import { judgeExpectations } from './expectations.ts';
 import type { Judge, RunEvidence } from './judge.ts';
 import { judgeMessages } from './messages.ts';
@@ -41,10 +41,16 @@ export function outcomeOf(
 
 /** The outcomes of a run that has ended. */
 export function outcomesOf(evidence: RunEvidence): ExpectationOutcome[] {
-  const { ending, starved, nowMs } = evidence;
+  const { ending, starved, overloaded = [], nowMs } = evidence;
   return assess(evidence).map((assessment) => {
     const { failedAtMs = assessment.violation?.atMs ?? nowMs } = assessment;
-    return excuseStarvation(outcomeOf(assessment, ending), starved, failedAtMs, assessment.allowedMs);
+    const outcome = excuseStarvation(
+      outcomeOf(assessment, ending),
+      starved,
+      failedAtMs,
+      assessment.allowedMs,
+    );
+    return excuseOverload(outcome, overloaded, failedAtMs);
   });
 }
 

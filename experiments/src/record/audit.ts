@@ -83,6 +83,7 @@ export class Audit {
   readonly departed = new Set<string>();
   readonly #faults: FaultLog;
   #observedAtMs = 0;
+  #reportDelayMs = 0;
   #effects: Effect[] = [];
   #nodeDoubt: string | undefined;
   #problem: string | undefined;
@@ -184,8 +185,9 @@ export class Audit {
     }
   }
 
-  /** Flags a problem as soon as it is certain. */
-  update(nodes: readonly NodeView[], nowMs: number): void {
+  /** Flags a problem as soon as it is certain. For `reportDelayMs`, see `ClusterView`. */
+  update(nodes: readonly NodeView[], nowMs: number, reportDelayMs = 0): void {
+    this.#reportDelayMs = reportDelayMs;
     const present = new Map(
       nodes.filter(({ slot }) => !this.departed.has(slot)).map((node) => [node.slot, node]),
     );
@@ -226,9 +228,10 @@ export class Audit {
     if (watched.heardAtMs === undefined) {
       this.#nodeDoubt = `${slot} never reported that it serves. Check its log.`;
       if (nowMs - watched.sinceMs > MACHINE_TIMEOUT_MS) this.flag(this.#nodeDoubt);
-    } else if (nowMs - watched.heardAtMs > this.#silenceMs(node)) {
+    } else if (nowMs - watched.heardAtMs > this.#silenceMs(node) + this.#reportDelayMs) {
       this.#nodeDoubt = unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`);
-      const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs(node)) + SLACK_MS;
+      const patienceMs =
+        Math.max(this.#plan.cluster.graceMs, this.#silenceMs(node)) + this.#reportDelayMs + SLACK_MS;
       // Packet loss can delay reports for any length of time. The run then waits for the next one.
       const isLossy = (this.#plan.network?.lossRate ?? 0) > 0;
       if (nowMs - watched.heardAtMs > patienceMs && !isLossy) this.flag(this.#nodeDoubt);

@@ -32,6 +32,7 @@ import { GroupWatch } from './groups.ts';
 import { HealingWatch } from './healing-watch.ts';
 import { InstanceWatch } from './instances.ts';
 import { NodeValues } from './node-values.ts';
+import { OverloadWatch } from './overload.ts';
 import { LatenessWatch } from './packet-lateness.ts';
 import { ProgramEvents } from './program-events.ts';
 import { measure, type SampledCondition } from './sampled-metrics.ts';
@@ -77,6 +78,7 @@ export class Monitor {
   readonly programs = new ProgramEvents();
   readonly traffic = new Traffic();
   readonly starvation = new StarvationWatch();
+  readonly overload = new OverloadWatch();
   readonly instances = new InstanceWatch();
   readonly attacks: AttackWatch = new AttackWatch(this);
   readonly groups: GroupWatch = new GroupWatch(this);
@@ -143,11 +145,12 @@ export class Monitor {
       this.instances.update(view.nodes);
       this.lateness.update(view.nodes);
       this.starvation.update(view.nodes, atMs);
+      this.overload.update(view, atMs);
       this.faults.update(view.nodes, atMs);
       this.healing.update(view, atMs);
       if (this.measure({ metric: 'indexed' }) === 1) this.#indexedSinceMs ??= atMs;
       else this.#indexedSinceMs = undefined;
-      this.audit.update(view.nodes, atMs);
+      this.audit.update(view.nodes, atMs, view.reportDelayMs);
       return true;
     });
   }

@@ -122,13 +122,14 @@ export class Recording {
       unhealthyReason: healing.unhealthyReason(view),
       violations: violations(),
       starved: monitor.starvation.times,
+      overloaded: monitor.overload.times,
       totals: () => ({ ...runMetricsOf(monitor), ...(workload && workloadFigures(workload)) }),
     };
   }
 
   /** Passes on the tables of the run, and returns its measurements and its figures. */
   save(evidence: RunEvidence, collector: Collector): Partial<RunRecord> {
-    const { plan, audit, programs } = this.#parts.monitor;
+    const { plan, audit, programs, overload } = this.#parts.monitor;
     const { faults: _, ...nodes } = evidence.nodes;
     const named = [...namedMetrics(plan), ...worstNodeMetrics(plan).map(parseMetric)];
     // The totals already have the other named figures.
@@ -160,6 +161,7 @@ export class Recording {
       }),
       ...this.#recorders.map((recorder) => recorder.save?.(collector) ?? {}),
       { warnings: [...ignoredOutput, ...programs.warnings(), ...emptyWindows, ...stalls] },
+      { warnings: overload.warning === undefined ? [] : [overload.warning] },
     );
   }
 }

@@ -244,12 +244,26 @@ describe('the link to the control API', () => {
       expect(reports.length).toBeLessThan(3 + 20);
     });
 
-    it('waits for more than an interval after a timeout', async () => {
+    it('keeps its connection for five more intervals if an answer is late', async () => {
       onReport = () => (reports.length === 1 ? raised() : new Promise(() => {}));
       link.start();
-      await world.run({ untilMs: RAISED_MS + 5_000 + RAISED_MS });
-      expect(errors).toHaveLength(1);
-      expect(reports).toHaveLength(2);
+      await world.run({ untilMs: 6 * RAISED_MS - 100 });
+      expect([errors.length, reports.length]).toEqual([0, 2]);
+      await world.run({ untilMs: 6 * RAISED_MS + 1_000 });
+      expect([errors.length, reports.length]).toEqual([1, 3]);
+    });
+
+    it('does not count a delay that it was told about toward orphanMs', async () => {
+      const delayMs = 2 * ORPHAN_MS;
+      onReport = () => answer({ reportIntervalMs: RAISED_MS, delayMs });
+      link.start();
+      await world.run({ untilMs: 100 });
+      api.crash();
+      api = api.restart();
+      await world.run({ untilMs: delayMs + ORPHAN_MS - 1_000 });
+      expect(ends).toEqual([]);
+      await world.run({ untilMs: delayMs + ORPHAN_MS + 10_000 });
+      expect(ends).toEqual(['orphaned']);
     });
 
     it.each([

@@ -65,6 +65,8 @@ export class ControlLink {
   #token: string | undefined;
   #revision = '';
   #reportIntervalMs: number;
+  /** See `ReportAnswer.delayMs`. */
+  #delayMs = 0;
   /** Aborted by `reportNow` and `close`. */
   #longPoll: AbortController | undefined;
   #urgentReportTimer: Timer | undefined;
@@ -197,13 +199,14 @@ export class ControlLink {
       const answer = await this.#client.report({
         params: { cluster: this.#options.cluster },
         body: this.#body(waitMs),
-        timeoutMs: waitMs + REQUEST_TIMEOUT_MS,
+        timeoutMs: waitMs + this.#delayMs + Math.max(REQUEST_TIMEOUT_MS, this.#patienceMs),
         signal: (poll ?? this.#closing).signal,
       });
       this.#longPoll = undefined;
       this.#lastResponseMs = this.#host.clock.now();
       this.#failures = 0;
       this.#reportIntervalMs = answer.reportIntervalMs ?? this.#options.reportIntervalMs;
+      this.#delayMs = answer.delayMs ?? 0;
       this.#subject.reachable(true);
       this.#subject.onResponse(answer);
       if (answer.commands !== undefined && !isApplying) this.#startApplying(answer.commands, answer.revision);
@@ -266,7 +269,7 @@ export class ControlLink {
     if (this.#failures === 1) {
       this.#options.onError('cannot report to the control API', messageOf(error));
     }
-    if (this.silentMs >= this.#options.orphanMs && this.#failures >= ORPHAN_FAILURES) {
+    if (this.#leftMs <= 0 && this.#failures >= ORPHAN_FAILURES) {
       this.#closing.abort();
       this.#options.onEnd(
         'orphaned',
@@ -277,14 +280,25 @@ export class ControlLink {
     await this.#pause(this.#retryDelayMs(error), this.#closing.signal);
   }
 
-  /** A peer of a large cluster retries slowly, unless only a single connection seems to have broken. */
+  /** The time until the agent gives up on the control API. */
+  get #leftMs(): number {
+    return this.#options.orphanMs + this.#delayMs - this.silentMs;
+  }
+
+  /**
+   * How long a peer of a large cluster keeps its connection for a late answer, or waits before it opens a new one. This shrinks
+   * towards `orphanMs`. Otherwise the agent could give up on a control API that is back.
+   */
+  get #patienceMs(): number {
+    return Math.min(slowRetryMs(this.#options, this.reportIntervalMs + this.#delayMs), this.#leftMs / 2);
+  }
+
+  /** A peer of a large cluster retries slowly, unless only a single connection seems to have broken, or it has waited already. */
   #retryDelayMs(error: unknown): number {
     const { random } = this.#host;
     const isTimeout = error instanceof HostError && error.code === 'timeout';
-    // The waits shrink towards `orphanMs`. Otherwise the agent could give up on a control API that is back.
-    const leftMs = this.#options.orphanMs - this.silentMs;
-    const slowMs = Math.min(slowRetryMs(this.#options, this.reportIntervalMs), leftMs / 2);
-    if (slowMs <= retry.maxMs || (this.#failures === 1 && !isTimeout))
+    const slowMs = this.#patienceMs;
+    if (slowMs <= retry.maxMs || this.#failures === 1 || isTimeout)
       return backoffMs(retry, this.#failures, random);
     // All peers fail together in an outage. Their handshakes must spread over the whole time.
     const shortestMs = Math.min(this.reportIntervalMs, slowMs / 2);

@@ -40,6 +40,8 @@ export class SyntheticAgent implements LinkSubject {
   static readonly ended: string[] = [];
   static readonly wronglySilent = new Set<string>();
   static slowestLeaseMs = 0;
+  /** From then on, agents may end and the leader may lose its lease. */
+  static isClusterDeleted = false;
   /** When the leader last got the lease. Undefined without a ring. */
   static leasedAtMs: number | undefined;
   readonly config: LaunchRequest['config'];
@@ -65,7 +67,8 @@ export class SyntheticAgent implements LinkSubject {
         ...config,
         machine: { slot, generation },
         tokenDirectory: '',
-        onEnd: (_, why) => SyntheticAgent.ended.push(`${slot}@${generation}: ${why}`),
+        onEnd: (_, why) =>
+          SyntheticAgent.isClusterDeleted || SyntheticAgent.ended.push(`${slot}@${generation}: ${why}`),
         onError: (_, message) => SyntheticAgent.errors.push(message),
       },
     );
@@ -149,10 +152,12 @@ export class SyntheticAgent implements LinkSubject {
   async #lead(): Promise<void> {
     const { cluster, slot, generation } = this.config;
     const params = { cluster };
-    const onError = (error: Error) => void SyntheticAgent.errors.push(error.message);
+    const onError = (error: Error): undefined => {
+      if (!SyntheticAgent.isClusterDeleted) SyntheticAgent.errors.push(error.message);
+    };
     let action: 'acquire' | 'renew' = 'acquire';
     let expiresAtMs = Infinity;
-    for (let term = 1; ; await sleep(RENEW_MS)) {
+    for (let term = 1; !SyntheticAgent.isClusterDeleted; await sleep(RENEW_MS)) {
       const { client } = this.#link;
       const startMs = performance.now();
       const lease: LeaseAnswer | undefined = await client

@@ -69,7 +69,7 @@ function warnIfDiskIsFull({ env, output }: Context): void {
 }
 
 function describeCluster(
-  { name, state, lease, nodes, spec }: ClusterView,
+  { name, state, lease, nodes, spec, reportDelayMs }: ClusterView,
   redeployments: readonly RedeploymentView[],
 ): string[] {
   const { electsLeader } = clusterKindOf(spec);
@@ -78,6 +78,7 @@ function describeCluster(
     `${name}  ${state}`,
     `  nodes   ${byState(nodes)}`,
     ...(electsLeader ? [`  leader  ${leader}, term ${lease.term}`] : []),
+    ...(reportDelayMs ? [`  load    ${describeOverload(reportDelayMs)}`] : []),
     ...describeIndex(nodes),
     ...describeValues(nodes),
     ...redeployments
@@ -91,6 +92,9 @@ function describeCluster(
       .map(({ slot }) => `  held    ${slot}: run \`skep nodes redeploy ${slot}\` to fill this slot`),
   ];
 }
+
+const describeOverload = (delayMs: number) =>
+  `The control API is overloaded, so the peers report up to ${delayMs / 1_000} s late. Use fewer nodes, or a faster computer for it.`;
 
 function describeValues(nodes: readonly NodeView[]): string[] {
   const lines = nodes

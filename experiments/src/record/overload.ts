@@ -1,0 +1,29 @@
+/** Notes when the control API was overloaded, and so has made the reports and the commands of the peers late. */
+import type { ClusterView, TimeWindow } from '@skep/contract';
+import { describeSpan } from '../judge/excuses.ts';
+
+export class OverloadWatch {
+  /** In order. */
+  readonly times: TimeWindow[] = [];
+  #longestMs = 0;
+
+  /** Call this with each view of the cluster. */
+  update({ reportDelayMs }: ClusterView, nowMs: number): void {
+    if (reportDelayMs === undefined) return;
+    this.#longestMs = Math.max(this.#longestMs, reportDelayMs);
+    const fromMs = Math.max(0, Math.round(nowMs - reportDelayMs));
+    const last = this.times.at(-1);
+    const joins = last !== undefined && fromMs <= last.untilMs;
+    if (joins) this.times.pop();
+    this.times.push({ fromMs: joins ? last.fromMs : fromMs, untilMs: Math.round(nowMs) });
+  }
+
+  /** A whole sentence, or undefined if there was no overload. */
+  get warning(): string | undefined {
+    if (this.times.length === 0) return undefined;
+    return (
+      `The control API was overloaded ${describeSpan(this.times)}, so samples and faults came up to ${this.#longestMs / 1_000} s late. ` +
+      'Use fewer nodes, or a faster computer for it.'
+    );
+  }
+}
