@@ -328,6 +328,12 @@ class DownloadSettings(TypedDict):
     """
 
 
+FaultDegradePort: TypeAlias = int
+
+
+FaultPartitionPort: TypeAlias = int
+
+
 class IndexStatus(TypedDict):
     rows: int
     """
@@ -898,12 +904,17 @@ class RunRecordFault(TypedDict):
         'clock',
         'disk',
         'move',
+        'reset',
+        'custom',
         'upgrade',
     ]
     words: str
     nodes: list[str]
     forMs: float
     lateMs: NotRequired[float]
+    name: NotRequired[str]
+    hasHappened: NotRequired[bool]
+    problem: NotRequired[str]
     cutsPower: NotRequired[Literal[True]]
     losesDisk: NotRequired[Literal[True]]
     madeWith: NotRequired[list[str]]
@@ -1484,6 +1495,45 @@ class FaultClock(TypedDict):
     """
 
 
+class FaultCustom(TypedDict):
+    kind: Literal['custom']
+    """
+    Runs your own commands beside a program, such as for a compaction.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
+    """
+    name: str
+    """
+    The name of the fault in reports, such as `compaction`.
+    """
+    start: str
+    """
+    Starts the fault. It runs where the program runs, and must exit with 0.
+    """
+    end: NotRequired[str]
+    """
+    Ends the fault, also after a failed `start`. Skep repeats it until it exits with 0.
+    """
+    exits: NotRequired[bool]
+    """
+    If true, the program must exit once during the fault. Skep then starts it again.
+    """
+    limitMs: NotRequired[int]
+    """
+    A node kills each command after this time. By default, 30s.
+    """
+    forMs: NotRequired[int]
+    """
+    Time from the end of `start` until `end`.
+    """
+    mayFail: NotRequired[bool | Literal['always']]
+    """
+    If true, this fault need not happen on each node, but a run in which no fault happens cannot pass. With `always`, even that run can pass. A hunt uses `always`, and saves its findings with true.
+    """
+
+
 class FaultDisk(TypedDict):
     kind: Literal['disk']
     """
@@ -1547,6 +1597,7 @@ FaultPartition = TypedDict(
         'nodes': list[FaultNode],
         'from': NotRequired[list[FaultNode]],
         'way': Literal['both', 'in', 'out'],
+        'ports': NotRequired[list[FaultPartitionPort]],
         'forMs': int,
     },
 )
@@ -1564,6 +1615,21 @@ class FaultPause(TypedDict):
     forMs: int
     """
     Duration of the fault.
+    """
+
+
+class FaultReset(TypedDict):
+    kind: Literal['reset']
+    """
+    Resets the open TCP connections between a program and other nodes. Both ends notice at once.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
+    """
+    mayFail: NotRequired[bool | Literal['always']]
+    """
+    If true, this fault need not happen on each node, but a run in which no fault happens cannot pass. With `always`, even that run can pass. A hunt uses `always`, and saves its findings with true.
     """
 
 
@@ -1985,6 +2051,7 @@ FaultDegrade = TypedDict(
         'kind': Literal['degrade'],
         'nodes': list[FaultNode],
         'with': NotRequired[list[FaultNode]],
+        'ports': NotRequired[list[FaultDegradePort]],
         'forMs': int,
         'upBytesPerSecond': NotRequired[float],
         'downBytesPerSecond': NotRequired[float],
@@ -2274,6 +2341,8 @@ Fault: TypeAlias = (
     | FaultClock
     | FaultDisk
     | FaultMove
+    | FaultReset
+    | FaultCustom
 )
 """
 A fault to inject into a running cluster. Times are in milliseconds.
@@ -2299,4 +2368,8 @@ class Cluster(TypedDict):
     spec: ClusterSpec
     createdAtMs: float
     lease: Lease
+    reportDelayMs: NotRequired[int]
+    """
+    Set while the control API is overloaded: how late the reports and the commands of the peers are.
+    """
     nodes: list[Node]
