@@ -47,7 +47,7 @@ describe('the files of a group', { timeout: 120_000 }, () => {
     ['process', ['big'], /Set `files: \[big, app.sh\]`/],
     ['process', ['app.sh', 'absent'], /absent.* Correct `files`/],
     ['process', ['app.sh', 'big'], /limit is 256.* largest are big \(300/],
-    ['process', ['../app.sh'], /inside the folder of this file/],
+    ['process', ['../../etc/passwd'], /outside/],
   ])('are checked before the start on %s: %j', async (runner, files, message) => {
     const { at, run } = benchWith({ files, command: 'sh app.sh' });
     for (const name of ['app.sh', 'big']) writeFileSync(at(name), '');

@@ -5,4 +5,4 @@ RUN pip install --no-cache-dir --break-system-packages pysyncobj==$VERSION
 WORKDIR /app
 COPY src .
 USER nobody
-CMD ["python3", "server.py"]
+CMD ["python3", "replica.py"]
