@@ -8,7 +8,7 @@ import { faultWords, isProcessFault, stateDuring } from '../faults/kinds.ts';
 import type { ExpectationOutcome } from '../study/bundle.ts';
 import { unitOf } from '../study/metric-format.ts';
 import { type Readings, roundStep } from '../study/readings.ts';
-import { type StoryEvent, storyOf } from './story.ts';
+import { type FaultSpan, type StoryEvent, storyOf } from './story.ts';
 
 /** Each has a colour of the page's palette. */
 export const outageColours = {
@@ -62,11 +62,11 @@ export function nodeRowsOf(events: readonly StoryEvent[]): NodeRow[] {
   const rows = new Map(
     slots.map((slot): [string, NodeRow] => [slot, { slot, outages: startOf(slot), events: [] }]),
   );
-  for (const { slot = '', kind, data, atMs } of events) {
+  for (const event of events) {
+    const { slot = '', kind, atMs } = event;
     const [row, label] = [rows.get(slot), outageAfter[kind]];
-    if (kind === 'program-event') row?.events.push({ atMs, text: data.message });
-    if (kind === 'power-cut') row?.events.push({ atMs, text: 'power cut' });
-    if (kind === 'node-moved') row?.events.push({ atMs, text: `moved to ${data.address}` });
+    const text = markOf(event, faults);
+    if (text !== undefined) row?.events.push({ atMs, text });
     if (row === undefined || label === undefined) continue;
     const last = row.outages.at(-1)!;
     if (last.untilMs === Infinity && [label, 'gone'].includes(last.label)) continue;
@@ -88,6 +88,16 @@ export function nodeRowsOf(events: readonly StoryEvent[]): NodeRow[] {
       rows.get(slot)?.outages.push({ label, words: faultWords(fault), fromMs, untilMs });
   }
   return [...rows.values()];
+}
+
+/** The text of an event that gets a mark in its node's row. A reset or a custom fault gives its node no state. */
+function markOf({ kind, data }: StoryEvent, faults: readonly FaultSpan[]): string | undefined {
+  if (kind === 'program-event') return data.message;
+  if (kind === 'power-cut') return 'power cut';
+  if (kind === 'node-moved') return `moved to ${data.address}`;
+  if (kind !== 'fault-started' || data.problem !== undefined) return undefined;
+  const fault = faults.find(({ id }) => id === data.fault);
+  return fault && faultWords(fault);
 }
 
 export const outageAt = ({ outages }: NodeRow, timeMs: number): Outage | undefined =>

@@ -73,3 +73,16 @@ it('the row of a node shows a loss of 100 % as a cut', () => {
   ]);
   expect(row!.outages.at(-1)).toMatchObject({ label: 'cut off', words: 'cut off from each other' });
 });
+
+it('marks a custom fault in the rows of the nodes on which it has happened', () => {
+  const onNode = (slot: string, atMs: number, kind: string, data: object) =>
+    ({ atMs, kind, slot, generation: 1, data }) as StoryEvent;
+  const rows = nodeRowsOf([
+    ...nodes.map((slot) => onNode(slot, 0, 'node-added', {})),
+    { ...faultEventOf({ kind: 'custom', name: 'compaction', nodes, start: 'true' }), atMs: 1 },
+    injected('custom', 2),
+    onNode('app-1', 3, 'fault-started', { fault: '2' }),
+    onNode('app-2', 3, 'fault-started', { fault: '2', problem: 'It failed.' }),
+  ]);
+  expect(rows.map(({ events }) => events)).toEqual([[{ atMs: 3, text: 'hit by compaction' }], []]);
+});

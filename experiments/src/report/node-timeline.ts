@@ -78,7 +78,7 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
     });
     const which = variants.length * repeats > 1 ? `: ${name}, seed ${run.seed}` : '';
     const notes = [
-      'A mark in a row is an event of the program. Point at any mark for details. In the saved report, a name opens its log.',
+      'A mark in a row is an event of the program, or a short fault. Point at any mark for details. In the saved report, a name opens its log.',
       all.length > wanted.length &&
         `Nothing happened to ${all.length - wanted.length} of the ${all.length} nodes.`,
       wanted.length > rows.length && `Only ${rows.length} of ${wanted.length} rows are shown.`,
