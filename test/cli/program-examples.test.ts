@@ -1,6 +1,6 @@
 /**
  * The examples with programs that we did not write. They need etcd, etcdctl, Redis, Syncthing, Go, jq and curl. npm installs
- * WebTorrent, micromamba installs Kubo, and pip installs PySyncObj and kademlia.
+ * WebTorrent, TinyBase and Hocuspocus, micromamba installs Kubo, and pip installs PySyncObj and kademlia.
  */
 import { execFile } from 'node:child_process';
 import {
@@ -33,18 +33,18 @@ async function run(path: string, runner = 'process') {
 }
 
 /** Copies an example and installs its dependencies. Its study becomes a single run, which a test can shrink. */
-async function copyExample(name: string) {
+async function copyExample(name: string, file = 'scenario.yaml') {
   const copy = join(directory, name);
   cpSync(join(examples, name), copy, { recursive: true, filter: (path) => !path.endsWith('node_modules') });
   if (existsSync(join(copy, 'package.json')))
     await promisify(execFile)('npm', ['ci', '--ignore-scripts'], { cwd: copy });
-  const path = join(copy, 'scenario.yaml');
+  const path = join(copy, file);
   const { vary: _vary, repeats: _repeats, ...scenario } = parse(readFileSync(path, 'utf8'));
   const runWith = (fields: object, runner?: string) => {
     writeFileSync(path, stringify({ ...scenario, ...fields }));
     return run(path, runner);
   };
-  return { scenario, runWith };
+  return { path, scenario, runWith };
 }
 
 it("runs the README's Redis scenario, and says that it did not use the Dockerfile", async () => {
@@ -80,6 +80,15 @@ it('makes PySyncObj lose acknowledged writes', { timeout: 240_000 }, async () =>
   const { scenario, runWith } = await copyExample('pysyncobj');
   const { metrics } = await runWith({ workload: { ...scenario.workload, promises: [] } });
   expect(metrics.lost).toBeGreaterThan(0);
+});
+
+it.each([
+  ['tinybase', 'but each is on another node'],
+  ['hocuspocus', 'No node has them'],
+])('fails the saved finding of %s', { timeout: 240_000 }, async (name, symptom) => {
+  const { path } = await copyExample(name, 'hunt.found-1.yaml');
+  const { stdout } = await runCli(['run', path, '--out', join(directory, 'runs')], join(directory, 'state'));
+  expect(stdout).toMatch(new RegExp(`durable .*${symptom}`));
 });
 
 it('measures the lookups of Kademlia during its churn', { timeout: 240_000 }, async () => {

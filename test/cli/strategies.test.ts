@@ -47,7 +47,7 @@ it('names the line of an exception on processes', async () => {
 });
 
 it('accepts the examples', async () => {
-  const files = globSync(join(import.meta.dirname, '../../examples/*/scenario.yaml'));
+  const files = globSync(join(import.meta.dirname, '../../examples/*/{scenario,hunt*}.yaml'));
   const { code, stdout } = await skep('study', 'check', ...files);
   expect(code, stdout).toBe(0);
 });
