@@ -4,7 +4,8 @@ import { Annotations, App } from 'aws-cdk-lib';
 import { readDeployment } from '../lib/deployment-context.ts';
 import { SkepStack } from '../lib/skep-stack.ts';
 
-const app = new App();
+// A stack trace would follow the reason of a failed deployment, and hide it. The CDK warns if cdk.json has this key.
+const app = new App({ context: { 'aws:cdk:disable-creation-stack-traces': true } });
 try {
   const { props, ...deployment } = readDeployment(app.node.getAllContext(), (path) =>
     readFileSync(path, 'utf8'),

@@ -85,6 +85,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
     // After the reason, the CDK adds only a link to the log and a hint about CloudTrail.
     expect(stderr).toMatch(/Logs from \S+\n.*add -c replace=first\.\n.*\n\s*.*\s*$/);
     expect(stderr).not.toContain('Source Location');
+    expect(stderr).not.toContain('reserved context key');
     await expect(deploy(spec('rest'), 'replace=first')).rejects.toThrow('this stack did not create it');
     await expectClusters('first', 'rest');
     expect(user.machines()).toEqual(before);
@@ -92,12 +93,22 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
 
   it('deletes only the new cluster in a rollback', async () => {
     const before = user.machines();
-    // The bootstrap node starts, but the peer cannot.
+    // The bootstrap node starts, but the peer cannot, with or without a fleet.
+    const noPeers = {
+      Effect: 'Deny',
+      Action: 'ec2:RunInstances',
+      Resource: '*',
+      Condition: { StringEquals: { 'aws:RequestTag/skep:role': 'peer' } },
+    };
     const update = () => deploy(spec('second', 1), 'replace=first');
     await expect(
-      stack.withoutPermission(stack.outputs.DeployFunction!, 'ec2:CreateFleet', update),
+      stack.withChangedPolicy(
+        stack.outputs.DeployFunction!,
+        (statements) => [...statements, noPeers],
+        update,
+      ),
     ).rejects.toThrow('peer-1@1 could not be launched');
-    expect(user.account.front.permissions.denials.splice(0).join()).toContain('ec2:CreateFleet');
+    expect(user.account.front.permissions.denials.splice(0).join()).toContain('ec2:RunInstances');
     await expectClusters('first', 'rest');
     expect(user.machines()).toEqual(before);
   });

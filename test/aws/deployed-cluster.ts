@@ -46,6 +46,11 @@ export interface Machine {
   readonly generation: number;
 }
 
+/** A statement of an IAM policy. */
+interface Statement {
+  readonly Action: string | readonly string[];
+}
+
 export class DeployedCluster {
   readonly api: ApiClient;
   readonly name = 'hive';
@@ -108,17 +113,27 @@ export class DeployedCluster {
   }
 
   /** Runs `work` while a function's role lacks one action. */
-  async withoutPermission<T>(FunctionName: string, action: string, work: () => Promise<T>): Promise<T> {
+  withoutPermission<T>(functionName: string, action: string, work: () => Promise<T>): Promise<T> {
+    const remove = (statements: Statement[]) =>
+      statements.map((each) => ({ ...each, Action: [each.Action].flat().filter((name) => name !== action) }));
+    return this.withChangedPolicy(functionName, remove, work);
+  }
+
+  /** Runs `work` while the policy of a function's role has other statements. */
+  async withChangedPolicy<T>(
+    FunctionName: string,
+    change: (statements: Statement[]) => Statement[],
+    work: () => Promise<T>,
+  ): Promise<T> {
     const [iam, lambda] = [new IAMClient(clientOf(this.#user)), new LambdaClient(clientOf(this.#user))];
     const { Role } = await lambda.send(new GetFunctionConfigurationCommand({ FunctionName }));
     const RoleName = Role!.split('/').at(-1);
     const { PolicyNames = [] } = await iam.send(new ListRolePoliciesCommand({ RoleName }));
     const policy = { RoleName, PolicyName: PolicyNames[0] };
     const original = decodeURIComponent((await iam.send(new GetRolePolicyCommand(policy))).PolicyDocument!);
-    const reduced = JSON.stringify(JSON.parse(original), (key, value) =>
-      key === 'Action' ? [value].flat().filter((each) => each !== action) : value,
-    );
-    await iam.send(new PutRolePolicyCommand({ ...policy, PolicyDocument: reduced }));
+    const document = JSON.parse(original);
+    const changed = JSON.stringify({ ...document, Statement: change(document.Statement) });
+    await iam.send(new PutRolePolicyCommand({ ...policy, PolicyDocument: changed }));
     try {
       return await work();
     } finally {

@@ -2,7 +2,8 @@
  * The examples that every runner must pass with the same file. A test changes only counts, times and the base image,
  * because it cannot pull the public one.
  */
-import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -20,7 +21,7 @@ function copyOfExample(name: string): string {
   for (const path of globSync(join(copy, '**/Dockerfile')))
     writeFileSync(path, readFileSync(path, 'utf8').replace('debian:bookworm-slim', BASE_IMAGE));
   // As in a clone, the scenario may use all files of the example.
-  mkdirSync(join(copy, '.git'));
+  execFileSync('git', ['init', '--quiet', copy]);
   return copy;
 }
 

@@ -82,12 +82,14 @@ it('makes PySyncObj lose acknowledged writes', { timeout: 240_000 }, async () =>
   expect(metrics.lost).toBeGreaterThan(0);
 });
 
-it.each([
+// Both runs mostly wait, so they overlap.
+it.concurrent.each([
   ['tinybase', 'but each is on another node'],
   ['hocuspocus', 'No node has them'],
 ])('fails the saved finding of %s', { timeout: 240_000 }, async (name, symptom) => {
   const { path } = await copyExample(name, 'hunt.found-1.yaml');
-  const { stdout } = await runCli(['run', path, '--out', join(directory, 'runs')], join(directory, 'state'));
+  const state = join(directory, `state-${name}`);
+  const { stdout } = await runCli(['run', path, '--out', join(directory, 'runs')], state);
   expect(stdout).toMatch(new RegExp(`durable .*${symptom}`));
 });
 

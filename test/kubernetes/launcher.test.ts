@@ -130,8 +130,8 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
     const secrets = 'find /data /secret /var/run/secrets -type f -path "*agent*" -o -name token 2>&-; true';
     await inside('agent', 'touch /data/slot/agent/token /data/slot/shared');
     // The first job creates the pipe between the two containers.
-    await inside('agent', 'SCRIPT=true /.skep/busybox sh /.skep/proxy.sh');
-    expect(await inside('program', `test -p /.skep/jobs && ls /data/slot/shared; ${secrets}`)).toBe(
+    await inside('agent', 'SCRIPT=true CONTAINER=program /.skep/busybox sh /.skep/proxy.sh');
+    expect(await inside('program', `test -p /.skep/program.jobs && ls /data/slot/shared; ${secrets}`)).toBe(
       '/data/slot/shared',
     );
     await world.launcher.kill(request.machine);
