@@ -376,7 +376,8 @@ _Reach_ is the share of the running nodes that get a message within #of-gossip("
 #factor(sparse-over-dense("delayMedian")), and has #factor(1 / sparse-over-dense("duplicates")) times the duplicates.
 #claim(meshes.all(((degree, churn)) => most(..mesh(degree, churn, "duplicates")) < degree))[In every run, the duplicates stay below $D$], as
 theory predicts. #claim(meshes.all(key => median(..mesh(..key, "reach")) == 1))[This much churn costs no reach.]
-All nodes share two cores, so the delays include some waiting for a core, and some crashes came later than planned.
+All nodes share two cores with Skep's own processes, which have priority. So the delays include waiting for a core, and some crashes came later
+than planned.
 
 #let (ours, mininet) = ("Skep", "Mininet").map(tool => studies.nodes.rows.filter(row => row.tool == tool).last())
 #let cost-of(row) = [#seconds(1000 * row.at("start (s)")) and #calc.round(row.at("memory (MiB)"))~MiB]
@@ -388,13 +389,14 @@ Skep itself has a cost. To start #ours.nodes idle nodes, it needs #marked("nodes
 
 So far, we chose the faults. A _hunt_ needs only the programs, and a workload or other rules that must hold. It tries each kind of fault on one
 node, on a majority and on all, and then random timelines. When a rule breaks, it removes faults, nodes and time for as long
-as the failure remains. It then repeats the smallest timeline five times.
+as the failure remains. It then repeats the smallest timeline five times. A project can add its own commands as checks and as faults.
 
 We tried it on five programs whose failures we already knew (@found), but named no fault. For the first three, we wrote a client
 and a rule after reading the public report. Their controls, with a newer version or another setting, raised no alarm. The other
 two need only the workload. The hunt found all five, and each failure appeared in at least four of five repeats. A sixth hunt also cut
 the power and changed addresses. It found a failure in autobase, a library for logs with several writers. That failure has
-several symptoms and does not appear in every run, and we found no promise that autobase survives power cuts.
+several symptoms and does not appear in every run, and we found no promise that autobase survives power cuts. Two more hunts
+found bugs in TinyBase and Hocuspocus, which synchronise shared documents. A short script shows each of them without Skep.
 
 #figure(
   sheet(
@@ -405,6 +407,8 @@ several symptoms and does not appear in every run, and we found no promise that 
     [Redis Sentinel], [By design: it loses acknowledged writes], [The primary is cut off],
     [PySyncObj 0.3.17], [Bug without a public report: it loses acknowledged writes], [A series of partitions],
     [autobase 7.28.1], [No public report: a writer crashes or hangs], [One power cut],
+    [TinyBase 10.0.1], [No public report: a client receives nothing after it reconnects], [One TCP reset],
+    [Hocuspocus 4.8.0], [No public report: it loses confirmed edits], [Its Redis crashes],
   ),
   caption: [The failures that the hunts in `examples/` find.],
 ) <found>
