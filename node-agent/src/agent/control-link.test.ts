@@ -253,7 +253,7 @@ describe('the link to the control API', () => {
       expect([errors.length, reports.length]).toEqual([1, 3]);
     });
 
-    it('does not count a delay that it was told about toward orphanMs', async () => {
+    it('does not count a delay that the control API announced toward orphanMs', async () => {
       const delayMs = 2 * ORPHAN_MS;
       onReport = () => answer({ reportIntervalMs: RAISED_MS, delayMs });
       link.start();
