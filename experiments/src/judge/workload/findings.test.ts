@@ -262,6 +262,16 @@ it.each([
 });
 
 it.each([
+  [['1 9 read', '2 9 read 2'], 'missing values: store-1 lacks 2, store-2 lacks 1'],
+  [['1 9 read 1', '2 9 read 2'], 'missing values: store-1 lacks 1, store-2 lacks 1'],
+  [['1 9 read 1', '2 9 read 1'], undefined],
+  [['1 9 read 1', '2 9 read 1 2'], undefined],
+])('counts the missing values of each node if they differ, as in %j', (reads, line) => {
+  const lines = detailOf(evidenceOf(['durable'], [...adds, ...stops, ...reads]), 'durable').split('\n');
+  expect(lines.find((each) => each.startsWith('missing values'))).toBe(line);
+});
+
+it.each([
   ['a lost value', ['1 -1 add 1', '1 2 add 2', '1 3 stop', '2 3 stop', '1 4 read 1', '2 4 read 1'], true],
   [
     'a lost value, if one read is empty',

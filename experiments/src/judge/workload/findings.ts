@@ -164,6 +164,16 @@ export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: Wo
   ];
 }
 
+/** A sentence is about the values that one node lacks. If another node lacks other values, this line counts them for each. */
+function countMissing(history: History, finals: Finals['finals']): string[] {
+  const acknowledged = new Set(acknowledgedIn(history).map(({ value }) => value));
+  const lacking = finals
+    .map(({ read, values }) => ({ slot: read.slot, missing: acknowledged.difference(values) }))
+    .filter(({ missing }) => missing.size > 0);
+  if (lacking.every(({ missing }) => missing.symmetricDifference(lacking[0]!.missing).size === 0)) return [];
+  return [`missing values: ${named(lacking.map(({ slot, missing }) => `${slot} lacks ${missing.size}`))}`];
+}
+
 /** The lines below the sentence of a failure. They follow its value from the add to the reads. */
 function evidenceLines(
   { shown = [], value, isFinal }: Problem,
@@ -187,6 +197,7 @@ function evidenceLines(
     if (isFinal) lines.push(`final reads that ${verb} it: ${named(places) || 'none'}`);
     else if (places.length > 0) lines.push(`reads that ${verb} it include ${named(places)}`);
   }
+  if (isFinal) lines.push(...countMissing(history, finals));
   // The output of a read without values may be an error message.
   const empty = reads.filter((read) => isEmptyRead(read, history));
   return [...lines, ...empty.map((read) => describeOperation(read))];
