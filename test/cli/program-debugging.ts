@@ -16,8 +16,14 @@ export interface DebuggingRunner {
 const BYTES = 5_000_000;
 const server = `require('http').createServer((_, out) => out.end(Buffer.alloc(${BYTES}))).listen(80);
 console.log('I serve'); setInterval(() => console.log('tick', Date.now()), 200);`;
-const client = `fetch('http://web-1/').then((answer) => answer.arrayBuffer()).then(({ byteLength }) => {
-  console.log('got', byteLength); console.log('{"metrics": {"errors": 3}}'); }); setInterval(() => {}, 1000);`;
+/**
+ * The client loads its code before the timeline begins. If it did that later, it could wait for a core on a busy computer, and
+ * the run would be inconclusive.
+ */
+const client = `const { get } = require('http'), { buffer } = require('stream/consumers');
+setTimeout(() => get('http://web-1/', async (answer) => {
+  console.log('got', (await buffer(answer)).length); console.log('{"metrics": {"errors": 3}}'); }), 3000);
+console.log('I wait'); setInterval(() => {}, 1000);`;
 
 export function describeDebugging(title: string, runner: DebuggingRunner): void {
   describe(`a kept cluster: ${title}`, { timeout: 120_000 }, () => {
@@ -35,7 +41,8 @@ export function describeDebugging(title: string, runner: DebuggingRunner): void 
         app: {
           image,
           after: ['web'],
-          command: 'sleep 3; exec node -e "$CODE"',
+          command: 'exec node -e "$CODE"',
+          ready: { log: 'I wait' },
           env: { CODE: client },
         },
       };
