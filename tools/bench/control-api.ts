@@ -348,6 +348,7 @@ async function outage(name: string, interrupt: () => Promise<void>): Promise<voi
     recovered('all agents report', () => all().every(({ answeredAtMs = 0 }) => answeredAtMs > endMs)),
   ]);
   errors.splice(errorsBefore);
+  SyntheticAgent.recoveredAtMs = performance.now();
   SyntheticAgent.slowestLeaseMs = slowestLeaseMs;
   // A relapse would show when the next reports time out.
   await sleep(intervalMs() + REPORT_MARGIN_MS);

@@ -44,6 +44,8 @@ export class SyntheticAgent implements LinkSubject {
   static isClusterDeleted = false;
   /** When the leader last got the lease. Undefined without a ring. */
   static leasedAtMs: number | undefined;
+  /** When the last deliberate outage was over. A lease that expired before is no error, also if the leader notices it later. */
+  static recoveredAtMs = 0;
   readonly config: LaunchRequest['config'];
   /** True once the control API has answered a report with the state `serving`. */
   isServing = false;
@@ -170,7 +172,8 @@ export class SyntheticAgent implements LinkSubject {
       SyntheticAgent.slowestLeaseMs = Math.max(SyntheticAgent.slowestLeaseMs, performance.now() - startMs);
       if (lease === undefined) continue;
       action = lease.granted ? 'renew' : 'acquire';
-      if (performance.now() > expiresAtMs) SyntheticAgent.errors.push('the lease expired before its renewal');
+      if (SyntheticAgent.recoveredAtMs < expiresAtMs && expiresAtMs < performance.now())
+        SyntheticAgent.errors.push('the lease expired before its renewal');
       expiresAtMs = lease.granted ? startMs + lease.durationMs : Infinity;
       if (lease.granted) SyntheticAgent.leasedAtMs = performance.now();
       else term = lease.term + 1;
