@@ -17,6 +17,7 @@ import type { NodeList, NodeLists } from '../../../node-agent/src/programs/node-
 export const LENGTH_BYTES = 2 ** 30;
 export const PIECES = 256;
 const BYTES_PER_MS = 1_000;
+/** Like a real leader, the agent counts this time from its last request, not from the answer. */
 const RENEW_MS = 1_500;
 const LEASE_TIMEOUT_MS = 5_000;
 const SOURCES = 4;
@@ -159,9 +160,12 @@ export class SyntheticAgent implements LinkSubject {
     };
     let action: 'acquire' | 'renew' = 'acquire';
     let expiresAtMs = Infinity;
-    for (let term = 1; !SyntheticAgent.isClusterDeleted; await sleep(RENEW_MS)) {
+    let startMs = -Infinity;
+    for (let term = 1; ; ) {
+      await sleep(Math.max(0, startMs + RENEW_MS - performance.now()));
+      if (SyntheticAgent.isClusterDeleted) return;
       const { client } = this.#link;
-      const startMs = performance.now();
+      startMs = performance.now();
       const lease: LeaseAnswer | undefined = await client
         .requestLease({
           params,
