@@ -164,7 +164,7 @@ export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: Wo
   ];
 }
 
-/** A sentence is about the values that one node lacks. If another node lacks other values, this line counts them for each. */
+/** If the nodes lack different values, returns a line with the count for each node. The sentence covers only one of them. */
 function countMissing(history: History, finals: Finals['finals']): string[] {
   const acknowledged = new Set(acknowledgedIn(history).map(({ value }) => value));
   const lacking = finals
