@@ -45,7 +45,7 @@ export class SyntheticAgent implements LinkSubject {
   static isClusterDeleted = false;
   /** When the leader last got the lease. Undefined without a ring. */
   static leasedAtMs: number | undefined;
-  /** When the last deliberate outage was over. A lease that expired before is no error, also if the leader notices it later. */
+  /** When the last planned outage ended. A lease that expired before then is not an error, even if the leader notices later. */
   static recoveredAtMs = 0;
   readonly config: LaunchRequest['config'];
   /** True once the control API has answered a report with the state `serving`. */

@@ -164,7 +164,10 @@ export function pipeAdvice(blamed: Add | Read | undefined, { plan, history }: Wo
   ];
 }
 
-/** If the nodes lack different values, returns a line with the count for each node. The sentence covers only one of them. */
+/**
+ * If the nodes lack different values, returns a line with the count for each node. The first sentence of a failure gives
+ * only one count.
+ */
 function countMissing(history: History, finals: Finals['finals']): string[] {
   const acknowledged = new Set(acknowledgedIn(history).map(({ value }) => value));
   const lacking = finals
