@@ -17,6 +17,12 @@ export function obstacleNotes(note: (text: string) => void) {
   };
 }
 
+/** Whether the runner has refused the first machine of a slot. The control API does not try it again by itself. */
+export const isRefused = ({ state, held }: NodeView): boolean => state === 'failed' && held === true;
+
+export const refusalError = ({ slot, reason }: NodeView, advice: string): CliError =>
+  new CliError('launch-refused', exitCodes.machine, `${slot} cannot start. ${reason}${advice}`);
+
 /** Returns a check for the cluster's latest nodes, which throws `CliError`. `advice` ends its message. */
 export function refusalCheck(api: ApiClient, cluster: string, note: (text: string) => void, advice = '') {
   const showObstacle = obstacleNotes(note);
@@ -29,13 +35,8 @@ export function refusalCheck(api: ApiClient, cluster: string, note: (text: strin
       after = event.sequence;
       if (event.kind === 'node-launch-failed' && event.data.isRefused) refusals.add(event.data.reason);
     }
-    const node = failed.find(({ reason }) => refusals.has(reason));
-    if (node !== undefined)
-      throw new CliError(
-        'launch-refused',
-        exitCodes.machine,
-        `${node.slot} cannot start. ${node.reason}${advice}`,
-      );
+    const node = failed.find((each) => isRefused(each) || refusals.has(each.reason));
+    if (node !== undefined) throw refusalError(node, advice);
     showObstacle(failed[0]!.reason);
   };
 }

@@ -27,7 +27,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'wrong-generation': [409, 'Another generation has the slot'],
   'not-healed': [409, 'This node cannot be redeployed'],
   'still-reporting': [409, 'This node is still reporting'],
-  held: [409, 'An operator holds this slot'],
+  held: [409, 'This slot is held'],
   'ring-changing': [409, 'The ring cannot change now'],
   'ring-size': [409, 'The ring cannot have this size'],
   'test-conflict': [409, 'The test conflicts with other tests'],

@@ -273,7 +273,7 @@ export const NodeView = z
     placement: MachinePlacement.optional(),
     /** `joining`: a new ring member that does not vote yet. `leaving`: the slot is being removed. */
     moving: z.enum(['joining', 'leaving']).optional(),
-    /** The redeployment was cancelled. The slot stays empty until an operator redeploys it. */
+    /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
     held: z.literal(true).optional(),
     /** The runner's id for the machine, such as a process id. */
     machine: z.string().optional(),

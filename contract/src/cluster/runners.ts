@@ -41,6 +41,8 @@ export interface Abilities {
   readonly changesImages?: boolean;
   /** Whether a machine's disk always ends with it. */
   readonly losesDisks?: boolean;
+  /** Whether all machines may count against one quota. New slots then wait for replacements. */
+  readonly hasQuota?: boolean;
   readonly placesMachines?: boolean;
   /** The default of a cluster's `orphanMs`, for a runner that needs minutes to replace its control API. */
   readonly orphanMs?: number;
@@ -118,6 +120,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   kubernetes: {
     ...containers,
     losesDisks: true,
+    hasQuota: true,
     kernelNeedsRights: true,
     usesImage: true,
     usesChart: true,
@@ -129,6 +132,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     ...containers,
     readsImages: true,
     losesDisks: true,
+    hasQuota: true,
     placesMachines: true,
     usesStack: true,
     // An instance has five minutes to boot, and one that fails is replaced.

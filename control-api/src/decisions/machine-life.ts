@@ -7,6 +7,7 @@
 import type { LaunchedMachine } from '../ports/launcher.ts';
 import { completeRing } from './addresses.ts';
 import { type Change, type ClusterState, type Decided, pendingLaunches, put, remove } from './decision.ts';
+import { holdRefusedSlot, isNewSlot } from './growth.ts';
 import { reached, resetForRetry } from './healing/redeployment-progress.ts';
 import { describePlacement, placementFor } from './placement.ts';
 import { type Attempt, type EffectRow, effectKey, type MachineRow, machineKey } from './rows.ts';
@@ -69,6 +70,18 @@ export function decideLaunchError(
       },
     ],
   };
+}
+
+/** Records a refused launch. Only a replacement is retried: a new slot stays `failed` and held. */
+export function decideRefused(
+  state: ClusterState,
+  effect: EffectRow,
+  reason: string,
+  now: number,
+): Decided<undefined> {
+  const decision = decideLaunchError(state, effect, reason, { isRefused: true });
+  if (!state.effects.has(effectKey(effect)) || !isNewSlot(state, effect.slot)) return decision;
+  return { ...decision, changes: [...(decision.changes ?? []), ...holdRefusedSlot(state, effect, now)] };
 }
 
 /** Records that a machine has exited. `backOffMs`: how long to wait before the next launch. */
@@ -180,9 +193,15 @@ export function decideStopped(state: ClusterState, effect: EffectRow, now: numbe
   const milestones = { goneMs: now, ...launchDueMs(state, slot, generation + 1, now) };
   const { changes, events } = reached(state, slot, generation + 1, milestones, now);
   const kind = state.about.state === 'deleting' ? 'node-stopped' : 'generation-gone';
+  // A refused launch stays `failed`, because the commands that wait for the node look for that state.
+  const stopped: MachineRow = {
+    ...machine,
+    state: machine.state === 'failed' ? 'failed' : 'stopped',
+    gone: true,
+  };
   return {
     answer: undefined,
-    changes: [remove('effects', key), put.machine({ ...machine, state: 'stopped', gone: true }), ...changes],
+    changes: [remove('effects', key), put.machine(stopped), ...changes],
     events: [{ kind, slot, generation, data: {} }, ...events],
   };
 }

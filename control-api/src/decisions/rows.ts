@@ -74,7 +74,7 @@ export interface SlotRow {
   readonly program?: ProgramChange;
   /** The latest tags of the slot's program. Commands use `ClusterState.publishedTags`. */
   readonly tags?: Tags;
-  /** Set when a redeployment is cancelled. The slot stays empty until an operator redeploys it. */
+  /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
   readonly held?: true;
   /** The slot is being removed, so it gets no more launches or redeployments. */
   readonly leaving?: true;

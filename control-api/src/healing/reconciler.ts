@@ -13,11 +13,13 @@ import type { Clusters } from '../clusters/clusters.ts';
 import { type ClusterState, currentMachine, type Decision } from '../decisions/decision.ts';
 import { decideDelete, isEnded } from '../decisions/deletion.ts';
 import { decideDone } from '../decisions/faults.ts';
+import { waitsForHealing } from '../decisions/growth.ts';
 import {
   decideExit,
   decideGivenUp,
   decideLaunchError,
   decideLaunched,
+  decideRefused,
   decideStopped,
 } from '../decisions/machine-life.ts';
 import { placementCount } from '../decisions/placement.ts';
@@ -171,8 +173,13 @@ export class Reconciler {
   }
 
   async #launch(record: ClusterRecord, effect: EffectRow): Promise<void> {
-    const { clusters, launcher } = this.#components;
+    const { clusters, launcher, wakeups } = this.#components;
     if (!(await this.#until(record, effect, () => false))) return;
+    if (launcher.abilities?.hasQuota && waitsForHealing(record, effect, clusters.all(), clusters.now())) {
+      // The effect stays, so the caller tries it again.
+      await wakeups.wait([], TICK_MS);
+      return;
+    }
     const machine = this.#ref(record, effect);
     const { emptyDisk, placement } = record.machines.get(machineKey(effect.slot, effect.generation)) ?? {};
     try {
@@ -204,7 +211,11 @@ export class Reconciler {
         );
         return;
       }
-      await clusters.transact(record, (state) => decideLaunchError(state, effect, reason, causeOf(code)));
+      await clusters.transact(record, (state, now) =>
+        code === 'refused'
+          ? decideRefused(state, effect, reason, now)
+          : decideLaunchError(state, effect, reason, causeOf(code)),
+      );
       throw error;
     }
   }
@@ -368,6 +379,5 @@ function isWanted(record: ClusterRecord, machine: MachineRef): boolean {
 }
 
 function causeOf(code: LaunchError['code'] | undefined) {
-  if (code === 'refused') return { isRefused: true } as const;
   return code === 'no-room' || code === 'no-free-address' ? ({ lacksRoom: true } as const) : undefined;
 }

@@ -24,6 +24,8 @@ export class MemoryLauncher implements Launcher {
   failures = 0;
   /** Placements without capacity, as formatted by `describePlacement`. */
   readonly full = new Set<string>();
+  /** Launches are refused while this many machines are alive. */
+  quota = Infinity;
   /** The highest number of machines that were alive in one slot at the same time. */
   maxAlive = 0;
   #port = 1_000;
@@ -44,6 +46,8 @@ export class MemoryLauncher implements Launcher {
     if (this.calledOff.has(machine.token)) throw new LaunchError('called-off', 'called off');
     const place = describePlacement(request.placement ?? {});
     if (this.full.has(place)) throw new LaunchError('no-capacity', `no room for ${place}`);
+    const others = [...this.machines].filter(([token, { alive }]) => alive && token !== machine.token);
+    if (others.length >= this.quota) throw new LaunchError('refused', 'The quota is full.');
     const fails = this.failures > 0;
     if (fails) {
       this.failures -= 1;

@@ -1,29 +1,22 @@
 /** `skep nodes add` and `skep nodes remove`. */
 import { Role } from '@skep/contract';
 import { type Command, Option } from 'commander';
+import { parseInteger } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
+import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
 export function addNodeCommand(perform: Perform): Command {
   return clusterCommand('add')
-    .description('Add a node (bootstrap nodes join the ring one at a time)')
+    .description('Add a node, and wait until it serves (bootstrap nodes join the ring one at a time)')
     .addOption(new Option('--role <role>', 'role of the new node').choices(Role.options).default('peer'))
     .option('--group <group>', 'group that the new peer joins; a cluster of programs needs one')
-    .action((flags: ClusterFlags & { role: Role; group?: string }) =>
-      perform(flags, async (context) => {
-        const { api, cluster } = await connectToCluster(context, flags);
-        const node = await api.addNode({
-          params: { cluster },
-          body: { role: flags.role, group: flags.group },
-        });
-        context.output.result(node);
-        const votes =
-          node.role === 'bootstrap'
-            ? " It can vote once it is serving and has the ring's configuration."
-            : '';
-        context.output.line(`Launching ${node.slot}.${votes} Watch the progress with \`skep events -f\`.`);
-      }),
-    );
+    .option(
+      '--timeout <seconds>',
+      'maximum time to wait for the node (default: as for `skep up`)',
+      parseInteger(1, 86_400),
+    )
+    .action((flags: AddNodeFlags) => perform(flags, (context) => addNode(context, flags)));
 }
 
 export function removeNodeCommand(perform: Perform): Command {

@@ -14,7 +14,7 @@ import {
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { deleteCluster } from '../../api/delete-cluster.ts';
-import { refusalCheck } from '../../api/refusals.ts';
+import { isRefused, refusalCheck } from '../../api/refusals.ts';
 import { buildRemotely } from '../../api/remote-build.ts';
 import { sendPacks } from '../../api/upload.ts';
 import type { Context } from '../../basics/context.ts';
@@ -36,7 +36,7 @@ import { prepareCode } from '../scenario/user-code.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;
-const START_MS = 120_000;
+export const START_MS = 120_000;
 /** The fields of a spec that Skep derives from other fields of the user's file. */
 const fieldsInFile: Record<string, string> = { packs: 'files', builds: 'build' };
 
@@ -182,7 +182,9 @@ async function restartDeadNodes(
   { name, nodes }: ClusterView,
 ): Promise<void> {
   output.note(`Cluster ${name} already exists. Starting the nodes that are not running.`);
-  const dead = nodes.filter(({ state, moving }) => state === 'dead' && moving !== 'leaving');
+  const dead = nodes.filter(
+    (node) => (node.state === 'dead' || isRefused(node)) && node.moving !== 'leaving',
+  );
   await Promise.all(dead.map(({ slot }) => api.redeployNode({ params: { cluster: name, slot } })));
 }
 
@@ -213,7 +215,7 @@ async function awaitServing(
     api,
     name,
     (text) => board.print(text),
-    ` Skep keeps trying until \`skep down ${name}\`.`,
+    ` Correct the cause and run this command again, or remove the cluster with \`skep down ${name}\`.`,
   );
   try {
     return await until(

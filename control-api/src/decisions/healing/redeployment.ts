@@ -114,7 +114,7 @@ export function decideRedeployment(
   if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
   if (slot.held) {
     // Record no event: the leader keeps retrying while the slot is empty, which would fill the journal.
-    const detail = `The redeployment of ${input.slot} was cancelled. The slot stays empty until an operator redeploys it.`;
+    const detail = `${input.slot} is held. The slot stays empty until an operator redeploys it.`;
     return refuse('held', detail);
   }
   const machine = currentMachine(state, slot);
