@@ -7,12 +7,12 @@ import { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 
 const SECRET_LENGTH = 64;
-const STUDY_KEYS = 'studies/*';
+const controlApiKeys = ['studies/*', 'uploads/*'];
 
 /** The deployment's storage: a table, two secrets and a bucket. All are deleted with the stack. */
 export class ControlState extends Construct {
   readonly table: dynamodb.Table;
-  /** Holds result bundles, and content that seeds download through presigned URLs. */
+  /** Holds result bundles, uploaded files, and content that seeds download through presigned URLs. */
   readonly bundles: s3.Bucket;
   /** `{"token": …}`, which grants full access to the control API. */
   readonly adminToken: secretsmanager.Secret;
@@ -48,26 +48,26 @@ export class ControlState extends Construct {
     this.identity = this.#secret('Identity', 'seed', 'Seed for the keys and certificate of the control API');
   }
 
-  /** Allows reading and writing the table, and the studies in the bucket. Allows reading the secrets. */
+  /** Allows reading and writing the table, and the bucket's studies and uploads. Allows reading the secrets. */
   grantUse(grantee: iam.IGrantable): void {
     this.grantRows(grantee);
     this.adminToken.grantRead(grantee);
     this.identity.grantRead(grantee);
-    const studies = this.bundles.arnForObjects(STUDY_KEYS);
-    acknowledgeWildcard(grantee, studies, 'The control API names the files of each study.');
+    const files = controlApiKeys.map((keys) => this.bundles.arnForObjects(keys));
+    for (const arn of files) acknowledgeWildcard(grantee, arn, 'The control API names these files.');
     grantee.grantPrincipal.addToPrincipalPolicy(
       new iam.PolicyStatement({
-        sid: 'ReadAndWriteStudies',
+        sid: 'ReadAndWriteFiles',
         actions: ['s3:GetObject', 's3:PutObject', 's3:DeleteObject'],
-        resources: [studies],
+        resources: files,
       }),
     );
     grantee.grantPrincipal.addToPrincipalPolicy(
       new iam.PolicyStatement({
-        sid: 'ListStudies',
+        sid: 'ListFiles',
         actions: ['s3:ListBucket'],
         resources: [this.bundles.bucketArn],
-        conditions: { StringLike: { 's3:prefix': STUDY_KEYS } },
+        conditions: { StringLike: { 's3:prefix': controlApiKeys } },
       }),
     );
   }

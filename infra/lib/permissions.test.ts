@@ -252,6 +252,10 @@ describe('the control API', () => {
       { action: 's3:PutObject', resource: `${bucket}/studies/results/a/study.json` },
       { action: 's3:DeleteObject', resource: `${bucket}/studies/jobs/a.json` },
       { action: 's3:ListBucket', resource: bucket, context: { 's3:prefix': 'studies/jobs/' } },
+      { action: 's3:GetObject', resource: `${bucket}/uploads/0123` },
+      { action: 's3:PutObject', resource: `${bucket}/uploads/0123` },
+      { action: 's3:DeleteObject', resource: `${bucket}/uploads/0123` },
+      { action: 's3:ListBucket', resource: bucket, context: { 's3:prefix': 'uploads/0123' } },
       {
         action: 'secretsmanager:GetSecretValue',
         resource: permissions.named('AWS::SecretsManager::Secret', 'AdminToken'),

@@ -21,15 +21,21 @@ const Network = z.object({
   transport: z.enum(['both', 'tcp', 'utp']).default('both'),
 });
 
-/** Rejects with HostError if the seedbox cannot listen. */
+/** `losesDisk`: whether the store outlives this disk. Rejects with HostError if the seedbox cannot listen. */
 export async function openFiles(
   host: Host,
   env: Environment,
+  losesDisk: boolean,
   onError: (message: string) => void,
 ): Promise<FileComponents> {
   const state = stateDirectoryIn(env);
   const common = { uploads: new Uploads(host, join(state, 'uploads')), homeFolder: homedir() };
-  if (!env.SKEP_SEEDBOX) return { ...common, gateway: new Gateway(host, join(state, 'gateway'), onError) };
+  if (!env.SKEP_SEEDBOX) {
+    const bucket = env.SKEP_RESULTS_BUCKET;
+    // Import on demand, because the AWS SDK is slow to load.
+    const archive = bucket ? (await import('./s3-archive.ts')).s3Uploads(bucket) : undefined;
+    return { ...common, gateway: new Gateway(host, join(state, 'gateway'), onError, { archive, losesDisk }) };
+  }
   const network = jsonIn(env, 'SKEP_SEEDBOX', Network);
   const outgoingHost = network.listen.host;
   // Connect from the listen address, because trackers record the source address of an announce.

@@ -4,8 +4,9 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
+import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { get } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -19,6 +20,7 @@ import {
   ListResourceRecordSetsCommand,
   Route53Client,
 } from '@aws-sdk/client-route-53';
+import { S3 } from '@aws-sdk/client-s3';
 import { CreateSecretCommand, SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
 import { type AgentConfig, type ApiClient, ClusterSpec, createApiClient, tableKeys } from '@skep/contract';
 import type { Json } from '@skep/control-api';
@@ -62,6 +64,7 @@ describe('the control API of a deployment', () => {
   let port: number;
   let zoneId: string;
   let route53: Route53Client;
+  let s3: S3;
 
   beforeAll(async () => {
     emulator = await startMiniStack();
@@ -79,6 +82,7 @@ describe('the control API of a deployment', () => {
       new CreateSecretCommand({ Name: 'admin', SecretString: jsonOf({ token: adminToken }) }),
     );
     await secrets.send(new CreateSecretCommand({ Name: 'identity', SecretString: jsonOf({ seed }) }));
+    s3 = new S3(options);
     route53 = new Route53Client(options);
     const { HostedZone } = await route53.send(
       new CreateHostedZoneCommand({ Name: ZONE, CallerReference: 'once' }),
@@ -177,6 +181,71 @@ describe('the control API of a deployment', () => {
     await after.client.deleteCluster({ params });
     await until('nothing to be left', async () => (await store.list('cluster/')).length === 0, waitOptions);
     await kill(after.child);
+  });
+
+  it('keeps an upload in the bucket, and gives it to new peers after losing its disk', async () => {
+    const Bucket = 'bundles';
+    const slowly = { timeout: 45_000, interval: 200 };
+    // The bucket gets this file in two parts.
+    const bytes = randomBytes(18_000_000);
+    await s3.createBucket({ Bucket });
+    let { child, client } = await start({ SKEP_RESULTS_BUCKET: Bucket });
+    const { uid } = await client.createCluster({ body: spec });
+    const upload = '0123456789abcdef';
+    const share = async () => {
+      for (let offset = 0; offset < bytes.length; offset += 3_000_000) {
+        const data = bytes.subarray(offset, offset + 3_000_000).toString('base64');
+        await client.uploadPart({ params: { upload }, body: { name: 'a b.bin', offset, data } });
+      }
+      return client.importTorrent({ params, body: { kind: 'upload', upload } });
+    };
+    const row = async () => (await store.list(`cluster/${uid}/torrents/`))[0]?.value;
+    const keys = async () => (await s3.listObjectsV2({ Bucket })).Contents?.map(({ Key }) => Key) ?? [];
+    const replaceControlApi = async () => {
+      await kill(child);
+      const gateway = join(directory, 'gateway');
+      rmSync(gateway, { recursive: true });
+      // A file in the place of the content's folder makes the first restore fail.
+      mkdirSync(gateway);
+      writeFileSync(join(gateway, 'content'), '');
+      ({ child, client } = await start({ SKEP_RESULTS_BUCKET: Bucket }));
+      await expect.poll(gather(child.stderr!), slowly).toContain('gateway: ');
+      rmSync(join(gateway, 'content'));
+    };
+    const peerHasFile = (generation: number) =>
+      expect
+        .poll(async () => (await client.listNodes({ params })).at(-1), slowly)
+        .toMatchObject({ generation, torrents: [{ sha256: hash('sha256', bytes) }] });
+
+    await s3.deleteBucket({ Bucket });
+    await expect(share()).rejects.toThrow(/bucket.*Share the file again/);
+    expect(await row()).toBeUndefined();
+    await s3.createBucket({ Bucket });
+    const { infoHash } = await share();
+    const Key = `uploads/${infoHash}`;
+    expect(await keys()).toEqual([Key]);
+    expect(await row()).toMatchObject({ isKept: true });
+    await peerHasFile(1);
+
+    await replaceControlApi();
+    const copy = () => client.copyTorrent({ params: { ...params, infoHash } });
+    await expect.poll(copy, slowly).toMatchObject({ progress: 1 });
+    // The peer keeps its address, at which the gateway has last seen a seed.
+    for (const generation of [2, 3]) {
+      await client.injectFault({ params, body: { kind: 'restart', nodes: ['peer-1'], disk: 'lose' } });
+      await peerHasFile(generation);
+    }
+
+    await s3.putObject({ Bucket, Key, Body: randomBytes(bytes.length) });
+    await replaceControlApi();
+    await expect.poll(row, slowly).not.toHaveProperty('isKept');
+    await share();
+    expect(await row()).toMatchObject({ isKept: true });
+
+    await client.deleteCluster({ params });
+    await expect.poll(keys, slowly).toEqual([]);
+    await until('nothing to be left', async () => (await store.list('cluster/')).length === 0, waitOptions);
+    await kill(child);
   });
 
   it('is not trusted by an agent that expects a different certificate', async () => {

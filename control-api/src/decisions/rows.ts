@@ -130,6 +130,8 @@ export interface TorrentRow {
   readonly settings?: TorrentSettings;
   /** Set for an imported torrent. It starts at the wall time, so it also grows if the torrent was removed. */
   readonly importId?: number;
+  /** The control API has a lasting copy of the content, and gives it to the peers again. */
+  readonly isKept?: true;
 }
 
 /** One part of a large .torrent file. */

@@ -101,7 +101,7 @@ export function decideSetLeeches(
 export function decideChangeTorrent(
   state: ClusterState,
   infoHash: string,
-  change: (known: TorrentRow) => Pick<TorrentRow, 'settings' | 'importId'>,
+  change: (known: TorrentRow) => Pick<TorrentRow, 'settings' | 'importId' | 'isKept'>,
 ): Decision<TorrentRow> {
   const known = state.torrents.get(infoHash);
   if (known === undefined) return refuse('not-found', `${state.about.name} has no torrent ${infoHash}`);

@@ -101,7 +101,7 @@ export function createFileHandlers(
           ? await clusters.transact(record, (state) => decideChangeTorrent(state, about.infoHash, next))
           : await storeTorrent(clusters, record, { ...about, metainfo: file, ...first });
         try {
-          if (contentRoot !== undefined) await gateway().share(source, body.kind === 'upload');
+          if (contentRoot !== undefined) await gateway().share(record, source, body.kind === 'upload');
         } catch (error) {
           if (!isRepeated)
             await clusters.transact(record, (state) => decideRemoveTorrent(state, row.infoHash));
@@ -123,7 +123,9 @@ export function createFileHandlers(
       const record = reachable(find(cluster));
       const row = record.torrents.get(infoHash);
       if (row === undefined) throw notFound(`${cluster} has no torrent ${infoHash}`);
-      const list = await listFiles(await gateway().copy(record, row), infoHash);
+      const from = await gateway().copy(record, row);
+      if (from === undefined) return { progress: 0, files: [] };
+      const list = await listFiles(from, infoHash);
       if (list.progress === 1 || !row.settings?.stopped) return list;
       return { ...list, error: 'The torrent is stopped. Resume it to copy its files.' };
     },
