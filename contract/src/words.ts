@@ -9,3 +9,11 @@ export function countOf(count: number, noun: string): string {
 export function firstLineOf(message: string): string {
   return message.split('\n')[0]!.replace(/\. [^.]*:$/, '.');
 }
+
+const MAX_LISTED_NAMES = 12;
+
+/** Joins names with commas. A long list ends with the number of the others. */
+export function shortList(names: readonly string[]): string {
+  const listed = names.slice(0, MAX_LISTED_NAMES).join(', ');
+  return names.length > MAX_LISTED_NAMES ? `${listed} and ${names.length - MAX_LISTED_NAMES} more` : listed;
+}

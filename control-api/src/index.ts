@@ -2,6 +2,7 @@
  * Exports for embedding the control API. Persistent stores and real launchers have their own entry points.
  */
 
+export { ClusterRecord } from './clusters/cluster-record.ts';
 export { Clusters } from './clusters/clusters.ts';
 export { Orders } from './clusters/orders.ts';
 export {

@@ -193,7 +193,9 @@ describe('options', () => {
     chosen.resourceCountIs('Custom::SkepImage', 0);
     expect(JSON.stringify(chosen)).not.toContain('SKEP_BUILD_FUNCTION');
     chosen.hasResourceProperties('AWS::Lambda::Function', {
-      Environment: { Variables: { SKEP_IMAGE: image } },
+      Environment: {
+        Variables: { SKEP_BASE_REVISION: JSON.stringify({ image, instanceTypes: ['t4g.small'] }) },
+      },
     });
     const policies = JSON.stringify(chosen.findResources('AWS::IAM::Policy'));
     expect(policies.match(/:ecr:eu-west-1:123456789012:repository\/own\/skep"/g)).toHaveLength(2);

@@ -1,5 +1,5 @@
 import * as contract from '@skep/contract';
-import { Aws, CfnOutput, Fn, Stack } from 'aws-cdk-lib';
+import { Annotations, Aws, CfnOutput, type CustomResource, Duration, Fn, Lazy, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import type * as logs from 'aws-cdk-lib/aws-logs';
@@ -48,6 +48,12 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    * @default - no cluster may be deleted
    */
   readonly replace?: string;
+  /**
+   * Whether a deployment replaces the outdated machines of its cluster, and waits for that. Otherwise an operator
+   * does it later, with `skep nodes redeploy --outdated`.
+   * @default true
+   */
+  readonly rollingUpdate?: boolean;
   /**
    * For an app that takes its settings from the command line, where they are easy to forget. An update fails if an
    * option of the last deployment is in neither list.
@@ -165,12 +171,7 @@ export class Cluster extends Construct {
     const spec =
       cluster === false ? undefined : { ...cluster, name: cluster.name ?? deploymentName.toLowerCase() };
     checkNames(deploymentName, spec?.name);
-    const refusal = spec && contract.deploymentRefusal(spec);
-    if (refusal !== undefined) throw new Error(refusal);
-    if (spec !== undefined && props.replace === spec.name)
-      throw new Error(
-        `Cluster ${spec.name} cannot replace itself. Give the new cluster another name, or remove replace.`,
-      );
+    checkCluster(props, spec);
     const { instanceTypes = [] } = spec?.placement ?? {};
     const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
     for (const type of placementTypes) checkInstanceType(type, architecture);
@@ -262,19 +263,34 @@ export class Cluster extends Construct {
       reap: this.functions.get('reap'),
     });
     new Monitoring(this, 'Monitoring', { ...props, deploymentName, reap: this.functions.get('reap') });
-    this.#checkUpdates(props, spec?.name);
-    this.#run(spec, props.expiresAt);
-    this.#addOutputs(props, spec?.name);
+    this.#checkUpdates(props, spec);
+    const running = this.#run(props, spec);
+    this.#addOutputs(props, spec?.name, running);
+  }
+
+  #declared(
+    { rollingUpdate = true }: ClusterProps,
+    spec: ClusterSpec,
+    image: string,
+  ): contract.DeclaredCluster {
+    return {
+      Spec: JSON.stringify(spec),
+      RollingUpdate: `${rollingUpdate}`,
+      BaseRevision: this.fleet.baseRevision(image),
+    };
   }
 
   /** The `skep` command reads these outputs by name. Only the first `Cluster` of a stack can have those names. */
   #addOutputs(
     { spotRoles = [], onDemandFallback = false, architecture = DEFAULT_ARCHITECTURE }: ClusterProps,
     clusterName: string | undefined,
+    running: CustomResource | undefined,
   ): void {
     const { controlPlane, imageBuilder, functions, fleet, image, logGroup } = this;
     const outputs: Record<string, string> = {
       ...(clusterName && { ClusterName: clusterName }),
+      ...(running && { OutdatedNodes: running.getAttString('OutdatedNodes') }),
+      ControlSettings: Lazy.string({ produce: () => controlPlane.settingsHash }),
       ControlGroup: controlPlane.group.autoScalingGroupName,
       ControlName: controlPlane.name,
       AdminTokenSecret: controlPlane.state.adminToken.secretArn,
@@ -296,8 +312,15 @@ export class Cluster extends Construct {
     };
     const stack = Stack.of(this);
     const first = stack.node.findAll().find((each) => each instanceof Cluster && Stack.of(each) === stack);
+    const descriptions: Record<string, string> = {
+      DeployFunction: contract.deployOutputDescription(this.deploymentName),
+    };
     for (const [key, value] of Object.entries(outputs))
-      new CfnOutput(this, `${key}Output`, { value, ...(first === this && { key }) });
+      new CfnOutput(this, `${key}Output`, {
+        value,
+        description: descriptions[key],
+        ...(first === this && { key }),
+      });
   }
 
   /** Builds the image during deployment unless it already exists. Returns its URI with the digest. */
@@ -318,10 +341,8 @@ export class Cluster extends Construct {
   }
 
   /** Adds the resource that compares an update with the deployed settings, before the other resources change. */
-  #checkUpdates(
-    { network, cidr = DEFAULT_CIDR, replace, options }: ClusterProps,
-    clusterName: string | undefined,
-  ): void {
+  #checkUpdates(props: ClusterProps, spec: ClusterSpec | undefined): void {
+    const { network, cidr = DEFAULT_CIDR, replace, options } = props;
     const { vpc, nodeSubnets, peerSubnets } = this.network;
     const subnetIds = [nodeSubnets, peerSubnets].flatMap((each) => vpc.selectSubnets(each).subnetIds);
     // AWS cannot move running nodes. Another zone would also renumber the subnets into ranges that are in use
@@ -334,7 +355,8 @@ export class Cluster extends Construct {
     const others = parts.filter((each) => each !== this.functions && each !== lifecycle);
     const check = lifecycleResource(this, 'UpdateCheck', 'Custom::SkepUpdateCheck', lifecycle, {
       Kind: 'update-check',
-      Cluster: clusterName,
+      Cluster: spec?.name,
+      Declared: spec && this.#declared(props, spec, this.imageBuilder?.sourceHash ?? this.image),
       Replace: replace,
       Given: options?.given,
       Unset: options?.unset,
@@ -347,13 +369,17 @@ export class Cluster extends Construct {
    * Adds the resources that wait for the control API and start the declared cluster. They depend on all other
    * resources, so CloudFormation creates them last and deletes them first.
    */
-  #run(spec: ClusterSpec | undefined, expiresAt: string | undefined): void {
+  #run(props: ClusterProps, spec: ClusterSpec | undefined): CustomResource | undefined {
     const lifecycle = this.functions.get('lifecycle');
     const deploy = this.functions.get('deploy');
     const teardown = this.functions.get('teardown');
     const others = this.node.children.slice();
     // A new expiry time updates both resources, which restores an expired deployment.
-    const shared = { ExpiresAt: expiresAt, Deploy: deploy.functionName, Teardown: teardown.functionName };
+    const shared = {
+      ExpiresAt: props.expiresAt,
+      Deploy: deploy.functionName,
+      Teardown: teardown.functionName,
+    };
     const serving = lifecycleResource(this, 'Serving', 'Custom::SkepControlApi', lifecycle, {
       ...shared,
       Kind: 'control-api',
@@ -363,19 +389,32 @@ export class Cluster extends Construct {
       TemplateVersion: this.controlPlane.launchTemplate.latestVersionNumber,
       Subnets: this.network.vpc.selectSubnets(this.network.controlSubnets).subnetIds,
     });
-    serving.node.addDependency(...others, invokePolicy(this, 'LifecycleRuns', lifecycle, [deploy, teardown]));
+    // The function invokes itself to wait for a rolling update, which can take longer than one invocation.
+    const policy = invokePolicy(this, 'LifecycleRuns', lifecycle, [deploy, teardown, lifecycle]);
+    serving.node.addDependency(...others, policy);
     // The user's own VPC is not a child of this construct, but the nodes need its routes.
     const { vpc, nodeSubnets, peerSubnets } = this.network;
     for (const subnets of [nodeSubnets, peerSubnets])
       serving.node.addDependency(vpc.selectSubnets(subnets).internetConnectivityEstablished);
-    if (spec === undefined) return;
+    if (spec === undefined) return undefined;
+    if ((spec.orphanMs ?? Infinity) < contract.runnerAbilities.aws!.orphanMs!) {
+      Annotations.of(this).addWarningV2(
+        'skep:shortOrphan',
+        'With this `orphan`, the nodes may end themselves before a failed deployment has rolled back. Remove the field.',
+      );
+    }
+    const properties = { ...shared, Kind: 'cluster', ...this.#declared(props, spec, this.image) };
     // Another name gives another resource. CloudFormation then deletes the old one, but only after a successful update.
-    const running = lifecycleResource(this, `Running-${spec.name}`, 'Custom::SkepCluster', lifecycle, {
-      ...shared,
-      Kind: 'cluster',
-      Spec: JSON.stringify(spec),
-    });
+    const running = lifecycleResource(
+      this,
+      `Running-${spec.name}`,
+      'Custom::SkepCluster',
+      lifecycle,
+      properties,
+      Duration.hours(1),
+    );
     running.node.addDependency(serving);
+    return running;
   }
 }
 
@@ -418,4 +457,15 @@ function checkExpiry(expiresAt: string): void {
   ) {
     throw new Error(`expiresAt is not a valid time: ${expiresAt}. Use the format 2027-01-31T18:00:00Z.`);
   }
+}
+
+function checkCluster(props: ClusterProps, spec: ClusterSpec | undefined): void {
+  const refusal = spec && contract.deploymentRefusal(spec);
+  if (refusal !== undefined) throw new Error(refusal);
+  if (spec !== undefined && props.replace === spec.name)
+    throw new Error(
+      `Cluster ${spec.name} cannot replace itself. Give the new cluster another name, or remove replace.`,
+    );
+  if (spec === undefined && props.rollingUpdate !== undefined)
+    throw new Error('rollingUpdate has no effect with cluster=false. Remove it.');
 }

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { type CustomResource, Duration, Stack, Validations } from 'aws-cdk-lib';
 import * as autoscaling from 'aws-cdk-lib/aws-autoscaling';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -216,6 +217,13 @@ export class ControlPlane extends Construct {
         expiresAt,
         lifecycle,
       });
+  }
+
+  /** A hash of the instance's settings in the template. `skep aws deploy` uses it to predict a restart. */
+  get settingsHash(): string {
+    const { instanceType, imageId, userData } = this.launchTemplate;
+    const settings = Stack.of(this).resolve([String(instanceType), imageId, userData?.render()]);
+    return hash('sha256', JSON.stringify(settings));
   }
 
   /** The control API creates its DNS record itself. This resource only deletes it. */

@@ -41,6 +41,8 @@ const Settings = z.strictObject({
   spec: z.string().optional(),
   /** `false` deploys only the infrastructure. */
   cluster: flag.default(true),
+  /** `false` leaves the replacement of outdated machines to an operator. */
+  rollingUpdate: flag.optional(),
   bootstrap: count(0, 100),
   index: count(0, 100),
   peers: count(0, 10_000),
@@ -98,7 +100,7 @@ export const DeploymentContext = Settings.extend({
 });
 
 /** With `cluster=false`, the user has already said that these keys are no longer wanted. */
-const clusterKeys = ['spec', 'bootstrap', 'index', 'peers'];
+const clusterKeys = ['spec', 'rollingUpdate', 'bootstrap', 'index', 'peers'];
 
 export interface Deployment {
   readonly stackName: string;

@@ -11,9 +11,9 @@ export function lifecycleResource(
   resourceType: string,
   lifecycle: lambda.IFunction,
   properties: Record<string, unknown>,
+  // By default, CloudFormation waits a little longer than a function can run.
+  serviceTimeout = Duration.minutes(16),
 ): CustomResource {
-  // CloudFormation waits a little longer than a function can run.
-  const serviceTimeout = Duration.minutes(16);
   return new CustomResource(scope, id, {
     resourceType,
     serviceToken: lifecycle.functionArn,

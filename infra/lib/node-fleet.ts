@@ -67,6 +67,8 @@ export class NodeFleet extends Construct {
   /** The instance type of nodes whose cluster lists none. */
   readonly instanceType: ec2.InstanceType;
   readonly #deploymentName: string;
+  /** Undefined for the default AMI, whose new releases must not replace the nodes. */
+  readonly #declaredAmi: string | undefined;
   readonly #usesSpot: boolean;
   readonly #peerMarket: string;
 
@@ -77,6 +79,7 @@ export class NodeFleet extends Construct {
     this.network = network;
     this.instanceType = host.instanceType;
     this.#deploymentName = props.deploymentName ?? Stack.of(this).stackName;
+    this.#declaredAmi = props.machineImage?.getImage(this).imageId;
     this.#usesSpot = spotRoles.length > 0;
     const hasSpotPeers = spotRoles.includes('peer');
     if (props.onDemandFallback && !hasSpotPeers)
@@ -137,6 +140,12 @@ export class NodeFleet extends Construct {
           : {}),
       });
     this.launchTemplates = new Map(nodeRoles.map((role) => [role, templateOf(role)]));
+  }
+
+  /** The settings whose change makes a node outdated. A cluster's spec can add a group's image, and other instance types. */
+  baseRevision(image: string): { image: string; instanceTypes: string[]; ami?: string } {
+    const ami = this.#declaredAmi;
+    return { image, instanceTypes: [this.instanceType.toString()], ...(ami && { ami }) };
   }
 
   /** Each role's template ID and version, as JSON for an environment variable. */

@@ -2,7 +2,7 @@
  * Schemas for the environment variables of each function. Handlers read them on a request, never at import.
  * Lists and maps are JSON. The SDK reads its own variables for regions and endpoints.
  */
-import { FleetSettings, NodeSubnet, Role } from '@skep/contract';
+import { FleetSettings, NodeSubnet, Revision, Role } from '@skep/contract';
 import * as z from 'zod';
 
 const text = z.string({ error: 'must be set' }).min(1, 'must be set');
@@ -37,8 +37,8 @@ export const DeployEnvironment = z.object({
   ),
   SKEP_SUBNETS: json(z.array(NodeSubnet).min(1)),
   SKEP_FLEET: json(FleetSettings),
-  /** `repository@sha256:…` */
-  SKEP_IMAGE: text,
+  /** See `LaunchOptions.baseRevision`. */
+  SKEP_BASE_REVISION: json(Revision),
   /** The log group that receives the machines' logs. */
   SKEP_LOG_GROUP: text,
   AWS_REGION: text,

@@ -100,7 +100,7 @@ describe('createCluster', () => {
     await slot('peer-1', 'serving');
     clock.setTimer(30_000, () => void slot('bootstrap-1', 'serving'));
     await slot('bootstrap-2', 'serving');
-    const answer = await runToCompletion(createCluster(components, spec, 120_000));
+    const answer = await runToCompletion(createCluster(components, { spec }, 120_000));
     expect(answer).toMatchObject({ cluster: 'bees', uid, complete: true });
     expect(answer.slots).toContainEqual({ slot: 'peer-1', generation: 2, state: 'serving' });
   });
@@ -109,7 +109,7 @@ describe('createCluster', () => {
     const { components, runToCompletion, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     await slot('peer-2', 'failed', { reason: 'no room for t4g.small' });
-    const answer = await runToCompletion(createCluster(components, spec, 60_000));
+    const answer = await runToCompletion(createCluster(components, { spec }, 60_000));
     expect(answer.complete).toBe(false);
     expect(answer.slots).toContainEqual({
       slot: 'peer-2',
@@ -122,7 +122,7 @@ describe('createCluster', () => {
 
   it('returns an incomplete result while the control API may still be starting', async () => {
     const { components, runToCompletion } = world(() => ({}), 900_000);
-    expect(await runToCompletion(createCluster(components, spec, 60_000))).toEqual({
+    expect(await runToCompletion(createCluster(components, { spec }, 60_000))).toEqual({
       cluster: 'bees',
       complete: false,
       slots: [],
@@ -137,7 +137,7 @@ describe('createCluster', () => {
     const { components, runToCompletion, slot } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     await components.agreements.close(closed);
-    await expect(runToCompletion(createCluster(components, spec, 60_000))).rejects.toThrow(message);
+    await expect(runToCompletion(createCluster(components, { spec }, 60_000))).rejects.toThrow(message);
     expect(await components.agreements.isClosed(uid)).toBe(true);
   });
 
@@ -146,7 +146,7 @@ describe('createCluster', () => {
       state: 'failed',
       message: 'bees exists with another spec',
     }));
-    await expect(runToCompletion(createCluster(components, spec, 60_000))).rejects.toThrow(
+    await expect(runToCompletion(createCluster(components, { spec }, 60_000))).rejects.toThrow(
       'bees exists with another spec',
     );
   });

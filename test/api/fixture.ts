@@ -141,7 +141,8 @@ async function populate(
     return lease.held && nodes.every(({ state }) => state === 'serving');
   };
   await until(isServing);
-  await client.redeployNode({ params: { ...params, slot: the.node.slot } });
+  await client.startUpdate({ params, body: { nodes: the.node.slot } });
+  await until(async () => (await client.getUpdate({ params })).state === 'complete');
   await until(isServing);
 
   // The name differs from the example's, so that adding the example creates a new torrent.

@@ -121,9 +121,9 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
     await expectClusters('second', 'rest');
   });
 
-  it('gives the nodes of all clusters ten minutes without the control API', async () => {
+  it('gives the nodes of all clusters an hour without the control API', async () => {
     await standUp('called');
-    expect((await clusters()).map(({ spec }) => spec.orphanMs)).toEqual([600_000, 600_000, 600_000]);
+    expect((await clusters()).map(({ spec }) => spec.orphanMs)).toEqual(Array(3).fill(3_600_000));
   });
 
   it('tears down all clusters for good while the control API is down, and frees their names', async () => {

@@ -81,7 +81,9 @@ export async function startMotoAccount(): Promise<MotoAccount> {
       SKEP_SUBNETS: JSON.stringify(subnets.slice(0, 2)),
       SKEP_FLEET: JSON.stringify({ subnets: subnets.slice(2), market: 'on-demand' }),
       SKEP_LOG_GROUP: '/skep/moto',
-      SKEP_IMAGE: `123456789012.dkr.ecr.eu-central-1.amazonaws.com/skep@sha256:${'0'.repeat(64)}`,
+      SKEP_BASE_REVISION: JSON.stringify({
+        image: `123456789012.dkr.ecr.eu-central-1.amazonaws.com/skep@sha256:${'0'.repeat(64)}`,
+      }),
       SKEP_LAUNCH_TEMPLATES: JSON.stringify({ '*': { id: LaunchTemplate!.LaunchTemplateId!, version: '1' } }),
     },
     async stop() {

@@ -118,7 +118,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
   );
 
   it(
-    'the acceptance run deploys in a new region, extends, expires, replaces the leader, and runs a study and a program',
+    'the acceptance run deploys in a new region, extends, expires, replaces the leader, updates, and runs a study and a program',
     async () => {
       const { verification } = user.account.front.instances;
       verification.isPending = true;
@@ -129,16 +129,16 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       verification.isPending = false;
       await Promise.race([
         finished,
-        expect.poll(() => output().includes('Press Enter'), { timeout: 2 * STEP_MS }).toBe(true),
+        expect.poll(() => output().includes('Press Enter'), { timeout: 3 * STEP_MS }).toBe(true),
       ]);
       expect(report(), output()).toMatch(
-        /Extend the time to live \| passed.*Let it expire \| passed.*Run a study \| passed.*with a topology \| passed/s,
+        /Extend the time to live \| passed.*Let it expire \| passed.*rolling update \| passed.*Run a study \| passed.*with a topology \| passed/s,
       );
       expect(report(), report()).not.toContain('| failed |');
       expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);
       expect(user.machines()).toEqual([]);
     },
-    2 * STEP_MS,
+    3 * STEP_MS,
   );
 
   it(

@@ -32,7 +32,10 @@ export async function createOutputsStack(
 ): Promise<string> {
   const cloudFormation = new CloudFormationClient(clientOf(emulator));
   const none: Record<
-    keyof Omit<StackOutputs, 'ClusterName' | 'Image' | 'Url' | 'LoadBalancerDnsName'>,
+    keyof Omit<
+      StackOutputs,
+      'ClusterName' | 'OutdatedNodes' | 'ControlSettings' | 'Image' | 'Url' | 'LoadBalancerDnsName'
+    >,
     Value
   > = {
     DeployFunction: 'none',

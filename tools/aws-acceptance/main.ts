@@ -21,13 +21,12 @@ import { messageOf } from '@skep/contract/unknown-values';
 import { createNodeHost } from '@skep/host/node';
 import { AwsAccount } from 'skep/runners/aws/account';
 import { parseContext } from 'skep/runners/aws/app-context';
-import { runCdk } from 'skep/runners/aws/cdk';
+import { runCdk, STACK_ID } from 'skep/runners/aws/cdk';
 import { deploymentDefaults } from 'skep/runners/aws/cost/deployment-size';
 import { nativeArchitecture, smallestTypes } from 'skep/runners/aws/deploy-options';
 import { isOnFreePlan } from 'skep/runners/aws/free-plan';
 import { findLeftovers } from 'skep/runners/aws/leftovers';
 import { requireSessionManager } from 'skep/runners/aws/session-manager';
-import { STACK_ID } from 'skep/runners/aws/stack-change';
 import type { StackOutputs } from 'skep/runners/aws/stack-outputs';
 import type { AppContext } from 'skep/runners/interface/flags';
 import { type Running, startCli } from 'skep/testing';
@@ -221,6 +220,18 @@ async function exercise(
       nodes.every((node) => node.state === 'serving' && (node.slot !== slot || node.generation > generation)),
     );
   });
+  await step('Deploy a rolling update', async () => {
+    const params = { cluster: CLUSTER };
+    const before = await api.listNodes({ params });
+    // A second choice changes the revision. It needs no quota while EC2 has the first, and the Free plan allows it.
+    const family = flags.context.includes('architecture=x86_64') ? 't3' : 't4g';
+    writeSpec([type, type === `${family}.small` ? `${family}.micro` : `${family}.small`]);
+    await deploy();
+    for (const { slot, state, machine, outdated } of await api.listNodes({ params })) {
+      if (state !== 'serving' || outdated || before.some((old) => old.machine === machine))
+        throw new Error(`The deployment has succeeded, but ${slot} does not serve on a new instance.`);
+    }
+  });
   await step('Call the deploy function', async () => {
     const answer = await account().invoke(
       outputs.DeployFunction,
@@ -254,6 +265,10 @@ async function exercise(
   await step('Build and run a program with a topology', () =>
     skep(['run', writeProgram(join(state, 'program'), flags['base-image']), '--runner', 'aws', ...inStack]),
   );
+}
+
+function writeSpec(instanceTypes: readonly string[]): void {
+  writeFileSync(spec, `{ ${SPEC}, placement: { instanceTypes: [${instanceTypes}] } }`);
 }
 
 const deploy = () =>
@@ -349,7 +364,7 @@ async function cleanUp(): Promise<void> {
 }
 
 try {
-  writeFileSync(spec, `{ ${SPEC}, placement: { instanceTypes: [${type}] } }`);
+  writeSpec([type]);
   writeFileSync(scenario, SCENARIO);
   const mayDeploy = await step('Show the cost and get approval', async () => {
     // The price table may lack the region. The user can still decide to go on.

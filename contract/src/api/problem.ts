@@ -36,6 +36,8 @@ export const ProblemCode = z.enum([
   'held',
   'ring-changing',
   'ring-size',
+  'update-running',
+  'update-not-possible',
   'test-conflict',
   'no-free-address',
   'too-large',

@@ -11,10 +11,14 @@
 import * as z from 'zod';
 import { AgentConfig } from '../cluster/agent.ts';
 import { BuildId, BuildView, LogCursor } from '../cluster/builds.ts';
-import { ClusterSpec, MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
+import { MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
+import { Declaration, RunningCluster } from '../cluster/deployment-plan.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
+import { UpdateView } from '../cluster/redeployment.ts';
+import { Revision } from '../cluster/revision.ts';
 import { Script } from '../cluster/script.ts';
 import { SelfTestId, SelfTestResult } from '../cluster/self-test.ts';
+import { NewUpdate } from '../cluster/update.ts';
 
 /** Explains EC2's error `PendingVerification`, which an account can get for its first launches in a region. */
 export const BEING_VERIFIED =
@@ -81,6 +85,7 @@ export const LaunchOutcome = z.discriminatedUnion('outcome', [
     /** The address and the placement that EC2 Fleet chose. */
     host: z.string().optional(),
     placement: MachinePlacement.optional(),
+    revision: Revision.optional(),
   }),
   z.object({
     token: z.string(),
@@ -98,12 +103,27 @@ export const LaunchOutcome = z.discriminatedUnion('outcome', [
 export type LaunchOutcome = z.infer<typeof LaunchOutcome>;
 
 export const DeployRequest = z.discriminatedUnion('action', [
-  /** Orders the control API to create a cluster, then waits up to `waitMs` until all nodes are serving. */
+  /** Orders the control API to create or change a cluster, then waits up to `waitMs` until that is done and all nodes serve. */
   z.strictObject({
     action: z.literal('stand-up'),
-    spec: ClusterSpec,
+    ...Declaration.shape,
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
+  /** Starts a rolling update, and then acts like `follow-update`. */
+  z.strictObject({
+    action: z.literal('start-update'),
+    cluster: ClusterName,
+    ...NewUpdate.shape,
+    waitMs: z.int().min(0).max(840_000).default(600_000),
+  }),
+  /** Waits up to `waitMs` for the end of a cluster's latest rolling update, and returns that update. */
+  z.strictObject({
+    action: z.literal('follow-update'),
+    cluster: ClusterName,
+    waitMs: z.int().min(0).max(840_000).default(600_000),
+  }),
+  /** Returns the revision that new machines get, and the nodes of `cluster`. Works without the control API. */
+  z.strictObject({ action: z.literal('describe'), cluster: ClusterName.optional() }),
   /** Waits up to `waitMs` for an answer of the control API. Changes nothing. */
   z.strictObject({ action: z.literal('ping'), waitMs: z.int().min(0).max(840_000).default(30_000) }),
   /** Lists the clusters that have not been torn down. Works without the control API. */
@@ -133,6 +153,7 @@ const SlotStatus = z.object({
   slot: SlotName,
   state: NodeState,
   generation: Generation,
+  held: z.literal(true).optional(),
   reason: z.string().optional(),
 });
 
@@ -140,12 +161,16 @@ export const StandUpAnswer = z.object({
   cluster: ClusterName,
   /** Absent until the control API has created the cluster. */
   uid: ClusterUid.optional(),
-  /** True if all nodes are serving. */
+  /** True if all nodes are serving, and `update` is complete. */
   complete: z.boolean(),
   slots: z.array(SlotStatus),
+  /** The rolling update that changes an existing cluster. */
+  update: UpdateView.optional(),
   /** Why there are no slots yet. */
   message: z.string().optional(),
 });
+/** `cluster` is missing if there is none of that name. */
+export const DescribeAnswer = z.object({ baseRevision: Revision, cluster: RunningCluster.optional() });
 /** `revision` names the image and the instance's settings of the control API that has answered. */
 export const PingAnswer = z.object({ serving: z.boolean(), revision: z.string().optional() });
 export const ClustersAnswer = z.object({
@@ -272,6 +297,18 @@ export const ReapAnswer = z.object({
   left: z.array(z.string()),
 });
 
+/** The settings of a stack that decide about the nodes of its cluster. */
+export const DeclaredCluster = z.object({
+  Spec: z.string(),
+  RollingUpdate: z.enum(['true', 'false']),
+  /** Before a build, `image` is the hash of the build's inputs. */
+  BaseRevision: Revision,
+});
+export type DeclaredCluster = z.infer<typeof DeclaredCluster>;
+
+/** The description of the stack's output that names a deployment's `deploy` function. */
+export const deployOutputDescription = (deployment: string): string => `The deploy function of ${deployment}`;
+
 /**
  * Properties of the custom resources that the `lifecycle` function handles. CloudFormation converts all
  * values to strings, so the spec is passed as JSON.
@@ -285,6 +322,7 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
     Kind: z.literal('update-check'),
     /** The name of the declared cluster. */
     Cluster: z.string().optional(),
+    Declared: DeclaredCluster.optional(),
     /** The name of the cluster that the user allows this update to delete. */
     Replace: z.string().optional(),
     /** The names of the options that the user has set. */
@@ -310,11 +348,11 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
   }),
   /**
    * The declared cluster. Its id is the cluster's uid, and deletion removes only that cluster. Creation and updates
-   * wait until all nodes are serving.
+   * wait until all nodes serve and are up to date. The attribute `OutdatedNodes` lists those that may stay outdated.
    */
   z.object({
     Kind: z.literal('cluster'),
-    Spec: z.string(),
+    ...DeclaredCluster.shape,
     /** An ISO 8601 time after which no cluster is created. */
     ExpiresAt: z.string().optional(),
     Deploy: z.string(),
@@ -346,8 +384,9 @@ export type LifecycleProperties = z.infer<typeof LifecycleProperties>;
  */
 export const Order = z.object({
   ask: z.discriminatedUnion('kind', [
-    /** Resizes the cluster if it exists. Fails if the existing spec differs in anything but size. */
-    z.object({ kind: z.literal('create-cluster'), spec: ClusterSpec }),
+    /** If the cluster exists, starts the update that `planDeployment` describes. */
+    z.object({ kind: z.literal('create-cluster'), ...Declaration.shape }),
+    z.object({ kind: z.literal('start-update'), cluster: ClusterName, update: NewUpdate }),
     z.object({ kind: z.literal('ping') }),
     z.object({ kind: z.literal('run-tests'), cluster: ClusterName }),
     /** `test` is the id of the run, so a control API that resumes the order does not run the script again. */
@@ -357,6 +396,8 @@ export const Order = z.object({
   state: z.enum(['asked', 'working', 'done', 'failed']),
   /** The result of `create-cluster`. */
   clusterUid: ClusterUid.optional(),
+  /** The id of the update that the order has started. */
+  update: z.int().optional(),
   /** The result of `ping`. */
   revision: z.string().optional(),
   /** The result of `run-tests` and `run-script`. */

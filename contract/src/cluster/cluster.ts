@@ -9,8 +9,10 @@ import { Groups } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
-import { CaptureSettings, EntryLogSettings, Packs, ProgramStatus } from './programs.ts';
+import { CaptureSettings, EntryLogSettings, MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
+import { UpdateView } from './redeployment.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
+import { Revision, RevisionPart } from './revision.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
 import { Tags } from './tags.ts';
 import { TorrentHolding } from './torrent-holding.ts';
@@ -193,7 +195,7 @@ export const ClusterSpec = z
       .max(86_400_000)
       .optional()
       .describe(
-        'An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 10 on AWS.',
+        'An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour on AWS.',
       ),
     redeploymentsPerSlot: z
       .int()
@@ -209,6 +211,9 @@ export const ClusterSpec = z
       .describe(
         'Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once.',
       ),
+    maxUnavailable: MaxUnavailable.optional().describe(
+      'Number or share of the BitTorrent peers that a rolling update replaces at once. By default, 25%.',
+    ),
     uploadBytesPerSecond: z
       .int()
       .min(0)
@@ -271,6 +276,11 @@ export const NodeView = z
     /** Missing if each machine gets its own address, and this one has not joined yet or has exited. */
     address: Address.optional(),
     placement: MachinePlacement.optional(),
+    revision: Revision.optional(),
+    outdated: z
+      .array(RevisionPart)
+      .optional()
+      .describe('Set if a new machine would differ in these parts of its revision.'),
     /** `joining`: a new ring member that does not vote yet. `leaving`: the slot is being removed. */
     moving: z.enum(['joining', 'leaving']).optional(),
     /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
@@ -323,6 +333,7 @@ export const ClusterView = z
       .describe(
         'Set while the control API is overloaded: how late the reports and the commands of the peers are.',
       ),
+    update: UpdateView.optional().describe('The rolling update, until it has ended.'),
     nodes: z.array(NodeView),
   })
   .meta({ id: 'Cluster' });

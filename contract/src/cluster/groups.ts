@@ -7,7 +7,7 @@ import { type Builds, builtImageOf } from './builds.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
 import { hasOwnCommand, hasPrograms, isProgram, isTorrentPeer } from './kinds.ts';
-import { commandFields, nodePathOf, type Packs, programFields } from './programs.ts';
+import { commandFields, MaxUnavailable, nodePathOf, type Packs, programFields } from './programs.ts';
 import { numberOf, prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
 
@@ -57,6 +57,15 @@ const Group = z
       client: ClientName.optional().describe('The BitTorrent client that these peers run.'),
       ...commandFields,
       ...programFields,
+      replaceable: z
+        .boolean()
+        .optional()
+        .describe(
+          'Lets a rolling update replace the outdated machines of this program. A new machine may have an empty disk.',
+        ),
+      maxUnavailable: MaxUnavailable.optional().describe(
+        'Number or share of this program’s machines that a rolling update replaces at once. By default, 1.',
+      ),
       nat: NatKind.optional().describe('Puts each of these peers behind its own NAT of this kind.'),
       region: RegionName.optional().describe(
         'Puts all these peers in one region. Needs `regions` in the network’s latency.',
@@ -97,7 +106,7 @@ const Group = z
       ],
       [group.env && !hasCommand, 'env', 'there is no command to pass these to: add command, image or build'],
       [group.files && !hasCommand, 'files', 'no command would use these: add command, image or build'],
-      ...(['ready', 'scrape', 'after', 'user'] as const).map(
+      ...(['ready', 'scrape', 'after', 'user', 'replaceable', 'maxUnavailable'] as const).map(
         (field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const,
       ),
       [scrape && !metrics, 'scrape', 'name the series to keep, such as metrics: { open: process_open_fds }'],

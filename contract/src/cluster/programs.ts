@@ -123,6 +123,12 @@ export const commandFields = {
     .describe('More environment variables for the command.'),
 };
 
+const UNAVAILABLE_HINT = 'Write a number of nodes from 1, or a share such as 25%.';
+export const MaxUnavailable = z.union(
+  [z.int().min(1, UNAVAILABLE_HINT).max(10_000), z.string().regex(/^(100|[1-9]\d?) ?%$/, UNAVAILABLE_HINT)],
+  { error: UNAVAILABLE_HINT },
+);
+
 /** The fields of a group that only a program has. */
 export const programFields = {
   user: z

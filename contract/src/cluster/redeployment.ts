@@ -55,3 +55,22 @@ export const RedeploymentView = z
   })
   .meta({ id: 'Redeployment' });
 export type RedeploymentView = z.infer<typeof RedeploymentView>;
+
+/** A rolling update, which is a series of redeployments. */
+export const UpdateView = z
+  .object({
+    id: z.int().describe('Counts the updates of the cluster.'),
+    state: z
+      .enum(['running', 'stopping', 'complete', 'failed', 'cancelled'])
+      .describe('An update that is `stopping` starts no more replacements. It will fail, or be cancelled.'),
+    startedAtMs: z.number(),
+    endedAtMs: z.number().optional(),
+    pending: z.array(MachineName).describe('The old machines that the update has not replaced yet.'),
+    starting: z.array(MachineName).describe('The new machines that are not healthy yet.'),
+    done: z.array(MachineName).describe('The new machines that have become healthy.'),
+    skipped: z.array(SlotName).describe('Programs that stay outdated, because they are not `replaceable`.'),
+    message: z.string().optional().describe('Why the update waits, or why it has failed.'),
+    log: z.string().optional().describe('The end of the log of the machine that did not become healthy.'),
+  })
+  .meta({ id: 'Update' });
+export type UpdateView = z.infer<typeof UpdateView>;

@@ -27,8 +27,10 @@ export interface Abilities {
   readonly usesChart?: boolean;
   /** Whether the command line accepts --stack, --region and --profile. */
   readonly usesStack?: boolean;
-  /** The default of `skep up --timeout`, if machines may need minutes to start. */
+  /** The default of `skep up --timeout`, and the time limit of a new machine in an update, if machines may need minutes to start. */
   readonly startMs?: number;
+  /** How long a new machine must serve before a rolling update goes on, if that is longer than usual. */
+  readonly minReadyMs?: number;
   /** Max size of a strategy's file. On AWS, it must fit into the user data of an instance. */
   readonly maxStrategyLength?: number;
   /** Whether machines can run programs and other clients, and honour `shapesInKernel`. */
@@ -137,7 +139,9 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     usesStack: true,
     // An instance has five minutes to boot, and one that fails is replaced.
     startMs: 900_000,
-    orphanMs: 600_000,
+    minReadyMs: 30_000,
+    // The nodes must outlive a deployment whose control API does not start, and its rollback.
+    orphanMs: 3_600_000,
     // Docker's awslogs driver sends every five seconds, and CloudWatch does not show a line at once.
     logDelayMs: 10_000,
     maxStrategyLength: 11_000,

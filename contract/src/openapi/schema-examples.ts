@@ -9,7 +9,7 @@ import {
   type NodeView,
   type TorrentView,
 } from '../cluster/cluster.ts';
-import type { RedeploymentView } from '../cluster/redeployment.ts';
+import type { RedeploymentView, UpdateView } from '../cluster/redeployment.ts';
 import type { ReputationView } from '../cluster/reputation.ts';
 import type { SelfTestRun } from '../cluster/self-test.ts';
 import type { TorrentHolding } from '../cluster/torrent-holding.ts';
@@ -102,6 +102,16 @@ export const redeployment: RedeploymentView = {
   state: 'launching',
   attempts: 1,
   times: { askedMs: AT_MS, acceptedMs: AT_MS + 2 },
+};
+export const update: UpdateView = {
+  id: 1,
+  state: 'running',
+  startedAtMs: AT_MS,
+  pending: ['peer-3@1'],
+  starting: ['peer-2@2'],
+  done: ['peer-1@2'],
+  skipped: [],
+  message: 'peer-2@2 is launching.',
 };
 export const fault: FaultView = {
   id: '1',

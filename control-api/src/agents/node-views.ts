@@ -2,7 +2,8 @@
 import { formatMachineId, kindOf, memberOf, type NodeView } from '@skep/contract';
 import { addressOf } from '../decisions/addresses.ts';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
-import type { SlotRow } from '../decisions/rows.ts';
+import type { MachineRow, SlotRow } from '../decisions/rows.ts';
+import { outdatedPartsOf } from '../decisions/updates/update-row.ts';
 import type { Liveness } from './liveness.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
 
@@ -28,6 +29,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(address && { address }),
     ...(machine.name === undefined ? {} : { machine: machine.name }),
     ...(machine.placement === undefined ? {} : { placement: machine.placement }),
+    ...revisionOf(state, slot, machine),
     ...movingOf(state, slot),
     ...(slot.held ? { held: true as const } : {}),
     ...(machine.reason === undefined ? {} : { reason: machine.reason }),
@@ -65,6 +67,17 @@ function suspicionOf({ about, ring }: ClusterState, suspect: string, liveness: L
     suspectedBy: accusers.map(({ slot }) => slot),
     suspectedSinceMs: Math.min(...accusers.map(({ sinceMs }) => sinceMs)),
   };
+}
+
+function revisionOf(
+  state: ClusterState,
+  slot: SlotRow,
+  machine: MachineRow,
+): Pick<NodeView, 'revision' | 'outdated'> {
+  const { revision } = machine;
+  if (revision === undefined || slot.held) return {};
+  const outdated = outdatedPartsOf(state, machine);
+  return outdated.length === 0 ? { revision } : { revision, outdated };
 }
 
 function movingOf({ ring }: ClusterState, { slot, role, leaving }: SlotRow): Pick<NodeView, 'moving'> {

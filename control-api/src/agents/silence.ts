@@ -28,6 +28,9 @@ const MIN_MACHINES_FOR_OUTAGE = 4;
  */
 const MIN_GRACE_MS = 6_000;
 
+/** On AWS, `orphanMs` covers a failed deployment and its rollback. Healing must not wait that long. */
+const MAX_WAIT_MS = 600_000;
+
 export class Silence {
   readonly #liveness: Liveness;
   readonly #silent = new WeakMap<ClusterRecord, readonly Silent[]>();
@@ -44,7 +47,7 @@ export class Silence {
   /** Updates the list and returns whether it changed. Silence before `silenceSinceMs` does not count. */
   check(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
     const { graceMs, heal } = record.about.spec;
-    const orphanMs = orphanMsOf(record.about.spec);
+    const maxWaitMs = Math.min(orphanMsOf(record.about.spec), MAX_WAIT_MS);
     const timeoutOf = (role: Role) => Math.max(graceMs, MIN_GRACE_MS) + maxReportGapMs(record, role);
     const retryMsOf = (role: Role) => slowRetryMs(record.about.spec, reportIntervalOf(record, role));
     let silent: Silent[] = [];
@@ -69,7 +72,10 @@ export class Silence {
       if (sawOutage && now - silenceSinceMs <= timeoutMs + retryMsOf(slot.role)) continue;
       // The program may still run, and a replacement would spoil the experiment. After `orphanMs`, its agent has
       // certainly exited.
-      if (now - sinceMs <= orphanMs + this.#liveness.delayOf(record, slot) && kindOf(slot.slot).isOnlyWatched)
+      if (
+        now - sinceMs <= maxWaitMs + this.#liveness.delayOf(record, slot) &&
+        kindOf(slot.slot).isOnlyWatched
+      )
         continue;
       // A stuck strategy blocks its agent until the call times out. Only then can the agent name the cause.
       const mayBeStuck = now - sinceMs <= timeoutMs + strategyLimits.callMs;
@@ -78,7 +84,7 @@ export class Silence {
       if (!isProbed) silentUnprobed += 1;
     }
     if (unprobed >= MIN_MACHINES_FOR_OUTAGE && silentUnprobed * 2 > unprobed) {
-      silent = silent.filter(({ sinceMs }) => now - sinceMs > orphanMs);
+      silent = silent.filter(({ sinceMs }) => now - sinceMs > maxWaitMs);
     }
     const before = this.of(record);
     const same =

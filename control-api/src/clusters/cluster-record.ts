@@ -1,9 +1,10 @@
 /** An in-memory copy of one cluster's rows and their versions. Decisions read from it. */
-import { hasPrograms, type RingConfiguration, type Tags } from '@skep/contract';
+import { hasPrograms, type Revision, type RingConfiguration, type Tags } from '@skep/contract';
 import type { Change, ClusterState } from '../decisions/decision.ts';
 import { hasSlowerPeer, isAwaited } from '../decisions/programs.ts';
 import {
   type AboutRow,
+  type DeclarationRow,
   type EffectRow,
   type FaultRow,
   type LeaseRow,
@@ -18,6 +19,7 @@ import {
   type TestResultRow,
   type TestRow,
   type TorrentRow,
+  type UpdateRow,
 } from '../decisions/rows.ts';
 import type { Row } from '../ports/store.ts';
 
@@ -25,6 +27,9 @@ const tableNames: readonly TableName[] = [
   'about',
   'lease',
   'ring',
+  'baseRevision',
+  'update',
+  'declaration',
   'slots',
   'machines',
   'redeployments',
@@ -38,6 +43,9 @@ const tableNames: readonly TableName[] = [
 
 const tablesWithoutCommands: ReadonlySet<TableName> = new Set([
   'lease',
+  'baseRevision',
+  'update',
+  'declaration',
   'effects',
   'redeployments',
   'testResults',
@@ -82,6 +90,15 @@ export class ClusterRecord implements ClusterState {
   }
   get ring(): RingConfiguration {
     return this.#maps.ring.get(SINGLE)!;
+  }
+  get baseRevision(): Revision | undefined {
+    return this.#maps.baseRevision.get(SINGLE);
+  }
+  get update(): UpdateRow | undefined {
+    return this.#maps.update.get(SINGLE);
+  }
+  get declaration(): DeclarationRow | undefined {
+    return this.#maps.declaration.get(SINGLE);
   }
   get slots(): ReadonlyMap<string, SlotRow> {
     return this.#maps.slots;

@@ -24,7 +24,12 @@ afterEach(async () => {
 
 function startOrders(): Orders {
   const started = new Orders(
-    { clock: world.host.clock, store: world.store, client: world.client(ADMIN_TOKEN) },
+    {
+      clock: world.host.clock,
+      store: world.store,
+      client: world.client(ADMIN_TOKEN),
+      declare: world.api.declare,
+    },
     { onError: (message) => errors.push(message) },
   );
   started.start();
@@ -92,18 +97,19 @@ describe('an order to create a cluster', () => {
     ] as const) {
       await submit(id, { ...create, spec: { ...spec, peers } });
       expect(await outcome(id)).toMatchObject({ state: 'done', clusterUid });
+      await world.advance(1_000);
       expect(await slots()).toEqual(expected);
     }
   });
 
-  it('grows the groups of a cluster by their shares', async () => {
-    const groups = { half: { count: '50%' } };
-    for (const peers of [2, 4, 6]) {
-      await submit(`size-${peers}`, { ...create, spec: { ...spec, peers, groups } });
-      expect(await outcome(`size-${peers}`)).toMatchObject({ state: 'done' });
-    }
-    const nodes = await world.client(ADMIN_TOKEN).listNodes({ params: { cluster: 'bees' } });
-    expect(nodes.flatMap(({ group }) => group ?? []).join(' ')).toBe('others half half others half others');
+  it('keeps the nodes that an operator has added', async () => {
+    await submit('a', create);
+    await outcome('a');
+    await world.client(ADMIN_TOKEN).addNode({ params: { cluster: 'bees' }, body: { role: 'index' } });
+    await submit('b', create);
+    await outcome('b');
+    await world.advance(1_000);
+    expect(await world.node('bees', 'index-1')).toMatchObject({ state: 'launching' });
   });
 
   // The three commits claim the order, create the cluster and store the result.
@@ -215,7 +221,7 @@ describe('an order to run the tests', () => {
     const run = { id: 'f'.repeat(16), state: 'done', startedAtMs: 1, untilMs: 2, nodes: 1_000, results };
     const client = { ...world.client(ADMIN_TOKEN), runTests: async () => run, getTests: async () => run };
     orders = new Orders(
-      { clock: world.host.clock, store: world.store, client: client as never },
+      { clock: world.host.clock, store: world.store, client: client as never, declare: world.api.declare },
       { onError: () => undefined },
     );
     orders.start();

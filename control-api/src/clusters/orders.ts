@@ -1,28 +1,23 @@
 /**
  * Executes orders: requests that Lambda functions write to the store because they cannot reach the API over
- * the network. Orders go through the normal API handlers. They are safe to repeat, so another control API can
+ * the network. They are safe to repeat, so another control API can
  * finish an order if this one dies.
  *
  * The teardown function cannot wait for an order, because the control API may be down. It marks a cluster as closed
  * instead, and this class deletes such clusters.
  */
 import {
-  type Abilities,
   type ApiClient,
   ApiError,
-  ClusterSpec,
-  fileField,
-  type NewNode,
-  type NodeView,
+  type Declaration,
   Order,
-  Role,
   type SelfTestResult,
-  sizedGroups,
   tableKeys,
-  withRunnerDefaults,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import type { Clock, Timer } from '@skep/host';
 import { sleep } from '@skep/host/timing';
+import { ProblemError } from '../decisions/problem-error.ts';
 import { commitLimits, type Json, type Row, type Store } from '../ports/store.ts';
 
 export interface OrdersComponents {
@@ -30,12 +25,13 @@ export interface OrdersComponents {
   readonly store: Store;
   /** An admin client of this control API. */
   readonly client: ApiClient;
+  /** See `ControlApi.declare`. */
+  readonly declare: (declaration: Declaration) => Promise<number | undefined>;
 }
 
 export interface OrdersOptions {
   /** The answer to a ping. */
   readonly revision?: string | undefined;
-  readonly abilities?: Abilities | undefined;
   readonly onError: (message: string) => void;
 }
 
@@ -46,7 +42,7 @@ const TIMEOUT_MS = 1_800_000;
 /** Max size of the results in an order's row. Leaves room for the other fields. */
 const MAX_RESULT_CHARACTERS = commitLimits.valueBytes / 4;
 
-type Outcome = Pick<Order, 'state' | 'clusterUid' | 'revision' | 'results' | 'message'>;
+type Outcome = Pick<Order, 'state' | 'clusterUid' | 'update' | 'revision' | 'results' | 'message'>;
 
 export class Orders {
   readonly #components: OrdersComponents;
@@ -132,15 +128,25 @@ export class Orders {
     const { revision } = this.#options;
     if (ask.kind === 'ping') return { state: 'done', ...(revision && { revision }) };
     try {
-      return await (ask.kind === 'create-cluster' ? this.#create(ask.spec) : this.#test(ask));
+      if (ask.kind === 'create-cluster') return await this.#create(ask);
+      if (ask.kind !== 'start-update') return await this.#test(ask);
+      const { id } = await this.#components.client.startUpdate({
+        params: { cluster: ask.cluster },
+        body: ask.update,
+      });
+      return { state: 'done', update: id };
     } catch (error) {
-      if (!(error instanceof ApiError) || error.problem?.code === 'store-unavailable') throw error;
+      const isRefusal =
+        error instanceof ProblemError ||
+        (error instanceof ApiError && error.problem?.code !== 'store-unavailable');
+      if (!isRefusal) throw error;
       return { state: 'failed', message: error.message };
     }
   }
 
-  async #create(spec: ClusterSpec): Promise<Outcome> {
-    const { client } = this.#components;
+  async #create(declaration: Declaration): Promise<Outcome> {
+    const { client, declare } = this.#components;
+    const { spec } = declaration;
     try {
       const { uid } = await client.createCluster({ body: spec });
       return { state: 'done', clusterUid: uid };
@@ -149,37 +155,11 @@ export class Orders {
       const all = await client.listClusters({ query: { nodes: 'none' } });
       const known = all.find(({ name }) => name === spec.name);
       if (known?.state !== 'active') return { state: 'working' };
-      const changed = changedFields(known.spec, withRunnerDefaults(spec, this.#options.abilities));
-      if (changed.length > 0) {
-        const message =
-          `Cluster ${spec.name} already exists with another value of ${changed.join(', ')}. ` +
-          'Only its number of nodes can change. Delete it first, or choose another name.';
-        return { state: 'failed', message };
-      }
-      await this.#resize(spec);
-      return { state: 'done', clusterUid: known.uid };
+      return defined({ state: 'done' as const, clusterUid: known.uid, update: await declare(declaration) });
     }
   }
 
-  /** Adds and removes nodes until their numbers match the spec. */
-  async #resize(spec: ClusterSpec): Promise<void> {
-    const { client, clock } = this.#components;
-    const params = { cluster: spec.name };
-    for (;;) {
-      const step = sizeStep(await client.listNodes({ params }), spec);
-      if (step === undefined) return;
-      try {
-        if ('add' in step) await client.addNode({ params, body: step.add });
-        else await client.removeNode({ params: { ...params, slot: step.remove } });
-      } catch (error) {
-        // The ring changes one bootstrap node at a time, so wait for the current change and retry.
-        if (!(error instanceof ApiError) || error.problem?.code !== 'ring-changing') throw error;
-        await sleep(clock, POLL_MS, this.#stopping.signal);
-      }
-    }
-  }
-
-  async #test(ask: Extract<Order['ask'], { cluster: string }>): Promise<Outcome> {
+  async #test(ask: Extract<Order['ask'], { kind: 'run-tests' | 'run-script' }>): Promise<Outcome> {
     const { client, clock } = this.#components;
     const { cluster } = ask;
     const begun = await (ask.kind === 'run-script'
@@ -191,38 +171,6 @@ export class Orders {
       await sleep(clock, TESTS_POLL_MS, this.#stopping.signal);
     }
   }
-}
-
-/** The fields in which two specs differ, apart from their node counts. They have the names that files use. */
-function changedFields(known: ClusterSpec, wanted: ClusterSpec): string[] {
-  const { bootstrap, index, peers, joined } = known;
-  // Parsing puts the keys of both into the same order.
-  const before = ClusterSpec.parse(known);
-  const after = ClusterSpec.parse({ joined, ...wanted, bootstrap, index, peers });
-  return ClusterSpec.keyof()
-    .options.filter((key) => JSON.stringify(before[key]) !== JSON.stringify(after[key]))
-    .map((key) => fileField(key).name);
-}
-
-/** The next node to add or remove to match the spec. The newest slots are removed first. */
-function sizeStep(
-  nodes: readonly NodeView[],
-  spec: ClusterSpec,
-): { readonly add: NewNode } | { readonly remove: string } | undefined {
-  const wanted: Record<Role, number> = { bootstrap: spec.bootstrap, index: spec.index, peer: spec.peers };
-  for (const role of Role.options) {
-    const slots = nodes.filter((node) => node.role === role && node.moving !== 'leaving');
-    if (slots.length < wanted[role])
-      return { add: { role, group: role === 'peer' ? shortGroup(slots, spec) : undefined } };
-    if (slots.length > wanted[role]) return { remove: slots.at(-1)!.slot };
-  }
-  return undefined;
-}
-
-/** A group that has fewer peers than the spec gives it. Attackers cannot join later. */
-function shortGroup(peers: readonly NodeView[], spec: ClusterSpec): string | undefined {
-  const sizeOf = (name: string) => peers.filter(({ group }) => group === name).length;
-  return sizedGroups(spec).find(({ name, count, attack }) => !attack && sizeOf(name) < count)?.name;
 }
 
 /** Truncates the results to fit in a row. Drops passed results before failures. */

@@ -8,6 +8,7 @@ import {
   type JournalEvent,
   type ProblemCode,
   prefixOf,
+  type Revision,
   type RingConfiguration,
   Role,
   type Tags,
@@ -15,6 +16,7 @@ import {
 import { commitLimits } from '../ports/store.ts';
 import {
   type AboutRow,
+  type DeclarationRow,
   type EffectRow,
   effectKey,
   type FaultRow,
@@ -32,6 +34,7 @@ import {
   type TestRow,
   type TorrentRow,
   testResultKey,
+  type UpdateRow,
 } from './rows.ts';
 
 /** A read-only view of a cluster's rows. `put` shows the key of each map. */
@@ -43,6 +46,10 @@ export interface ClusterState {
   readonly about: AboutRow;
   readonly lease: LeaseRow;
   readonly ring: RingConfiguration;
+  /** The launcher's part of the revision that new machines get. Missing if the launcher has none. */
+  readonly baseRevision?: Revision | undefined;
+  readonly update?: UpdateRow | undefined;
+  readonly declaration?: DeclarationRow | undefined;
   readonly slots: ReadonlyMap<string, SlotRow>;
   readonly machines: ReadonlyMap<string, MachineRow>;
   readonly redeployments: ReadonlyMap<string, RedeploymentRow>;
@@ -107,6 +114,9 @@ export const put = {
   about: (value: AboutRow): Change => ({ table: 'about', id: SINGLE, value }),
   lease: (value: LeaseRow): Change => ({ table: 'lease', id: SINGLE, value }),
   ring: (value: RingConfiguration): Change => ({ table: 'ring', id: SINGLE, value }),
+  baseRevision: (value: Revision): Change => ({ table: 'baseRevision', id: SINGLE, value }),
+  update: (value: UpdateRow): Change => ({ table: 'update', id: SINGLE, value }),
+  declaration: (value: DeclarationRow): Change => ({ table: 'declaration', id: SINGLE, value }),
   slot: (value: SlotRow): Change => ({ table: 'slots', id: value.slot, value }),
   machine: (value: MachineRow): Change => ({
     table: 'machines',

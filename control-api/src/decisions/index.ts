@@ -13,3 +13,4 @@ export * from './join.ts';
 export * from './machine-life.ts';
 export * from './report.ts';
 export * from './rows.ts';
+export { runningCluster, updateView } from './updates/update-row.ts';

@@ -18,7 +18,7 @@ const nothing: Decided<undefined> = { answer: undefined };
 export function decideLaunched(
   state: ClusterState,
   effect: EffectRow,
-  { name, host, placement }: Omit<LaunchedMachine, 'machine'>,
+  { name, host, placement, revision }: Omit<LaunchedMachine, 'machine'>,
   now: number,
 ): Decided<undefined> {
   const key = effectKey(effect);
@@ -33,6 +33,7 @@ export function decideLaunched(
     name,
     ...(host !== undefined && { host }),
     ...(placement && { placement }),
+    ...(revision && { revision }),
     sinceMs: now,
   };
   changes.push(put.machine(launched), ...completeRing(state, launched));
@@ -96,7 +97,8 @@ export function decideExit(
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine === undefined || machine.attempt !== attempt || machine.state === 'dead') return nothing;
   if (!isWanted(state, machine)) return nothing;
-  if (machine.tokenSha256 === undefined) return decideNextAttempt(state, machine, evidence, backOffMs, now);
+  if (machine.tokenSha256 === undefined)
+    return decideNextAttempt(state, withFailedStart(machine, evidence), evidence, backOffMs, now);
   return {
     answer: undefined,
     changes: [put.machine({ ...machine, state: 'dead', reason: evidence })],
@@ -115,9 +117,15 @@ export function decideGivenUp(
 ): Decided<undefined> {
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine?.attempt !== attempt || machine.tokenSha256 !== undefined) return nothing;
+  const abandoned = machine.name === undefined ? machine : withFailedStart(machine, reason);
   return isWanted(state, machine)
-    ? decideNextAttempt(state, machine, reason, backOffMs, now, lacksRoom)
+    ? decideNextAttempt(state, abandoned, reason, backOffMs, now, lacksRoom)
     : nothing;
+}
+
+function withFailedStart(machine: MachineRow, reason: string): MachineRow {
+  const count = (machine.failedStarts?.count ?? 0) + 1;
+  return { ...machine, failedStarts: { count, attempt: machine.attempt, reason } };
 }
 
 /** Whether the slot still needs a machine of this generation. */
@@ -138,7 +146,7 @@ export function decideNextAttempt(
   const { slot, generation, attempt } = machine;
   const redeployment = state.redeployments.get(machineKey(slot, generation));
   const placement = placementFor(state.about.spec, state.slots.get(slot)!, attempt + 1);
-  const { name: _name, host: _host, placement: failed, ...kept } = machine;
+  const { name: _name, host: _host, revision: _revision, placement: failed, ...kept } = machine;
   return {
     answer: undefined,
     changes: [

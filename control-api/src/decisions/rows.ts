@@ -4,16 +4,20 @@ import type {
   Edge,
   FaultView,
   MachinePlacement,
+  NewUpdate,
   NodeState,
   ProgramChange,
   RedeploymentView,
+  Revision,
   RingConfiguration,
   Role,
   Script,
   Seed,
   SelfTestResult,
+  Sizes,
   Tags,
   TorrentSettings,
+  UpdateView,
   WorkloadState,
 } from '@skep/contract';
 import type { SlotPlace } from '../ports/launcher.ts';
@@ -107,12 +111,62 @@ export interface MachineRow {
   readonly emptyDisk?: true;
   /** Placement of the current attempt. */
   readonly placement?: MachinePlacement;
+  /** What the current attempt was launched with. Missing until its launch has returned. */
+  readonly revision?: Revision;
+  /** Counts the attempts that got a machine but never joined, and describes the latest. */
+  readonly failedStarts?: { readonly count: number; readonly attempt: number; readonly reason: string };
   /** Times of the first and the latest rejected request to replace this machine. */
   readonly asked?: { readonly sinceMs: number; readonly lastMs: number };
 }
 
 export interface RedeploymentRow extends Omit<RedeploymentView, 'askedBy'> {
   readonly askedBy: Actor;
+}
+
+/** A new machine that a rolling update watches until it is healthy. */
+export interface StartingMachine {
+  /** For example `peer-1@2`. */
+  readonly name: string;
+  /** The start of its time limit. */
+  readonly sinceMs: number;
+  /** The downloaded bytes at that time. */
+  readonly haveBytes?: number;
+  /** The number of the machine's failed starts before the update began to watch it. */
+  readonly failedStarts: number;
+  /** The number of the first start of its program that the update has seen. */
+  readonly firstProgramStart?: number;
+  readonly readySinceMs?: number;
+  /** The number of its program's starts at that time. */
+  readonly programStarts?: number;
+}
+
+/** The cluster's latest rolling update. */
+export interface UpdateRow extends Omit<UpdateView, 'starting'> {
+  /** Missing if a deployment has started the update. */
+  readonly request?: NewUpdate;
+  /** The update replaces every outdated machine of these pools. Empty if it has a fixed list of machines. */
+  readonly pools: readonly string[];
+  readonly starting: readonly StartingMachine[];
+  /** Slots whose new machine has died after it had become healthy. */
+  readonly diedOnce: readonly string[];
+  /** The nodes that a deployment must still add, and the slots that it must still remove. */
+  readonly add: Sizes;
+  readonly remove: readonly string[];
+  /** When the update last made progress, or stopped. */
+  readonly changedAtMs: number;
+  /** Set if the update has stopped by itself. `machine` is the one that did not become healthy. */
+  readonly failure?: { readonly machine?: string };
+}
+
+/** What deployments have made of the cluster. Missing until one changes it. */
+export interface DeclarationRow {
+  /** Identifies the latest deployment. */
+  readonly declaredAtMs: number;
+  /** The id of its update, if it needed one. */
+  readonly update?: number;
+  readonly sizes: Sizes;
+  /** The slots that deployments have added. Only these and the initial ones leave when a size shrinks. */
+  readonly addedSlots: readonly string[];
 }
 
 export interface TorrentRow {
@@ -189,6 +243,9 @@ export interface Tables {
   about: AboutRow;
   lease: LeaseRow;
   ring: RingConfiguration;
+  baseRevision: Revision;
+  update: UpdateRow;
+  declaration: DeclarationRow;
   slots: SlotRow;
   machines: MachineRow;
   redeployments: RedeploymentRow;

@@ -3,8 +3,8 @@
  * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
  * slot's effects run in order; different slots run concurrently.
  */
-import { kindOf } from '@skep/contract';
-import { messageOf } from '@skep/contract/unknown-values';
+import { kindOf, launchedRevision } from '@skep/contract';
+import { defined, messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { rowsTopic, type Wakeups } from '../basics/wakeups.ts';
@@ -28,6 +28,7 @@ import { type Attempt, type EffectRow, effectKey, machineKey } from '../decision
 import {
   FaultDelayed,
   LaunchError,
+  type LaunchedMachine,
   type Launcher,
   type LaunchRequest,
   type MachineExit,
@@ -70,6 +71,8 @@ export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #working = new Map<string, Promise<void>>();
   readonly #queue: (() => void)[] = [];
+  /** The tokens of the machines that an earlier process has launched. */
+  #adopted: ReadonlySet<string> = new Set();
   #inProgress = 0;
   #stopped = false;
   #ticks = 0;
@@ -110,6 +113,7 @@ export class Reconciler {
     const { clusters, launcher } = this.#components;
     const living = await launcher.list();
     const tokens = new Set(living.map(({ machine }) => machine.token));
+    this.#adopted = tokens;
     for (const { machine } of living) {
       const record = clusters.all().find(({ uid }) => uid === machine.clusterUid);
       if (record !== undefined && isWanted(record, machine)) continue;
@@ -184,12 +188,12 @@ export class Reconciler {
     const { emptyDisk, placement } = record.machines.get(machineKey(effect.slot, effect.generation)) ?? {};
     try {
       const launched = await this.#limited(() =>
-        launcher.launch({
+        this.#launchWithRevision({
           machine,
           config: this.#options.configFor(record, machine),
           ephemeral: record.about.spec.ephemeral,
           ...(emptyDisk ? { emptyDisk } : {}),
-          ...(placement && { placement, choices: record.about.spec.placement }),
+          ...defined({ placement, choices: record.about.spec.placement }),
         }),
       );
       if (this.#stopped || record.ended) return;
@@ -218,6 +222,16 @@ export class Reconciler {
       );
       throw error;
     }
+  }
+
+  async #launchWithRevision(request: LaunchRequest): Promise<LaunchedMachine> {
+    const { launcher } = this.#components;
+    if (launcher.baseRevision === undefined || launcher.recordsRevisions) return launcher.launch(request);
+    // An earlier process may have had another image, so its machine must not count as up to date.
+    const base = this.#adopted.has(request.machine.token)
+      ? { image: 'unknown' }
+      : await launcher.baseRevision();
+    return { ...(await launcher.launch(request)), revision: launchedRevision(base, request) };
   }
 
   async #stop(record: ClusterRecord, effect: EffectRow): Promise<void> {

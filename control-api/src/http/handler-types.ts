@@ -12,6 +12,7 @@ import type { Faults } from '../clusters/faults.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import type { Healing } from '../healing/healing.ts';
 import type { RingChanges } from '../healing/ring-changes.ts';
+import type { Updates } from '../healing/updates.ts';
 import type { ImageBuilder } from '../ports/image-builder.ts';
 import type { Journal } from '../ports/journal.ts';
 import type { Launcher } from '../ports/launcher.ts';
@@ -60,6 +61,7 @@ export interface HandlerComponents extends FileComponents, WatchComponents {
   readonly clusters: Clusters;
   readonly healing: Healing;
   readonly ringChanges: RingChanges;
+  readonly updates: Updates;
   readonly faults: Faults;
   readonly selfTests: SelfTests;
   readonly reports: AgentReports;

@@ -3,6 +3,7 @@ import {
   type ClusterView,
   type FaultView,
   isLargeCluster,
+  isUpdating,
   type LeaseView,
   type RedeploymentView,
   type SelfTestRun,
@@ -16,6 +17,7 @@ import type { ClusterState } from '../decisions/decision.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
 import type { FaultRow, LeaseRow, RedeploymentRow, TestRow, TorrentRow } from '../decisions/rows.ts';
 import { resultsOf } from '../decisions/self-tests.ts';
+import { updateView } from '../decisions/updates/update-row.ts';
 
 export function leaseView(lease: LeaseRow, now: number): LeaseView {
   return {
@@ -45,6 +47,7 @@ export function clusterView(
     createdAtMs,
     lease: leaseView(state.lease, now),
     ...(reportDelayMs > 0 && { reportDelayMs }),
+    ...(state.update && isUpdating(state.update) && { update: updateView(state.update) }),
     nodes,
   };
 }

@@ -8,7 +8,15 @@
  * - `allocate` returns no host for it, or the launcher has no `allocate`. Each machine of the slot then gets its
  *   own address, which `launch` returns as `host`.
  */
-import type { Abilities, Address, AgentConfig, ClusterSpec, MachinePlacement, Role } from '@skep/contract';
+import type {
+  Abilities,
+  Address,
+  AgentConfig,
+  ClusterSpec,
+  MachinePlacement,
+  Revision,
+  Role,
+} from '@skep/contract';
 import type { Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 
@@ -71,6 +79,8 @@ export interface LaunchedMachine {
   readonly host?: string;
   /** Where the machine runs, if the runner chose from `choices`. */
   readonly placement?: MachinePlacement;
+  /** Set by a launcher that records it. Otherwise it follows from `baseRevision` and the request. */
+  readonly revision?: Revision;
 }
 
 /** Confirmation that a machine is gone. */
@@ -123,6 +133,10 @@ export interface Launcher {
   hasImage?(image: string): Promise<boolean>;
   /** The image of each container in a cluster. */
   images?(clusterUid: string): Promise<readonly { name: string; digest: string }[]>;
+  /** The revision that a new machine gets now, without the parts that its cluster's spec decides. */
+  baseRevision?(): Promise<Revision>;
+  /** Whether `launch` returns the revision of each machine. */
+  readonly recordsRevisions?: boolean;
   /** Max number of concurrent launches and stops. @default 32 */
   readonly maxConcurrency?: number;
   /**

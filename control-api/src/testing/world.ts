@@ -159,6 +159,8 @@ export class FakeAgent {
       tags?: Report['tags'];
       details?: Report['details'];
       scripts?: SelfTestReport[];
+      /** Replace the fields of the report. */
+      fields?: Partial<Report>;
     } = {},
   ) {
     const { cluster, attempt } = this.launched.config;
@@ -189,6 +191,7 @@ export class FakeAgent {
                 dead: options.dead ?? [],
               },
             }),
+        ...options.fields,
       },
     });
     this.revision = answer.revision;

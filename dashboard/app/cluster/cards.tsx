@@ -1,7 +1,9 @@
 /** The right column: where the healing time went, the active faults, and the events in words. */
 
+import { describeParts } from '@skep/contract/cluster/revision-words';
 import { type Healing, type Step, stepNames } from '@skep/contract/events/story';
 import { countWhile } from '@skep/contract/study/readings';
+import { countOf, shortList } from '@skep/contract/words';
 import { useMemo, useState } from 'preact/hooks';
 import { formatClock, formatDuration } from '../model/format.ts';
 import { fateOf } from '../model/headline.ts';
@@ -95,6 +97,25 @@ function Steps({
         );
       })}
     </ol>
+  );
+}
+
+/** Only the live view knows the revisions, so a replay shows nothing here. */
+export function OutdatedCard({ player }: { player: Player }) {
+  const current = player.moment.value.nodes.flatMap(({ slot }) => player.recording.nodes.get(slot) ?? []);
+  const outdated = current.filter((node) => node.outdated);
+  if (outdated.length === 0 || !player.isFollowing.value) return null;
+  return (
+    <section class="card" aria-label="Outdated machines">
+      <h2>{countOf(outdated.length, 'outdated machine')}</h2>
+      <p>
+        {shortList(outdated.map(({ slot }) => slot))} (changed:{' '}
+        {describeParts(outdated.flatMap((node) => node.outdated ?? []))}).
+      </p>
+      <p>
+        To update, run <code>skep nodes redeploy --outdated</code>.
+      </p>
+    </section>
   );
 }
 

@@ -1,6 +1,7 @@
 /** The card of the selected node: its pieces, rates, transfers and actions. */
 
 import { kindOf } from '@skep/contract/cluster/kinds';
+import { describeParts, shortRevision } from '@skep/contract/cluster/revision-words';
 import { PieceBar } from '../files/piece-bar.tsx';
 import { formatRate, formatReading, formatShare } from '../model/format.ts';
 import { type NodeMoment, RATE_WINDOW_MS, states } from '../model/moment.ts';
@@ -26,6 +27,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
   const facts = {
     State: node.leads && state === 'serving' ? `leads, term ${term}` : states[state].word,
     Machine: `no. ${generation}`,
+    Revision: current?.revision && shortRevision(current.revision),
     Has: share !== undefined && formatShare(share),
     In: rateOf('downloadedBytes'),
     Out: rateOf('uploadedBytes'),
@@ -78,6 +80,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
           .
         </p>
       )}
+      {current?.outdated && <p>Outdated (changed: {describeParts(current.outdated)}).</p>}
       {current?.suspectedBy && <p>Suspected by {current.suspectedBy.join(', ')}.</p>}
       <Problem text={current?.reason ?? holding?.message} />
       {live && (

@@ -162,6 +162,12 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
 function replacementWordsOf(event: StoryEvent, context: Context): Words | undefined {
   const { kind, slot, generation, data, atMs } = event;
   switch (kind) {
+    case 'update-started':
+      return ['new', `Rolling update ${data.update} will replace ${countOf(data.machines, 'machine')}.`];
+    case 'update-ended':
+      if (data.state === 'failed')
+        return ['dead', `Rolling update ${data.update} has stopped. ${data.message}`];
+      return ['ok', `Rolling update ${data.update} is ${data.state}.`];
     case 'redeployment-accepted':
       return ['new', `${requesterOf(data.by)} asked for a new ${slot}.`];
     case 'redeployment-refused':

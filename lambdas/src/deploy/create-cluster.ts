@@ -1,13 +1,24 @@
-/** Asks the control API to create a cluster, then polls the table until every node is serving. */
-import { type ClusterSpec, Generation, NodeState, SlotName, type StandUpAnswer } from '@skep/contract';
+/** Asks the control API to create or change a cluster, then polls the table until that is done. */
+import {
+  type Declaration,
+  formatMachineId,
+  Generation,
+  isUpdating,
+  NodeState,
+  type Order,
+  SlotName,
+  type StandUpAnswer,
+} from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import type { Store } from '@skep/control-api';
 import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
+import { readRunningCluster, readUpdate } from './cluster-rows.ts';
 
 /** The fields that we read from the control API's rows (control-api/src/decisions/rows.ts). */
-const Slot = z.object({ slot: SlotName, generation: Generation });
+const Slot = z.object({ slot: SlotName, generation: Generation, held: z.literal(true).optional() });
 const Machine = z.object({
   slot: SlotName,
   generation: Generation,
@@ -20,35 +31,54 @@ type Slots = z.infer<typeof StandUpAnswer>['slots'];
 const POLL_MS = 2_000;
 
 /**
- * Reuses an existing cluster with the same spec. Resolves within `waitMs`, even if the cluster is incomplete.
+ * Updates an existing cluster of that name. Resolves within `waitMs`, even if the cluster is incomplete.
  * Throws `OrderError` if the control API rejects the order, for example because the name is taken. Throws at
  * once if EC2 refuses a launch, for example because of a quota.
  */
 export async function createCluster(
   components: OrderComponents & { readonly agreements: LaunchAgreements },
-  spec: ClusterSpec,
+  declaration: Declaration,
   waitMs: number,
 ): Promise<z.infer<typeof StandUpAnswer>> {
   const { clock, store, agreements } = components;
+  const { spec } = declaration;
   const deadlineMs = clock.now() + waitMs;
   if (await agreements.isClosed())
     throw new Error('The deployment is being destroyed, so it starts no cluster.');
-  let uid: string | undefined;
+  let order: Order;
   try {
-    uid = (await placeOrder(components, { kind: 'create-cluster', spec }, waitMs)).clusterUid;
+    order = await placeOrder(components, { kind: 'create-cluster', ...declaration }, waitMs);
   } catch (error) {
     if (!(error instanceof OrderError) || error.code !== 'not-in-time') throw error;
     return { cluster: spec.name, complete: false, slots: [], message: error.message };
   }
+  const uid = order.clusterUid;
   if (uid === undefined) throw new Error(`the control API created ${spec.name} but returned no uid`);
   for (;;) {
-    const slots = await slotStatuses(store, uid);
+    const update = order.update === undefined ? undefined : await readUpdate(store, uid);
+    if (update?.id !== order.update)
+      throw new Error(`Another update of ${spec.name} has taken over. Try again when it has ended.`);
+    const slots = await awaitedSlots(store, uid);
     if (await agreements.isClosed(uid)) throw new Error(`Cluster ${spec.name} was deleted while it started.`);
-    await checkRefusals(agreements, uid, slots);
-    const complete = slots.length > 0 && slots.every(({ state }) => state === 'serving');
-    if (complete || clock.now() + POLL_MS > deadlineMs) return { cluster: spec.name, uid, complete, slots };
+    // An update may be the cure for an earlier refusal, so only the machines that it has started count.
+    const started = slots.filter((slot) => update?.starting.includes(formatMachineId(slot)) ?? true);
+    if (!declaration.isRollback) await checkRefusals(agreements, uid, started);
+    const isUpdated = update === undefined || update.state === 'complete';
+    const hasStopped = !isUpdated && !isUpdating(update);
+    const complete = isUpdated && slots.length > 0 && slots.every(({ state }) => state === 'serving');
+    if (complete || hasStopped || clock.now() + POLL_MS > deadlineMs)
+      return { cluster: spec.name, uid, complete, slots, update };
     await sleep(clock, POLL_MS);
   }
+}
+
+/** Leaves out the slots that are empty because of an operator's action. Nothing would ever fill them. */
+async function awaitedSlots(store: Store, uid: string): Promise<Slots> {
+  const slots = await slotStatuses(store, uid);
+  if (!slots.some(({ held }) => held)) return slots;
+  const { nodes } = await readRunningCluster(store, uid);
+  const declared = new Set(nodes.filter(({ isDeclared }) => isDeclared).map(({ slot }) => slot));
+  return slots.filter(({ slot, held, state }) => !held || (state === 'failed' && declared.has(slot)));
 }
 
 async function checkRefusals(agreements: LaunchAgreements, uid: string, slots: Slots): Promise<void> {
@@ -71,8 +101,8 @@ export async function slotStatuses(store: Store, uid: string): Promise<Slots> {
     }),
   );
   return slotRows.map(({ value }) => {
-    const { slot, generation } = Slot.parse(value);
+    const { slot, generation, held } = Slot.parse(value);
     const { state = 'launching', reason } = machines.get(`${slot}@${generation}`) ?? {};
-    return { slot, generation, state, ...(reason === undefined ? {} : { reason }) };
+    return { slot, generation, state, ...defined({ held, reason }) };
   });
 }

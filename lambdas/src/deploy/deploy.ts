@@ -3,16 +3,22 @@ import {
   ClustersAnswer,
   ConsoleAnswer,
   type DeployRequest,
+  DescribeAnswer,
+  isUpdating,
   LaunchAnswer,
   ListAnswer,
   type MachineToken,
   PingAnswer,
+  type Revision,
   StandUpAnswer,
+  UpdateView,
 } from '@skep/contract';
+import { sleep } from '@skep/host/timing';
 import type * as z from 'zod';
 import type { Instances } from '../ec2/instances.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
+import { readRunningCluster, readUpdate } from './cluster-rows.ts';
 import { createCluster } from './create-cluster.ts';
 import type { Launches } from './launch.ts';
 
@@ -20,12 +26,20 @@ export interface DeployComponents extends OrderComponents {
   readonly agreements: LaunchAgreements;
   readonly launches: Launches;
   readonly instances: Instances;
+  readonly baseRevision: Revision;
   readonly readLog: (machine: MachineToken) => Promise<string>;
 }
+
+const POLL_MS = 2_000;
+/** Time for the control API to take an order, even if the caller does not wait for the update. */
+const ORDER_WAIT_MS = 30_000;
 
 /** Response schema for each action. */
 export const deployResponses = {
   'stand-up': StandUpAnswer,
+  'start-update': UpdateView,
+  'follow-update': UpdateView,
+  describe: DescribeAnswer,
   ping: PingAnswer,
   clusters: ClustersAnswer,
   launch: LaunchAnswer,
@@ -39,8 +53,22 @@ export async function deploy(
 ): Promise<z.infer<(typeof deployResponses)[DeployRequest['action']]>> {
   const { launches, instances } = components;
   switch (request.action) {
-    case 'stand-up':
-      return createCluster(components, request.spec, request.waitMs);
+    case 'stand-up': {
+      const { action, waitMs, ...declaration } = request;
+      return createCluster(components, declaration, waitMs);
+    }
+    case 'start-update': {
+      const { action, cluster, waitMs, ...update } = request;
+      await placeOrder(components, { kind: 'start-update', cluster, update }, ORDER_WAIT_MS);
+      return followUpdate(components, request);
+    }
+    case 'follow-update':
+      return followUpdate(components, request);
+    case 'describe': {
+      const { baseRevision, store } = components;
+      const uid = request.cluster && (await uidOf(components, request.cluster));
+      return uid ? { baseRevision, cluster: await readRunningCluster(store, uid) } : { baseRevision };
+    }
     case 'ping':
       return ping(components, request.waitMs);
     case 'clusters':
@@ -66,6 +94,28 @@ export async function deploy(
       const text = instance === undefined ? '' : await instances.consoleOutput(instance.instanceId);
       return { text: tail(text, request.tailBytes) };
     }
+  }
+}
+
+async function uidOf({ agreements }: DeployComponents, cluster: string): Promise<string | undefined> {
+  return (await agreements.openClusters()).find(({ name }) => name === cluster)?.uid;
+}
+
+async function followUpdate(
+  components: DeployComponents,
+  { cluster, waitMs }: { cluster: string; waitMs: number },
+): Promise<UpdateView> {
+  const { clock, store } = components;
+  const deadlineMs = clock.now() + waitMs;
+  for (;;) {
+    const uid = await uidOf(components, cluster);
+    if (uid === undefined)
+      throw new Error(`There is no cluster ${cluster}. List the clusters with the action clusters.`);
+    const update = await readUpdate(store, uid);
+    if (update === undefined)
+      throw new Error(`${cluster} has had no update. Start one with the action start-update.`);
+    if (!isUpdating(update) || clock.now() + POLL_MS > deadlineMs) return update;
+    await sleep(clock, POLL_MS);
   }
 }
 

@@ -25,18 +25,19 @@ const components = once((): DeployComponents => {
   const logsClient = new CloudWatchLogsClient();
   const readLog: DeployComponents['readLog'] = (machine) => readMachineLog(logsClient, logs.group, machine);
   const renderUserData = (options: NodeUserDataOptions) => renderNodeUserData({ ...options, logs });
+  const baseRevision = environment.SKEP_BASE_REVISION;
   const launches = new Launches(
     { clock, random, compute, agreements, runs, instances, renderUserData },
     {
       subnets: environment.SKEP_SUBNETS,
       launchTemplates: environment.SKEP_LAUNCH_TEMPLATES,
       fleet: environment.SKEP_FLEET,
-      image: environment.SKEP_IMAGE,
+      baseRevision,
       ...(environment.SKEP_EXPIRES_AT === undefined ? {} : { expiresAt: environment.SKEP_EXPIRES_AT }),
       ...(environment.SKEP_STACK === undefined ? {} : { stack: environment.SKEP_STACK }),
     },
   );
-  return { clock, random, store, agreements, launches, instances, readLog };
+  return { clock, random, store, agreements, launches, instances, readLog, baseRevision };
 });
 
 export async function handler(event: unknown, context: LambdaContext) {

@@ -12,7 +12,7 @@ const options: LaunchOptions = {
   subnets: testSubnets,
   launchTemplates: { bootstrap: { id: 'lt-bootstrap', version: '3' }, '*': { id: 'lt-all', version: '1' } },
   fleet: testFleet,
-  image: 'registry/skep@sha256:old',
+  baseRevision: { image: 'registry/skep@sha256:old' },
 };
 const order = machineOrder();
 const key = tableKeys.launch(order.machine);
@@ -90,7 +90,7 @@ describe('Launches', () => {
   it('creates one instance and does not call RunInstances for a repeated request', async () => {
     const { launch, calls, row, listed } = world(() => created('i-1'));
     expect((await launch()).outcomes).toEqual([
-      { token: order.machine.token, outcome: 'launched', instanceId: 'i-1' },
+      { token: order.machine.token, outcome: 'launched', instanceId: 'i-1', revision: options.baseRevision },
     ]);
     expect(await row()).toMatchObject({ state: 'launched', instanceId: 'i-1' });
     expect((await launch()).first).toMatchObject({ outcome: 'launched', instanceId: 'i-1' });
@@ -203,7 +203,7 @@ describe('Launches', () => {
     expect(messageOf(later.first)).toMatch(/already requested with other parameters/);
     expect(calls).toHaveLength(before);
     await launch([order], {
-      image: 'registry/skep@sha256:new',
+      baseRevision: { image: 'registry/skep@sha256:new' },
       launchTemplates: { '*': { id: 'lt-all', version: '2' } },
       expiresAt: '2099-01-01T00:00:00Z',
     });
@@ -356,7 +356,7 @@ it.each([
   const frozen = {
     launchTemplateId: 'lt-all',
     launchTemplateVersion: '1',
-    image: 'registry/skep@sha256:old',
+    revision: { image: 'registry/skep@sha256:old' },
     pools: [{ subnetId: 'subnet-1' }],
     userDataSha256: '0'.repeat(64),
   };

@@ -7,9 +7,11 @@ import {
   type FleetSettings,
   formatMachineId,
   type LaunchOutcome,
+  launchedRevision,
   type MachineOrder,
   type MachineToken,
   type NodeSubnet,
+  type Revision,
   type Role,
   tableKeys,
 } from '@skep/contract';
@@ -52,8 +54,8 @@ export interface LaunchOptions {
   readonly launchTemplates: Readonly<
     Partial<Record<Role | '*', { readonly id: string; readonly version: string }>>
   >;
-  /** `repository@sha256:…` */
-  readonly image: string;
+  /** Skep's image as `repository@sha256:…`, and the instance type and the declared AMI of the templates. */
+  readonly baseRevision: Revision;
   /** Time after which launches are rejected, in ISO 8601. */
   readonly expiresAt?: string;
   readonly stack?: string;
@@ -134,7 +136,10 @@ export class Launches {
     const located = await this.#locate(
       inFleets.map(({ machine }) => machine).filter(({ token }) => launched.has(token)),
     );
-    return outcomes.map((outcome) => located.get(outcome.token) ?? outcome);
+    return outcomes.map((outcome) => {
+      const found = located.get(outcome.token) ?? outcome;
+      return found.outcome === 'launched' ? { ...outcome, ...found } : found;
+    });
   }
 
   /** Waits until EC2 lists the instances with their addresses. Returns the outcomes by token. */
@@ -170,7 +175,7 @@ export class Launches {
 
   async #launch(order: MachineOrder): Promise<Outcome> {
     const { clock, compute, renderUserData } = this.#components;
-    const { expiresAt, image } = this.#options;
+    const { expiresAt, baseRevision } = this.#options;
     const place = placeOf(order, this.#options);
     if ('outcome' in place) return place;
     if (expiresAt !== undefined && clock.wallTime() >= Date.parse(expiresAt)) {
@@ -183,13 +188,13 @@ export class Launches {
     const hashOf = (text: string) => toHex(compute.hash('sha256', new TextEncoder().encode(text)));
     const avoidsFleet = this.#isFleetDenied && order.config.listen.host === undefined;
     const chosen = avoidsFleet ? withoutFleet(place, order.machine.attempt) : place;
-    const wanted = this.#frozen(order, chosen, hashOf(render(image)));
+    const wanted = this.#frozen(order, chosen, hashOf(render(baseRevision.image)));
 
     const deadlineMs = clock.now() + LAUNCH_TIMEOUT_MS;
     const permission = await this.#permission(order.machine, wanted, clock.wallTime() + LAUNCH_TIMEOUT_MS);
     if ('outcome' in permission) return permission;
     const { frozen } = permission;
-    const userData = render(frozen.image);
+    const userData = render(frozen.revision.image);
     if (hashOf(userData) !== frozen.userDataSha256) {
       return { outcome: 'not-launched', message: mismatch(order.machine, frozen) };
     }
@@ -209,7 +214,7 @@ export class Launches {
   }
 
   #frozen(order: MachineOrder, place: Place, userDataSha256: string): FrozenParameters {
-    const { launchTemplates, image, expiresAt, stack } = this.#options;
+    const { launchTemplates, baseRevision, expiresAt, stack } = this.#options;
     const { role } = order.config;
     const template = launchTemplates[role] ?? launchTemplates['*'];
     if (template === undefined) {
@@ -218,7 +223,7 @@ export class Launches {
     return {
       launchTemplateId: template.id,
       launchTemplateVersion: template.version,
-      image,
+      revision: launchedRevision(baseRevision, order),
       ...place,
       userDataSha256,
       ...(expiresAt === undefined ? {} : { expiresAt }),
@@ -269,11 +274,11 @@ export class Launches {
     }
     const found = await this.#components.instances.find([machine]);
     const instance = found.find((each) => each.instanceId === instanceId);
-    if (instance !== undefined) return outcomeOf(instance);
+    if (instance !== undefined) return outcomeOf(instance, row.revision);
     // An unlisted instance is either very new or terminated so long ago that EC2 has dropped it.
     return this.#components.clock.wallTime() > row.untilMs + MAX_LISTING_DELAY_MS
       ? { outcome: 'exited', instanceId: row.instanceId, evidence: 'EC2 no longer lists the instance' }
-      : { outcome: 'launched', instanceId: row.instanceId };
+      : { outcome: 'launched', instanceId: row.instanceId, revision: row.revision };
   }
 
   /** Retries the launch call until the result is final or the deadline passes. */
@@ -296,10 +301,11 @@ export class Launches {
   /** Records the result in the launch row and returns the outcome. */
   async #settle(machine: MachineToken, permission: Permission, result: RunResult): Promise<Outcome> {
     const { last } = result;
-    if (last.kind === 'instance') return this.#recordInstance(machine, last.instance);
+    const { revision } = permission.frozen;
+    if (last.kind === 'instance') return this.#recordInstance(machine, last.instance, revision);
     if (last.kind === 'terminated' || last.kind === 'mismatch') {
       const [instance] = await this.#components.instances.find([machine]);
-      if (instance !== undefined) return this.#recordInstance(machine, instance);
+      if (instance !== undefined) return this.#recordInstance(machine, instance, revision);
       return last.kind === 'terminated'
         ? { outcome: 'exited', evidence: last.message }
         : { outcome: 'not-launched', message: mismatch(machine, permission.frozen, last.message) };
@@ -337,7 +343,7 @@ export class Launches {
   }
 
   /** Records the instance id for teardown. */
-  async #recordInstance(machine: MachineToken, instance: Instance): Promise<Outcome> {
+  async #recordInstance(machine: MachineToken, instance: Instance, revision: Revision): Promise<Outcome> {
     const { agreements, clock } = this.#components;
     const { instanceId } = instance;
     for (;;) {
@@ -346,24 +352,23 @@ export class Launches {
       const isWanted = row?.state === 'launching' || row?.state === 'launched' || row?.state === 'not-made';
       const untilMs = row !== undefined && 'untilMs' in row ? row.untilMs : clock.wallTime();
       const next: LaunchRow = isWanted
-        ? { state: 'launched', untilMs, instanceId }
+        ? { state: 'launched', untilMs, instanceId, revision }
         : { state: 'ending', untilMs, instanceId };
       const isWritten = row !== undefined && 'instanceId' in row && row.instanceId === instanceId;
       if (isWritten || (await agreements.change(tableKeys.launch(machine), current?.version ?? 0, next))) {
         return isWanted
-          ? outcomeOf(instance)
+          ? outcomeOf(instance, revision)
           : { outcome: 'exited', instanceId, evidence: 'torn down during its launch' };
       }
     }
   }
 }
 
-function outcomeOf({
-  instanceId,
-  state,
-  reason,
-}: Pick<Instance, 'instanceId' | 'state' | 'reason'>): Outcome {
-  if (isAlive({ state })) return { outcome: 'launched', instanceId };
+function outcomeOf(
+  { instanceId, state, reason }: Pick<Instance, 'instanceId' | 'state' | 'reason'>,
+  revision?: Revision,
+): Outcome {
+  if (isAlive({ state })) return { outcome: 'launched', instanceId, revision };
   return { outcome: 'exited', instanceId, evidence: `${state}${reason === undefined ? '' : `: ${reason}`}` };
 }
 
@@ -375,10 +380,10 @@ function calledOff(machine: MachineToken, why: string): Outcome {
 }
 
 function mismatch(machine: MachineToken, frozen: FrozenParameters, ec2Message?: string): string {
-  const { launchTemplateId, launchTemplateVersion, image, pools, userDataSha256 } = frozen;
+  const { launchTemplateId, launchTemplateVersion, revision, pools, userDataSha256 } = frozen;
   return [
     `${formatMachineId(machine)}, attempt ${machine.attempt}, was already requested with other parameters`,
-    `original parameters: template ${launchTemplateId} version ${launchTemplateVersion}, image ${image}, subnet ${pools[0]!.subnetId}, user data ${userDataSha256}`,
+    `original parameters: template ${launchTemplateId} version ${launchTemplateVersion}, image ${revision.image}, subnet ${pools[0]!.subnetId}, user data ${userDataSha256}`,
     'tear the machine down to allow a new attempt',
     ...(ec2Message === undefined ? [] : [ec2Message]),
   ].join('; ');

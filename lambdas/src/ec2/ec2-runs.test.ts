@@ -12,7 +12,7 @@ const parameters: RunParameters = {
   frozen: {
     launchTemplateId: 'lt-0abc',
     launchTemplateVersion: '7',
-    image: 'registry/skep@sha256:0',
+    revision: { image: 'registry/skep@sha256:0' },
     pools: [{ subnetId: 'subnet-a', instanceType: 'm7g.medium' }],
     userDataSha256: '00',
     expiresAt: '2027-01-01T00:00:00Z',

@@ -12,7 +12,7 @@
  *
  * Deploy writes `refused` instead of `not-made` if a person must act. Like `called-off`, that state is final.
  */
-import { type MachineToken, tableKeys } from '@skep/contract';
+import { type MachineToken, Revision, tableKeys } from '@skep/contract';
 import type { Json, Store, Write } from '@skep/control-api';
 import * as z from 'zod';
 
@@ -20,7 +20,7 @@ import * as z from 'zod';
 export const FrozenParameters = z.object({
   launchTemplateId: z.string(),
   launchTemplateVersion: z.string(),
-  image: z.string(),
+  revision: Revision,
   /** The places for the instance, best first. A machine with a given address has exactly one. */
   pools: z.array(z.object({ subnetId: z.string(), instanceType: z.string().optional() })).min(1),
   /** Whether a machine without a given address is a Spot instance. For the others, the launch template decides that. */
@@ -40,7 +40,7 @@ const instanceId = z.string();
 
 export const LaunchRow = z.discriminatedUnion('state', [
   z.object({ state: z.literal('launching'), untilMs, frozen: FrozenParameters }),
-  z.object({ state: z.literal('launched'), untilMs, instanceId }),
+  z.object({ state: z.literal('launched'), untilMs, instanceId, revision: Revision }),
   /** EC2 rejected every call and none is in flight, so a retry may use new parameters. */
   z.object({ state: z.literal('not-made') }),
   /** EC2 Fleet would repeat its refusal for this token forever, so only a new attempt can succeed. */

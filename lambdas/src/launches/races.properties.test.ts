@@ -69,7 +69,7 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
       subnets: testSubnets,
       launchTemplates: { '*': { id: 'lt-1', version: '1' } },
       fleet: { ...testFleet, market: 'spot' },
-      image: 'registry/skep@sha256:0',
+      baseRevision: { image: 'registry/skep@sha256:0' },
     },
   );
   const components = {

@@ -8,7 +8,7 @@ import {
 } from '@aws-sdk/client-cloudwatch-logs';
 import { ElasticLoadBalancingV2Client } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { IAMClient } from '@aws-sdk/client-iam';
-import { LambdaClient } from '@aws-sdk/client-lambda';
+import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { AwsFunctions } from '@skep/control-api/launchers/aws-functions';
 import { createNodeHost } from '@skep/host/node';
@@ -22,7 +22,8 @@ const RESERVED_MS = 45_000;
 
 export async function handler(event: unknown, context: LambdaContext): Promise<void> {
   const { clock, random, http } = createNodeHost();
-  const functions = new AwsFunctions({ lambda: new LambdaClient() });
+  const lambda = new LambdaClient();
+  const functions = new AwsFunctions({ lambda });
   const names = new PrivateNames({ route53: new Route53Client() });
   const logs = new CloudWatchLogsClient();
   const parts = stackParts({
@@ -39,9 +40,15 @@ export async function handler(event: unknown, context: LambdaContext): Promise<v
       new PutLogEventsCommand({ ...stream, logEvents: [{ timestamp: clock.wallTime(), message }] }),
     );
   }
+  async function invokeAgain(next: LifecycleEvent): Promise<void> {
+    const FunctionName = process.env.AWS_LAMBDA_FUNCTION_NAME;
+    await lambda.send(
+      new InvokeCommand({ FunctionName, InvocationType: 'Event', Payload: JSON.stringify(next) }),
+    );
+  }
   const withinMs = Math.max(0, context.getRemainingTimeInMillis() - RESERVED_MS);
   await serveLifecycle(
-    { clock, random, http, functions, names, parts, writeLog },
+    { clock, random, http, functions, names, parts, writeLog, invokeAgain },
     readRequest(LifecycleEvent, event),
     withinMs,
   );

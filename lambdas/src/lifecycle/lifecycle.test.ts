@@ -1,6 +1,8 @@
+import { ClusterSpec, runnerAbilities, sizesOf, withRunnerDefaults } from '@skep/contract';
 import { FunctionError } from '@skep/control-api/launchers/aws-functions';
 import { createVirtualHost } from '@skep/control-api/testing';
 import type { Http, HttpInit } from '@skep/host';
+import { sleep } from '@skep/host/timing';
 import { describe, expect, it } from 'vitest';
 import { type LifecycleEvent, serveLifecycle } from './lifecycle.ts';
 import { type StackClients, type StackParts, stackParts } from './stack-parts.ts';
@@ -9,6 +11,8 @@ const properties = {
   ServiceToken: 'arn:aws:lambda:eu-north-1:123456789012:function:lifecycle',
   Kind: 'cluster',
   Spec: JSON.stringify({ name: 'bees', bootstrap: 1, peers: 1 }),
+  RollingUpdate: 'true',
+  BaseRevision: { image: 'v1' },
   Deploy: 'deploy-function',
   Teardown: 'teardown-function',
 };
@@ -32,6 +36,7 @@ async function serve(
   {
     withinMs = 600_000,
     refusals = 0,
+    callsTakeTime = false,
     listed = [] as (string | undefined)[],
     parts = { isRollingBack: async () => false } as Partial<StackParts>,
     writeLog = (_stream: string, _line: string): Promise<void> => Promise.reject(new Error('no log group')),
@@ -49,6 +54,7 @@ async function serve(
         return { clusters: found ? [...others, { name: 'bees', uid: found }] : others } as never;
       }
       calls.push(call);
+      if (callsTakeTime) await sleep(host.clock, Number(call.request.waitMs ?? 0));
       return answer(call, calls.length) as never;
     },
   };
@@ -65,8 +71,7 @@ async function serve(
       removed.push(`${hostedZone} ${name}`);
     },
   };
-  const served = serveLifecycle(
-    { clock: host.clock, random: host.random, http, functions, names, parts: parts as StackParts, writeLog },
+  const events: LifecycleEvent[] = [
     {
       RequestType: 'Create',
       ResponseURL: 'https://cloudformation-custom-resource-response.s3.amazonaws.com/place?signature=1',
@@ -76,8 +81,15 @@ async function serve(
       ResourceProperties: properties,
       ...event,
     },
-    withinMs,
-  ).finally(() => {
+  ];
+  const invokeAgain = async (next: LifecycleEvent) => {
+    events.push(next);
+  };
+  const components = { ...host, http, functions, names, parts: parts as StackParts, writeLog, invokeAgain };
+  const serveAll = async () => {
+    for (const each of events) await serveLifecycle(components, each, withinMs);
+  };
+  const served = serveAll().finally(() => {
     isDone = true;
   });
   const fromMs = host.clock.now();
@@ -88,6 +100,7 @@ async function serve(
     calls,
     responses,
     removed,
+    invocations: events.length,
     tookMs: host.clock.now() - fromMs,
     sent: last.init,
     answer: JSON.parse(String(last.init.body)) as Record<string, unknown>,
@@ -108,7 +121,7 @@ describe('the cluster resource', () => {
     expect(sent).toMatchObject({ method: 'PUT', headers: { 'content-type': '' } });
     expect(answer).toEqual({
       Status: 'SUCCESS',
-      Data: { Id: uid },
+      Data: { Id: uid, OutdatedNodes: 'none' },
       StackId: 'arn:aws:cloudformation:eu-north-1:123456789012:stack/bees/1',
       RequestId: 'request-1',
       LogicalResourceId: 'ClusterRunning',
@@ -259,6 +272,102 @@ describe('the cluster resource', () => {
       Reason: expect.stringContaining('invalid resource properties'),
     });
   });
+});
+
+describe('a rolling update', () => {
+  const event = { RequestType: 'Update', PhysicalResourceId: uid } as const;
+  const running = { id: 1, state: 'running', pending: ['peer-1@1'], starting: ['bootstrap-1@2'], done: [] };
+  const updating = (update: object) => ({ ...serving, complete: false, update: { ...running, ...update } });
+  const slowly = () => ({ withinMs: 855_000, callsTakeTime: true, listed: Array(9).fill(uid) });
+
+  it('is awaited by several invocations, which send one response', async () => {
+    const { answer, calls, invocations, responses } = await serve(
+      event,
+      (_, count) => (count < 35 ? updating({}) : serving),
+      slowly(),
+    );
+    expect([answer.Status, invocations, responses.length]).toEqual(['SUCCESS', 3, 1]);
+    expect(new Set(calls.flatMap(({ request }) => request.declaredAtMs ?? [])).size).toBe(1);
+  });
+
+  it.each([
+    [false, { Status: 'FAILED', Reason: expect.stringContaining('rollingUpdate=false') }],
+    [true, { Status: 'SUCCESS', Data: { OutdatedNodes: 'unknown' } }],
+  ])('gets a response within CloudFormation’s hour (in a rollback: %s)', async (isRollback, expected) => {
+    const parts = { isRollingBack: async () => isRollback };
+    const { answer, tookMs } = await serve(event, () => updating({}), { ...slowly(), parts });
+    expect(answer).toMatchObject(expected);
+    expect(Math.floor(tookMs / 60_000)).toBe(57);
+  });
+
+  it('fails with the end of the log of the new machine', async () => {
+    const log = `${'earlier\n'.repeat(300)}Error: boom\n${'    at main (agent.js:1)\n'.repeat(50)}`;
+    const { answer } = await serve(
+      event,
+      () => updating({ state: 'failed', message: 'It has ended.', log }),
+      slowly(),
+    );
+    expect(answer.Reason).toMatch(
+      /^Rolling update 1 has stopped. It has ended. Its log ends with: .* Error: boom$/,
+    );
+  });
+
+  it('leaves the nodes half of their time for the rollback, if the control API dies', async () => {
+    const silent = { ...serving, complete: false, message: 'no control API' };
+    const { answer, tookMs } = await serve(
+      event,
+      (_, count) => (count === 1 ? updating({}) : silent),
+      slowly(),
+    );
+    expect(answer.Status).toBe('FAILED');
+    expect(tookMs).toBeLessThan(runnerAbilities.aws!.orphanMs! / 2);
+  });
+
+  it.each([
+    [3, {}, { image: 'v2' }, 'true', 'SUCCESS'],
+    [3, {}, { ami: 'ami-2' }, 'true', 'groups.store.replaceable'],
+    [3, { image: 'store:2' }, {}, 'true', 'groups.store.replaceable'],
+    [3, { image: 'store:2' }, {}, 'false', 'SUCCESS'],
+    [3, { image: 'store:2', replaceable: true }, {}, 'true', 'SUCCESS'],
+    [3, { scrape: ':80/metrics', metrics: { up: 'up' } }, {}, 'true', 'another value of groups.store.scrape'],
+    [30, { replaceable: true }, {}, 'true', 'SUCCESS'],
+    [30, { replaceable: true }, { image: 'v2' }, 'true', 'about 90 minutes'],
+    [30, { replaceable: true, maxUnavailable: 5 }, { image: 'v2' }, 'true', 'SUCCESS'],
+  ])(
+    'is checked first, for %i programs with %j and %j',
+    async (count, fields, revision, RollingUpdate, expected) => {
+      const specWith = (more = {}) => ({
+        name: 'bees',
+        bootstrap: 0,
+        peers: count,
+        groups: { store: { count, image: 'store:1', ...more } },
+      });
+      const check = (Declared: object) => ({
+        Kind: 'update-check',
+        Cluster: 'bees',
+        Fixed: {},
+        Declared: { ...properties, ...Declared },
+      });
+      const spec = withRunnerDefaults(ClusterSpec.parse(specWith()), runnerAbilities.aws);
+      const baseRevision = { image: 'digest of v1' };
+      const nodes = Array.from({ length: count }, (_, at) => ({
+        slot: `store-${at + 1}`,
+        isDeclared: true,
+        revision: { ...baseRevision, groupImage: 'store:1' },
+      }));
+      const after = {
+        Spec: JSON.stringify(specWith(fields)),
+        RollingUpdate,
+        BaseRevision: { image: 'v1', ...revision },
+      };
+      const { answer } = await serve(
+        { ...event, OldResourceProperties: check({}), ResourceProperties: check(after) },
+        () => ({ baseRevision, cluster: { spec, sizes: sizesOf(spec), nodes } }),
+        { parts: { isRollingBack: async () => false, findOutput: async () => 'deploy-function' } },
+      );
+      expect(answer.Reason ?? answer.Status).toContain(expected);
+    },
+  );
 });
 
 describe('the control API’s resource', () => {

@@ -4,15 +4,25 @@
  */
 import {
   BuildAnswer,
-  ClusterSpec,
   ClustersAnswer,
+  type Declaration,
+  DescribeAnswer,
+  declaredSpec,
+  deployOutputDescription,
+  describeProgress,
+  describeStop,
   GroupBuildAnswer,
+  isUpdating,
   LifecycleProperties,
+  MANUAL_UPDATE_ADVICE,
+  MAX_UPDATE_WAIT_MS,
+  outdatedNodes,
   PingAnswer,
   StandUpAnswer,
   TeardownAnswer,
-  withProgramDefaults,
+  type UpdateView,
 } from '@skep/contract';
+import { shortList } from '@skep/contract/words';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
 import type { Clock, Http, Random } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
@@ -21,7 +31,7 @@ import * as z from 'zod';
 import { awsRetry } from '../retry.ts';
 import type { PrivateNames } from './private-names.ts';
 import type { StackParts } from './stack-parts.ts';
-import { checkUpdate } from './update-check.ts';
+import { checkPlan, checkUpdate } from './update-check.ts';
 
 /** https://docs.aws.amazon.com/AWSCloudFormation/latest/UserGuide/crpg-ref-requests.html */
 export const LifecycleEvent = z.object({
@@ -33,6 +43,8 @@ export const LifecycleEvent = z.object({
   PhysicalResourceId: z.string().optional(),
   ResourceProperties: z.unknown(),
   OldResourceProperties: z.unknown().optional(),
+  /** When the first invocation for this request began. Only an invocation that continues another has it. */
+  StartedAtMs: z.number().optional(),
 });
 export type LifecycleEvent = z.infer<typeof LifecycleEvent>;
 
@@ -43,12 +55,17 @@ export interface LifecycleComponents {
   readonly functions: Pick<AwsFunctions, 'call'>;
   readonly names: Pick<PrivateNames, 'remove'>;
   readonly parts: StackParts;
+  /** Starts another invocation of this function, and does not wait for it. */
+  invokeAgain(event: LifecycleEvent): Promise<void>;
   /** Writes one line to a new stream of the deployment's log group. */
   writeLog(stream: string, line: string): Promise<void>;
 }
 
 /** Resource attributes, available through `Fn::GetAtt`. `Id` also becomes the resource's id. */
 type Attributes = Readonly<Record<string, string>>;
+
+/** Says that another invocation goes on with the request, and will respond to it. */
+class Continued extends Error {}
 
 /** Max wait per function call. The network may drop connections that are idle for longer. */
 const CALL_WAIT_MS = 60_000;
@@ -84,13 +101,17 @@ export async function serveLifecycle(
   try {
     answer = {
       Status: 'SUCCESS',
-      Data: await withTimeout(clock, withinMs, handleEvent(components, event, deadlineMs)),
+      Data: await withTimeout(
+        clock,
+        withinMs,
+        handleEvent(components, { StartedAtMs: clock.wallTime(), ...event }, deadlineMs),
+      ),
     };
   } catch (error) {
-    const { message } = error as Error;
+    if (error instanceof Continued) return;
     answer = {
       Status: 'FAILED',
-      Reason: await logFailure(components, event, message.slice(0, MAX_REASON_LENGTH)),
+      Reason: await logFailure(components, event, (error as Error).message),
     };
   }
   const { StackId, RequestId, LogicalResourceId } = event;
@@ -112,14 +133,24 @@ export async function serveLifecycle(
 function logFailure(
   { clock, writeLog }: LifecycleComponents,
   { RequestId }: LifecycleEvent,
-  reason: string,
+  message: string,
 ): Promise<string> {
+  const reason = shortReason(message);
   const stream = `failures/${RequestId}`;
   // A slow or missing log must not keep CloudFormation from getting its response.
-  return withTimeout(clock, 0, writeLog(stream, reason)).then(
+  return withTimeout(clock, 0, writeLog(stream, message)).then(
     () => `${reason} CloudWatch Log Stream: ${stream}`,
     () => reason,
   );
+}
+
+/** Fits a message into one line. Its further lines are a log, of which the end matters most, and a stack trace least. */
+function shortReason(message: string): string {
+  const [first = '', ...log] = message.split('\n');
+  const lines = log.map((line) => line.trim()).filter((line) => line !== '' && !line.startsWith('at '));
+  const room = MAX_REASON_LENGTH - first.length - 1;
+  if (lines.length === 0 || room <= 0) return first.slice(0, MAX_REASON_LENGTH);
+  return `${first} ${lines.join(' / ').slice(-room)}`;
 }
 
 async function handleEvent(
@@ -140,8 +171,9 @@ async function handleEvent(
     // A rollback sends the old properties, which may have expired or may be unable to start. The deployment has
     // already failed, and a failed rollback would also block all further deployments. Only an image has an
     // attribute that other resources need.
-    if (read.data.Kind !== 'image' && (await isRollback(components, event))) return {};
-    throw error;
+    const { Kind } = read.data;
+    if (error instanceof Continued || Kind === 'image' || !(await isRollback(components, event))) throw error;
+    return Kind === 'cluster' ? { OutdatedNodes: 'unknown' } : {};
   }
 }
 
@@ -185,7 +217,7 @@ async function applyResource(
     throw new Error(`the time to live ended at ${data.ExpiresAt}: deploy again with a later one`);
   switch (data.Kind) {
     case 'update-check':
-      if (RequestType === 'Update') checkUpdate(event.OldResourceProperties as typeof data, data);
+      if (RequestType === 'Update') await checkChanges(components, event, data);
       return {};
     case 'image':
       return build(components, data, deadlineMs);
@@ -211,6 +243,25 @@ async function applyResource(
     case 'name':
       return {};
   }
+}
+
+async function checkChanges(
+  { parts, functions }: LifecycleComponents,
+  { StackId, OldResourceProperties }: LifecycleEvent,
+  after: LifecycleProperties & { Kind: 'update-check' },
+): Promise<void> {
+  const before = OldResourceProperties as typeof after;
+  checkUpdate(before, after);
+  if (before.Declared === undefined || after.Declared === undefined || before.Cluster !== after.Cluster)
+    return;
+  const describe = async () => {
+    // The function waits for this resource, so a property with its name would be a dependency cycle.
+    const name = await parts.findOutput(StackId, deployOutputDescription(after.Fixed.deploymentName!));
+    return functions.call(name, { action: 'describe', cluster: after.Cluster }, DescribeAnswer);
+  };
+  // This update may be the repair of that function. The control API checks the plan again in any case.
+  const running = await describe().catch(() => undefined);
+  if (running !== undefined) checkPlan(running, before.Declared, after.Declared);
 }
 
 async function build(
@@ -245,31 +296,41 @@ async function awaitControlApi(
 }
 
 /**
- * Creates the declared cluster, or resizes it. The control API rejects other changes to the spec. The stack never
+ * Creates the declared cluster, or updates it. The control API rejects changes that it cannot apply. The stack never
  * takes over a cluster that someone else has created, because a rollback or a later update would delete it.
  */
 async function applyCluster(
   components: LifecycleComponents,
   event: LifecycleEvent,
-  { Spec, Deploy, Teardown }: LifecycleProperties & { Kind: 'cluster' },
+  { Spec, RollingUpdate, Deploy, Teardown }: LifecycleProperties & { Kind: 'cluster' },
   deadlineMs: number,
 ): Promise<Attributes> {
-  const spec = ClusterSpec.parse(withProgramDefaults(JSON.parse(Spec)));
+  const spec = declaredSpec(Spec);
+  const declaration = {
+    spec,
+    rollingUpdate: RollingUpdate === 'true',
+    isRollback: await isRollback(components, event),
+    declaredAtMs: event.StartedAtMs,
+  };
   const findUid = async () => {
     const { clusters } = await call(components, deadlineMs, Deploy, { action: 'clusters' }, ClustersAnswer);
     return clusters.find(({ name }) => name === spec.name)?.uid;
   };
   const existing = await findUid();
   if (existing !== undefined) {
-    if (existing === event.PhysicalResourceId) return standUp(components, Deploy, spec, deadlineMs);
+    if (existing === event.PhysicalResourceId) {
+      const Id = await standUp(components, event, Deploy, declaration, deadlineMs);
+      return { Id, OutdatedNodes: await listOutdated(components, Deploy, spec.name, deadlineMs) };
+    }
     throw new Error(
       `Cluster ${spec.name} exists, but this stack did not create it. Delete it first, or declare another name.`,
     );
   }
   // The cluster was already gone before the update, so a rollback must not bring it back.
-  if (await isRollback(components, event)) return {};
+  if (declaration.isRollback) return { OutdatedNodes: 'none' };
   try {
-    return await standUp(components, Deploy, spec, deadlineMs - CLEAN_UP_MS);
+    const Id = await standUp(components, event, Deploy, declaration, deadlineMs - CLEAN_UP_MS);
+    return { Id, OutdatedNodes: 'none' };
   } catch (error) {
     // CloudFormation never learns this uid, so its rollback cannot delete the cluster. One call terminates the
     // instances, and the control API does the rest.
@@ -286,19 +347,55 @@ async function applyCluster(
   }
 }
 
+/**
+ * Resolves with the cluster's uid when it is as declared. Only a rolling update gets more than one invocation. So a control API
+ * that has died fails the deployment long before the nodes give up on it.
+ */
 async function standUp(
   components: LifecycleComponents,
+  event: LifecycleEvent,
   deployFunction: string,
-  spec: ClusterSpec,
+  declaration: Declaration,
   deadlineMs: number,
-): Promise<Attributes> {
+): Promise<string> {
+  const { clock } = components;
+  const limitMs = clock.now() + event.StartedAtMs! + MAX_UPDATE_WAIT_MS - clock.wallTime();
+  const untilMs = Math.min(deadlineMs, limitMs);
+  let running: UpdateView | undefined;
   for (;;) {
-    const request = { action: 'stand-up', spec, waitMs: nextWaitMs(components.clock, deadlineMs) };
+    const request = { action: 'stand-up', ...declaration, waitMs: nextWaitMs(clock, untilMs) };
     const answer = await call(components, deadlineMs, deployFunction, request, StandUpAnswer);
-    if (answer.complete && answer.uid !== undefined) return { Id: answer.uid };
-    if (components.clock.now() >= deadlineMs)
-      throw new Error(`the cluster is not serving yet: ${missingOf(answer)}`);
+    const { complete, uid, update } = answer;
+    if (complete && uid !== undefined) return uid;
+    if (update?.state === 'failed' || update?.state === 'cancelled') throw new Error(describeStop(update));
+    if (isUpdating(update)) running = update;
+    if (clock.now() < untilMs) continue;
+    if (running === undefined) throw new Error(`the cluster is not serving yet: ${missingOf(answer)}`);
+    if (clock.now() >= limitMs)
+      throw new Error(
+        `The update takes too long for CloudFormation. ${describeProgress(running)} ${MANUAL_UPDATE_ADVICE}`,
+      );
+    await components.invokeAgain(event);
+    throw new Continued();
   }
+}
+
+async function listOutdated(
+  components: LifecycleComponents,
+  deployFunction: string,
+  name: string,
+  deadlineMs: number,
+): Promise<string> {
+  const request = { action: 'describe', cluster: name };
+  const { cluster, baseRevision } = await call(
+    components,
+    deadlineMs,
+    deployFunction,
+    request,
+    DescribeAnswer,
+  );
+  const outdated = cluster === undefined ? [] : outdatedNodes(cluster, baseRevision);
+  return shortList(outdated.map(({ slot }) => slot)) || 'none';
 }
 
 async function tearDown(

@@ -25,13 +25,25 @@ export interface StackClients {
 const LOG_RETENTION_DAYS = 14;
 
 export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs }: StackClients) {
-  async function isRollingBack(stackId: string): Promise<boolean> {
+  async function describeStack(stackId: string) {
     const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stackId }));
-    return Stacks[0]?.StackStatus?.includes('ROLLBACK') ?? false;
+    return Stacks[0];
+  }
+
+  async function isRollingBack(stackId: string): Promise<boolean> {
+    return (await describeStack(stackId))?.StackStatus?.includes('ROLLBACK') ?? false;
   }
 
   return {
     isRollingBack,
+
+    /** The value from the last deployment. Rejects if no output has this description. */
+    async findOutput(stackId: string, description: string): Promise<string> {
+      const { Outputs = [] } = (await describeStack(stackId)) ?? {};
+      const value = Outputs.find(({ Description }) => Description === description)?.OutputValue;
+      if (value === undefined) throw new Error(`the stack has no output "${description}"`);
+      return value;
+    },
 
     /** Reuses the group that a failed deployment has left. */
     async createLogGroup(logGroupName: string, deployment: string): Promise<void> {

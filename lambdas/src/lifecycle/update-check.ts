@@ -1,5 +1,11 @@
 /** Compares an update with the deployed settings. The CDK cannot do that, because it does not know the old values. */
-import type { LifecycleProperties } from '@skep/contract';
+import {
+  type DeclaredCluster,
+  type DescribeAnswer,
+  type LifecycleProperties,
+  planStackUpdate,
+} from '@skep/contract';
+import type * as z from 'zod';
 
 type Settings = LifecycleProperties & { Kind: 'update-check' };
 
@@ -27,4 +33,18 @@ export function checkUpdate(before: Settings, after: Settings): void {
     `This update leaves out ${forgotten.join(', ')}, which the last deployment has set. Repeat the options of that ` +
       `deployment. To use the defaults instead, add --context unset=${missing.join(',')}.`,
   );
+}
+
+/** Throws if the running cluster cannot become the declared one, or not in time. */
+export function checkPlan(
+  { cluster, baseRevision }: z.infer<typeof DescribeAnswer>,
+  before: DeclaredCluster,
+  after: DeclaredCluster,
+): void {
+  if (cluster === undefined) return;
+  // The properties have only the hash of the image's sources, but the nodes have its digest.
+  const keepsImage = before.BaseRevision.image === after.BaseRevision.image;
+  const { image } = keepsImage ? baseRevision : after.BaseRevision;
+  const plan = planStackUpdate(cluster, after, { ...after.BaseRevision, image });
+  if ('refusal' in plan) throw new Error(plan.refusal);
 }

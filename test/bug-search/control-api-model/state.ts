@@ -2,6 +2,7 @@
  * A model state consists of the control API's rows and the actual state of the machines. The model has no
  * clock: a lease is either valid or expired, and a redeployment is either recent or old.
  */
+
 import type { RingConfiguration } from '@skep/contract';
 import type { SlotAddresses } from '@skep/control-api';
 import {
@@ -11,6 +12,7 @@ import {
   isHeld,
   type MachineRow,
   type RedeploymentRow,
+  SINGLE,
   type TableName,
 } from '@skep/control-api/decisions';
 
@@ -56,13 +58,13 @@ export function isLiving(vm: Vm | undefined): boolean {
 export function committed(state: ModelState, changes: readonly Change[]): ModelState {
   const tables: Partial<Record<TableName, unknown>> = {};
   for (const { table, id, value } of changes) {
-    if (table === 'about' || table === 'lease' || table === 'ring') {
+    if (id === SINGLE) {
       tables[table] = value;
       continue;
     }
     let rows = tables[table] as Map<string, unknown> | undefined;
     if (rows === undefined) {
-      rows = new Map<string, unknown>(state[table]);
+      rows = new Map(state[table] as ReadonlyMap<string, unknown>);
       tables[table] = rows;
     }
     if (value === undefined) rows.delete(id);

@@ -18,7 +18,8 @@ import { deploymentDefaults, deploymentSize } from '../../runners/aws/cost/deplo
 import { deployCommandOf, withLocalBuild } from '../../runners/aws/deploy-options.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
-import { pushToEcr } from '../../runners/aws/pushed-images.ts';
+import { describePlan, firstPlan, type Plan, planUpdate } from '../../runners/aws/plan.ts';
+import { pushedDigest, pushToEcr } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
 import { deployStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../runners/aws/stack-outputs.ts';
@@ -38,7 +39,7 @@ const HOUR_MS = 3_600_000;
 
 export function deployCommand(perform: Perform): Command {
   return withStackOptions(new Command('deploy'))
-    .description('Deploy a cluster to AWS, after you confirm the estimated cost')
+    .description('Deploy or update a cluster on AWS, after you confirm the plan and the estimated cost')
     .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
     .addOption(
       new Option('--ttl <time>', 'time to live, such as 30m, 8h or 2d; then all instances are terminated')
@@ -95,8 +96,22 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     options,
   });
   const declared = hasCluster ? (givenName ?? stack.toLowerCase()) : undefined;
-  const current = (await account.stack(stack))?.cluster;
+  const existing = await account.stack(stack);
+  const current = existing?.cluster;
   const replace = current === declared ? undefined : current;
+  const own = defined({ spec: specPath, controlInstanceType, instanceTypes: instanceType, replace });
+  const contexts = imageContexts(context, deployment, { ...own, ...appContext }, localBuild);
+  const declaredSpec = hasCluster ? spec : undefined;
+  const target = { deployment, account: identity.account };
+  const plan =
+    existing?.bucket === undefined
+      ? firstPlan(declaredSpec)
+      : await planUpdate(
+          context,
+          { ...target, context: { ...(await contexts.forPlan()), stack } },
+          declaredSpec,
+        );
+  for (const line of describePlan(plan)) output.note(line);
   if (replace !== undefined) {
     const wanted = declared === undefined ? 'no cluster' : `the cluster ${declared}`;
     output.note(
@@ -110,17 +125,9 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   });
   await waitForVerification(account, host.clock, (text) => output.note(text));
   const startedMs = host.clock.now();
-  const withImage = localBuild ? await withOwnImage(context, deployment, appContext) : appContext;
+  const withImage = await contexts.forDeployment();
   const expiresAt = new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
-  const outputs = await deployStack(context, {
-    deployment,
-    account: identity.account,
-    expiresAt,
-    context: {
-      ...defined({ spec: specPath, controlInstanceType, instanceTypes: instanceType, replace }),
-      ...withImage,
-    },
-  }).catch((error) => {
+  const outputs = await deployStack(context, { ...target, expiresAt, context: withImage }).catch((error) => {
     if (!messageOf(error).includes(CODEBUILD_REFUSES)) throw error;
     const advice = `${localBuildAdvice()} Run: ${deployCommandOf(withLocalBuild(options))}`;
     throw new CliError(
@@ -130,19 +137,39 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     );
   });
   const tookMs = Math.round(host.clock.now() - startedMs);
-  report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost });
+  report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost, plan });
 }
 
-/** Builds Skep's image as infra/lib/buildspec.yml does, and pushes it. Returns the context for a stack with that image. */
-async function withOwnImage(
+/** Stands for an image that is not pushed yet. No node has this digest. */
+const NEW_DIGEST = `sha256:${'0'.repeat(64)}`;
+
+/**
+ * The CDK's context for the plan and for the deployment. With `localBuild`, both name an image that this computer builds as
+ * infra/lib/buildspec.yml does. Only the deployment pushes it, because the user may still decline the plan.
+ */
+function imageContexts(
   context: Context,
   deployment: TargetDeployment,
-  { baseImage, ...rest }: AppContext,
+  given: AppContext,
+  localBuild = false,
 ) {
+  if (!localBuild) return { forPlan: async () => given, forDeployment: async () => given };
+  const { baseImage, ...rest } = given;
   const architecture = rest.architecture === 'x86_64' ? 'amd64' : 'arm64';
   const args = { CLIENTS: '1', VERSION: version, ...(baseImage && { BASE_IMAGE: baseImage }) };
-  const image = await buildOwnImage(context, architecture, args);
-  return { ...rest, image: await pushToEcr(context, deployment, image) };
+  let built: string | undefined;
+  return {
+    async forPlan() {
+      built = await buildOwnImage(context, architecture, args);
+      const { Image = '' } = await deployment.account.outputs(deployment.stack);
+      const digest = (await pushedDigest(deployment, built)) ?? NEW_DIGEST;
+      return { ...rest, image: `${Image.split('@')[0]}@${digest}` };
+    },
+    async forDeployment() {
+      built ??= await buildOwnImage(context, architecture, args);
+      return { ...rest, image: await pushToEcr(context, deployment, built) };
+    },
+  };
 }
 
 interface Report {
@@ -151,6 +178,7 @@ interface Report {
   readonly account: string;
   readonly expiresAt: string;
   readonly tookMs: number;
+  readonly plan: Plan;
   readonly outputs: StackOutputs;
   /** Undefined if a price is missing from the price table. */
   readonly cost: Cost | undefined;
@@ -160,8 +188,12 @@ function report({ output }: Context, deployed: Report): void {
   const { stack, region, expiresAt, tookMs } = deployed;
   output.result(deployed);
   output.line(`Deployed ${stack} to ${region} in ${formatDuration(tookMs)}. It expires at ${expiresAt}.`);
-  const { Url, LoadBalancerDnsName } = deployed.outputs;
+  const { Url, LoadBalancerDnsName, OutdatedNodes = 'none' } = deployed.outputs;
   if (Url !== undefined) output.line(`  ${Url} must point to ${LoadBalancerDnsName}`);
+  if (OutdatedNodes !== 'none') {
+    output.line(`  Outdated:      ${OutdatedNodes}`);
+    output.line('  To update:     connect, and run `skep nodes redeploy --outdated`');
+  }
   output.line(`  To use it:     skep aws connect --stack ${stack}`);
   output.line(`  To remove it:  skep aws destroy --stack ${stack}`);
 }

@@ -1,6 +1,9 @@
 /** Puts the faults and the metrics of a running cluster into words. */
 import {
   type ApiClient,
+  type ClusterView,
+  describeParts,
+  describeProgress,
   type FaultView,
   faultWords,
   formatMetric,
@@ -8,6 +11,7 @@ import {
   ownMetricsOf,
   unitOf,
 } from '@skep/contract';
+import { countOf } from '@skep/contract/words';
 import { formatDuration, printable } from '../../basics/terminal/format.ts';
 
 const MAX_SHOWN_NODES = 4;
@@ -35,4 +39,14 @@ export function describeMetrics(node: NodeView): string {
         `${name} ${typeof value === 'string' ? printable(value) : formatMetric(value, unitOf(name))}`,
     )
     .join(', ');
+}
+
+/** The progress of a rolling update, or else the advice to start one. Undefined if the cluster needs none. */
+export function describeOutdated({ nodes, update }: ClusterView): string | undefined {
+  if (update !== undefined)
+    return `Rolling update ${update.id} is ${update.state}: ${printable(describeProgress(update))}`;
+  const outdated = nodes.filter((node) => node.outdated);
+  if (outdated.length === 0) return undefined;
+  const parts = describeParts(outdated.flatMap((node) => node.outdated ?? []));
+  return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`skep nodes redeploy --outdated\`.`;
 }

@@ -1,13 +1,14 @@
-import { faultWords, hasPrograms, kindOf, type NodeView } from '@skep/contract';
+import { faultWords, hasPrograms, kindOf, type NodeView, shortRevision } from '@skep/contract';
 import { formatAddress } from '@skep/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../basics/terminal/format.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
-import { activeFaults, describeMetrics, timeLeft } from './live-state.ts';
+import { activeFaults, describeMetrics, describeOutdated, timeLeft } from './live-state.ts';
 import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
-import { redeploymentsCommand, redeployNodeCommand } from './redeployments.ts';
+import { redeployCommand } from './redeploy.ts';
+import { redeploymentsCommand } from './redeployments.ts';
 import { reputationCommand } from './reputation.ts';
 import { testCommand } from './test.ts';
 
@@ -19,7 +20,7 @@ export function nodesCommand(perform: Perform): Command {
       .enablePositionalOptions()
       .addCommand(addNodeCommand(perform))
       .addCommand(removeNodeCommand(perform))
-      .addCommand(redeployNodeCommand(perform))
+      .addCommand(redeployCommand(perform))
       .addCommand(redeploymentsCommand(perform))
       .addCommand(reputationCommand(perform))
       .addCommand(testCommand(perform))
@@ -33,7 +34,7 @@ export function nodesCommand(perform: Perform): Command {
               .filter(({ fault }) => fault.nodes.includes(slot))
               .map((each) => `${faultWords(each.fault)} (${timeLeft(each, context.host.clock.wallTime())})`);
           const rows = cluster.nodes.map((node) => rowOf(node, faultsOf(node)));
-          const optional = ['GROUP', 'PROGRAM', 'STARTS', 'FAULTS', 'METRICS'];
+          const optional = ['REVISION', 'GROUP', 'PROGRAM', 'STARTS', 'FAULTS', 'METRICS'];
           if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');
           const isShown = (_: string, column: number) =>
             !optional.includes(header[column]!) || rows.some((row) => row[column] !== '-');
@@ -42,6 +43,8 @@ export function nodesCommand(perform: Perform): Command {
             rows.map((row) => row.filter(isShown)),
           );
           for (const line of table) context.output.line(line);
+          const outdated = describeOutdated(cluster);
+          if (outdated !== undefined) context.output.note(outdated);
         }),
       )
   );
@@ -54,6 +57,7 @@ const header = [
   'RING',
   'ADDRESS',
   'MACHINE',
+  'REVISION',
   'LAST SEEN',
   'DHT',
   'TORRENTS',
@@ -78,6 +82,7 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
     node.moving === undefined ? ring : `${ring} (${node.moving})`,
     addressOf(node),
     node.machine ?? '-',
+    revisionOf(node),
     node.heardAgoMs === undefined ? '-' : `${formatDuration(node.heardAgoMs)} ago`,
     node.dhtNodes === undefined ? '-' : String(node.dhtNodes),
     torrents.join('; ') || '-',
@@ -87,6 +92,11 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
     faults.join(', ') || '-',
     describeMetrics(node) || '-',
   ];
+}
+
+function revisionOf({ revision, outdated }: NodeView): string {
+  if (revision === undefined) return '-';
+  return outdated ? `${shortRevision(revision)} (outdated)` : shortRevision(revision);
 }
 
 /** A program chooses its own ports, so Skep knows only its host. */

@@ -1,4 +1,4 @@
-/** `skep nodes redeployments` lists and cancels redeployments. `skep nodes redeploy` requests one. */
+/** `skep nodes redeployments` lists and cancels redeployments. */
 import type { RedeploymentView } from '@skep/contract';
 import { type Command, Option } from 'commander';
 import type { Perform } from '../../basics/context.ts';
@@ -9,7 +9,7 @@ const causes: Readonly<Record<RedeploymentView['cause'], string>> = {
   evidence: 'Skep saw the old machine exit, or its port refused a connection.',
   silence: 'The old machine stopped responding for longer than the grace period.',
   fault: 'A restart fault replaced the machine on purpose.',
-  operator: 'Someone requested it, for example with `skep nodes redeploy`.',
+  operator: 'Someone requested it, with `skep nodes redeploy` or a deployment.',
 };
 
 export function redeploymentsCommand(perform: Perform): Command {
@@ -53,22 +53,6 @@ function cancelCommand(perform: Perform): Command {
           view.state === 'cancelled'
             ? `Cancelled ${view.id}. To fill the slot again, run \`skep nodes redeploy ${view.slot}\`.`
             : `${view.id} is already ${view.state}.`,
-        );
-      }),
-    );
-}
-
-export function redeployNodeCommand(perform: Perform): Command {
-  return clusterCommand('redeploy')
-    .description("Replace a node's machine, stopping it first if it is running")
-    .argument('<node>', 'node name, such as bootstrap-2')
-    .action((slot: string, flags: ClusterFlags) =>
-      perform(flags, async (context) => {
-        const { api, cluster } = await connectToCluster(context, flags);
-        const view = await api.redeployNode({ params: { cluster, slot } });
-        context.output.result(view);
-        context.output.line(
-          `Redeployment ${view.id} has started (step: ${view.state}). Check its progress with \`skep nodes redeployments\`.`,
         );
       }),
     );

@@ -13,7 +13,7 @@ import {
   readOnlyAddress,
   withApiOptions,
 } from '../../operations/daemon/connect.ts';
-import { activeFaults, describeFault, describeMetrics, timeLeft } from './live-state.ts';
+import { activeFaults, describeFault, describeMetrics, describeOutdated, timeLeft } from './live-state.ts';
 
 const MIN_FREE_BYTES = 16 * 2 ** 20;
 const MAX_NODES_WITH_METRICS = 12;
@@ -47,6 +47,8 @@ export function statusCommand(perform: Perform): Command {
         if (clusters.length === 0) context.output.line('No clusters. Create one with `skep up`.');
         for (const [index, cluster] of clusters.entries()) {
           for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);
+          const outdated = describeOutdated(cluster);
+          if (outdated !== undefined) context.output.line(`  update  ${outdated}`);
           for (const fault of faults[index]!)
             context.output.line(
               `  fault   ${describeFault(fault)}, ${timeLeft(fault, context.host.clock.wallTime())}`,

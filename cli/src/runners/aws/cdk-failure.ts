@@ -42,7 +42,8 @@ export function cdkError(failure: CdkFailure): CliError {
       `The deployment exceeds an account quota (${reason}). Request an increase in Service Quotas, or use fewer or smaller machines. ${nextSteps(failure)}`,
     );
   }
-  if (/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|ETIMEDOUT/.test(output)) {
+  // The failure of a resource can quote a node's log, whose errors are not those of this computer.
+  if (failures.length === 0 && /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|ETIMEDOUT/.test(output)) {
     return fail(
       'unreachable',
       exitCodes.unreachable,

@@ -4,7 +4,16 @@
  */
 
 import { spawn } from 'node:child_process';
-import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -25,7 +34,18 @@ export interface CdkOptions {
   readonly signal: AbortSignal;
 }
 
+/** Construct id of the CDK app's only stack. The CloudFormation stack name can differ. */
+export const STACK_ID = 'Skep';
+
+/** The parts of a CloudFormation template that Skep reads. */
+export interface Template {
+  readonly Resources: Record<string, { readonly Type: string; readonly Properties: Record<string, unknown> }>;
+  readonly Outputs: Record<string, { readonly Value: unknown }>;
+}
+
 export interface CdkResult {
+  /** Undefined if the command has failed. */
+  readonly template: Template | undefined;
   readonly exitCode: number | null;
   /** The last part of the error output. */
   readonly stderr: string;
@@ -66,7 +86,9 @@ export async function runCdk(args: readonly string[], options: CdkOptions): Prom
       child.once('close', resolve);
     });
     options.signal.removeEventListener('abort', end);
-    return { exitCode, stderr };
+    const file = join(assembly, `${STACK_ID}.template.json`);
+    const template = exitCode === 0 && existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : undefined;
+    return { exitCode, stderr, template };
   } finally {
     closeSync(log);
     rmSync(assembly, { recursive: true, force: true });

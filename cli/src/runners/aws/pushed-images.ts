@@ -38,6 +38,24 @@ export async function pushToEcr(
   return `${uri}@${await pushWithToken(context, image, name, access.authorizationToken!)}`;
 }
 
+/** The digest that a local image got when it was pushed. Undefined if it never was. Rejects with `CliError`. */
+export async function pushedDigest(
+  { account, stack }: TargetDeployment,
+  image: string,
+): Promise<string | undefined> {
+  const sdk = await import('@aws-sdk/client-ecr');
+  const request = new sdk.BatchGetImageCommand({
+    repositoryName: repositoryOf(stack),
+    imageIds: [{ imageTag: image.split(':').at(-1) }],
+  });
+  return account.ask((abortSignal) =>
+    new sdk.ECRClient(account.settings).send(request, { abortSignal }).then(
+      ({ images }) => images?.[0]?.imageId?.imageDigest,
+      (error) => (error instanceof sdk.RepositoryNotFoundException ? undefined : Promise.reject(error)),
+    ),
+  );
+}
+
 /** Deletes the repository with its images. Resolves with whether there was one. Rejects with `CliError`. */
 export async function deletePushedImages({ account, stack }: TargetDeployment): Promise<boolean> {
   const sdk = await import('@aws-sdk/client-ecr');

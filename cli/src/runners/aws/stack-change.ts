@@ -1,16 +1,14 @@
-/** Runs `cdk deploy` or `cdk destroy` with a progress bar. */
+/** Runs `cdk synth`, `cdk deploy` or `cdk destroy` with a progress bar. */
 import { join } from 'node:path';
 import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
-import { runCdk } from './cdk.ts';
+import { runCdk, type Template } from './cdk.ts';
 import { cdkError } from './cdk-failure.ts';
 import { advanceProgress, noProgress, progressRows } from './cdk-progress.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { watchVerification } from './region-verification.ts';
-
-/** Construct id of the CDK app's only stack. The CloudFormation stack name can differ. */
-export const STACK_ID = 'Skep';
+import { watchUpdate } from './update-progress.ts';
 
 export interface StackChange {
   readonly args: readonly string[];
@@ -20,19 +18,20 @@ export interface StackChange {
   readonly context: Readonly<Record<string, string>>;
 }
 
-/** Resolves when CloudFormation is done. Rejects with `CliError`, or `Interrupted` after the CDK exits. */
-export async function changeStack(context: Context, change: StackChange): Promise<void> {
+/** Resolves with the template when CloudFormation is done. Rejects with `CliError`, or `Interrupted` after the CDK exits. */
+export async function changeStack(context: Context, change: StackChange): Promise<Template | undefined> {
   const { host, output, interrupts, env } = context;
   const { account, deployment } = change;
   const { stack, region, profile } = deployment;
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const logFile = join(stateDirectory(env), 'deployments', `${stack}.log`);
   let progress = noProgress;
-  const stopWatching =
-    change.args[0] === 'deploy'
-      ? watchVerification(deployment.account, host.clock, (text) => board.print(text))
-      : undefined;
-  const { exitCode, stderr } = await runCdk(change.args, {
+  const isDeploying = change.args[0] === 'deploy';
+  const print = (text: string) => board.print(text);
+  const stopWatching = isDeploying ? watchVerification(deployment.account, host.clock, print) : undefined;
+  const ended = new AbortController();
+  if (isDeploying) void watchUpdate(deployment, host.clock, ended.signal, print);
+  const { exitCode, stderr, template } = await runCdk(change.args, {
     context: change.context,
     region,
     profile,
@@ -46,6 +45,7 @@ export async function changeStack(context: Context, change: StackChange): Promis
     },
   }).finally(() => {
     stopWatching?.();
+    ended.abort();
     board.settle();
   });
   if (interrupts.signal.aborted) {
@@ -58,6 +58,6 @@ export async function changeStack(context: Context, change: StackChange): Promis
     );
     throw interrupts.signal.reason;
   }
-  if (exitCode === 0) return;
+  if (exitCode === 0) return template;
   throw cdkError({ stderr, failures: progress.failures, stack, account, region, logFile });
 }

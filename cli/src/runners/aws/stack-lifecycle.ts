@@ -7,11 +7,12 @@ import { CliError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { until } from '../../basics/timing.ts';
 import type { AppContext } from '../interface/flags.ts';
+import { STACK_ID } from './cdk.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { forgetDeployment, rememberDeployment } from './deployments.ts';
 import { findLeftovers, type Leftovers } from './leftovers.ts';
 import { deletePushedImages } from './pushed-images.ts';
-import { changeStack, STACK_ID } from './stack-change.ts';
+import { changeStack } from './stack-change.ts';
 import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
 
 export interface DeployOptions {

@@ -9,6 +9,10 @@ const text = z.string().min(1).max(2_048);
 export const StackOutputs = z.object({
   /** The cluster that the stack declares, if any. */
   ClusterName: text.optional(),
+  /** The nodes of that cluster that the last deployment has left outdated, or `none`. */
+  OutdatedNodes: text.optional(),
+  /** Changes with the settings of the control API's instance. */
+  ControlSettings: text.optional(),
   /** Names of Lambda functions. */
   DeployFunction: text,
   TeardownFunction: text,

@@ -12,6 +12,7 @@ import {
   ClusterUid,
   ConsoleAnswer,
   type DeployRequest,
+  DescribeAnswer,
   hostRange,
   ipv4Text,
   LaunchAnswer,
@@ -25,6 +26,7 @@ import {
   TeardownAnswer,
   type TeardownRequest,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import type { Clock, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type * as z from 'zod';
@@ -99,6 +101,7 @@ export class AwsLauncher implements Launcher {
    */
   readonly maxConcurrency = 100;
   readonly abilities = runnerAbilities.aws;
+  readonly recordsRevisions = true;
   readonly nodeRanges: readonly string[];
   readonly #clock: Clock;
   readonly #options: AwsLauncherOptions;
@@ -168,6 +171,11 @@ export class AwsLauncher implements Launcher {
     return slots.map(({ role }) => (role === 'peer' ? slotPorts : kept.shift()!));
   }
 
+  /** Asks the function that launches the machines, because a deployment changes that before or after this process. */
+  async baseRevision() {
+    return (await this.#deploy({ action: 'describe' }, DescribeAnswer)).baseRevision;
+  }
+
   /** Every machine starts with an empty disk, which is deleted with the instance. */
   async launch(request: LaunchRequest): Promise<LaunchedMachine> {
     const { machine } = request;
@@ -177,10 +185,10 @@ export class AwsLauncher implements Launcher {
     });
     switch (outcome.outcome) {
       case 'launched': {
-        const { instanceId, host, placement } = outcome;
+        const { instanceId, host, placement, revision } = outcome;
         this.#adopt(machine, instanceId);
         if (this.#unknownExits.delete(instanceId)) this.#checkInBackground(instanceId);
-        return { machine, name: instanceId, ...(host && { host }), ...(placement && { placement }) };
+        return { machine, name: instanceId, ...defined({ host, placement, revision }) };
       }
       case 'exited': {
         const name = outcome.instanceId ?? 'an instance that EC2 no longer lists';

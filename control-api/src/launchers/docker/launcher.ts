@@ -139,6 +139,11 @@ export class DockerLauncher implements Launcher {
     return this.#engine.hasImage(image);
   }
 
+  /** Uses the image's ID, because a new build can keep the tag. */
+  async baseRevision() {
+    return { image: await this.#engine.imageId(this.#options.image) };
+  }
+
   images(clusterUid: string) {
     return this.#engine.images({ [labels.cluster]: clusterUid });
   }

@@ -340,6 +340,10 @@ export class KubernetesLauncher implements Launcher {
     });
   }
 
+  async baseRevision() {
+    return { image: this.#options.image };
+  }
+
   async images(clusterUid: string) {
     const path = `pods?labelSelector=${labels.cluster}=${clusterUid}`;
     return (await this.#api.get<{ items: Pod[] }>(path))!.items.flatMap(imagesOf);

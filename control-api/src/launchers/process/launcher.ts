@@ -8,6 +8,7 @@
  */
 
 import { spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
@@ -96,6 +97,7 @@ export class ProcessLauncher implements Launcher {
   readonly #queue = new KeyedQueue();
   /** Agents that start later find the compiled code of the first ones in Node's cache. */
   readonly #starts = new Semaphore(2 * availableParallelism());
+  #agentHash: string | undefined;
   #polls = 0;
   #timer: Timer | undefined;
 
@@ -114,6 +116,11 @@ export class ProcessLauncher implements Launcher {
     this.#timer = undefined;
     this.#watched.close();
     this.#namespaces.close();
+  }
+
+  async baseRevision() {
+    this.#agentHash ??= hash('sha256', readFileSync(this.#options.agentProgram));
+    return { image: `sha256:${this.#agentHash}` };
   }
 
   allocate(

@@ -87,11 +87,14 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
       subnets: testSubnets,
       fleet: testFleet,
       launchTemplates: { '*': { id: 'lt-1', version: '1' } },
-      image: 'skep',
+      baseRevision: { image: 'skep' },
     },
   );
   const callDeploy = (request: unknown) =>
-    deploy({ ...components, launches, readLog: async () => '' }, DeployRequest.parse(request));
+    deploy(
+      { ...components, launches, baseRevision: { image: 'skep' }, readLog: async () => '' },
+      DeployRequest.parse(request),
+    );
   const callTeardown = (asked: unknown) => {
     const request = TeardownRequest.parse(asked);
     if (request.scope === 'deployment') return new ClusterTeardown(components).endDeployment(request.waitMs);
@@ -147,7 +150,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
         port: 1,
       }),
   });
-  const orders = new Orders({ clock, store, client: admin }, { onError });
+  const orders = new Orders({ clock, store, client: admin, declare: api.declare }, { onError });
   orders.start();
   onTestFinished(async () => {
     orders.stop();

@@ -1,0 +1,129 @@
+/** The plan that `skep aws deploy` shows before it asks: what happens to the control API and to the nodes. */
+import {
+  type ClusterSpec,
+  DeclaredCluster,
+  DescribeAnswer,
+  describeParts,
+  OTHERS,
+  type OutdatedNode,
+  planStackUpdate,
+  type Sizes,
+  sizesOf,
+} from '@skep/contract';
+import { countOf, shortList } from '@skep/contract/words';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
+import type { AwsAccount } from './account.ts';
+import { STACK_ID, type Template } from './cdk.ts';
+import { changeStack, type StackChange } from './stack-change.ts';
+
+export interface Plan {
+  readonly controlApi: 'starts' | 'restarts' | 'keeps running';
+  readonly add: Sizes;
+  readonly replace: readonly OutdatedNode[];
+  readonly remove: readonly string[];
+  readonly stayOutdated: readonly OutdatedNode[];
+  /** The estimated time of the replacements. */
+  readonly estimatedMs: number;
+}
+
+const DESCRIBE_MS = 60_000;
+
+/** The plan for a new stack. `spec` is undefined if it declares no cluster. */
+export function firstPlan(spec: ClusterSpec | undefined): Plan {
+  return {
+    controlApi: 'starts',
+    add: spec ? sizesOf(spec) : {},
+    replace: [],
+    remove: [],
+    stayOutdated: [],
+    estimatedMs: 0,
+  };
+}
+
+/** Compares the new template with the deployed stack and its nodes. Rejects with `CliError` if the stack would refuse it. */
+export async function planUpdate(
+  context: Context,
+  change: Omit<StackChange, 'args'>,
+  spec: ClusterSpec | undefined,
+): Promise<Plan> {
+  const { account, stack } = change.deployment;
+  const template = (await changeStack(context, { ...change, args: ['synth', STACK_ID, '--quiet'] }))!;
+  const outputs = await account.outputs(stack);
+  const request = { action: 'describe', cluster: outputs.ClusterName };
+  const { cluster, baseRevision } = await account.invoke(outputs.DeployFunction, request, {
+    stack,
+    answer: DescribeAnswer,
+    timeoutMs: DESCRIBE_MS,
+  });
+
+  const { SourceHash, Image, ControlSettings, ClusterName } = template.Outputs;
+  const source = String((SourceHash ?? Image)!.Value);
+  // A new source has no digest before its build. Its hash serves as well, because it differs from every digest.
+  const image = source === outputs.SourceHash ? baseRevision.image : source;
+  const { amiParameter } = change.context;
+  const ami = amiParameter && (await readParameter(account, amiParameter));
+  const keepsSettings =
+    ControlSettings!.Value === outputs.ControlSettings &&
+    image === baseRevision.image &&
+    ami === baseRevision.ami;
+  const isRunning = (await account.instancesOf(outputs.ControlGroup)).length > 0;
+  const afterUpdate = keepsSettings ? 'keeps running' : 'restarts';
+  const controlApi = isRunning ? afterUpdate : 'starts';
+
+  if (cluster === undefined || ClusterName?.Value !== outputs.ClusterName)
+    return { ...firstPlan(spec), controlApi, remove: cluster?.nodes.map(({ slot }) => slot) ?? [] };
+  const declared = declaredIn(template, { image, ami });
+  const plan = planStackUpdate(cluster, declared, declared.BaseRevision);
+  if ('refusal' in plan)
+    throw new CliError('update-not-possible', exitCodes.refused, `${plan.refusal} Nothing was changed.`);
+  const { add, replace, remove, stayOutdated, estimatedMs } = plan;
+  return { controlApi, add, replace, remove, stayOutdated, estimatedMs };
+}
+
+/** `resolved` has the values that the template only refers to. */
+function declaredIn(
+  { Resources }: Template,
+  resolved: { image: string; ami: string | undefined },
+): DeclaredCluster {
+  const { Properties } = Object.values(Resources).find(({ Type }) => Type === 'Custom::SkepCluster')!;
+  return DeclaredCluster.parse({
+    ...Properties,
+    BaseRevision: { ...(Properties.BaseRevision as object), ...resolved },
+  });
+}
+
+async function readParameter(account: AwsAccount, name: string): Promise<string | undefined> {
+  const { SSMClient, GetParametersCommand } = await import('@aws-sdk/client-ssm');
+  const { Parameters = [] } = await account.ask((abortSignal) =>
+    new SSMClient(account.settings).send(new GetParametersCommand({ Names: [name] }), { abortSignal }),
+  );
+  return Parameters[0]?.Value;
+}
+
+export function describePlan({
+  controlApi,
+  add,
+  replace,
+  remove,
+  stayOutdated,
+  estimatedMs,
+}: Plan): string[] {
+  const added = Object.entries(add)
+    .filter(([, count]) => count > 0)
+    .map(([key, count]) => countOf(count, key === OTHERS ? 'peer' : `${key} node`));
+  const rows = [
+    ['control API', controlApi === 'restarts' ? 'restarts, while the nodes keep running' : controlApi],
+    ['add', added.join(', ') || 'no nodes'],
+    ['replace', replace.length === 0 ? 'no nodes' : describeOutdated(replace)],
+    ['remove', remove.length === 0 ? 'no nodes' : `${shortList(remove)} (the disks are deleted)`],
+  ];
+  if (stayOutdated.length > 0) rows.push(['stay outdated', describeOutdated(stayOutdated)]);
+  if (estimatedMs > 0) rows.push(['time', `about ${estimatedMs / 60_000} minutes for the rolling update`]);
+  return ['Plan:', ...rows.map(([label, text]) => `  ${label!.padEnd(14)}${text}`)];
+}
+
+function describeOutdated(nodes: readonly OutdatedNode[]): string {
+  return `${shortList(nodes.map(({ slot }) => slot))} (changed: ${describeParts(nodes.flatMap(({ parts }) => parts))})`;
+}

@@ -1,0 +1,49 @@
+/** A revision says what a machine was launched with. A machine is outdated if a new one would get another revision. */
+import * as z from 'zod';
+import { defined } from '../unknown-values.ts';
+import { type Grouping, memberOf } from './groups.ts';
+
+export const Revision = z
+  .object({
+    image: z.string().describe('Skep’s image. On processes, the hash of the agent’s program.'),
+    groupImage: z.string().optional().describe('The image of the node’s group.'),
+    instanceTypes: z.array(z.string()).optional().describe('The types from which EC2 could choose.'),
+    ami: z.string().optional().describe('The AMI, if the user has declared one.'),
+  })
+  .meta({ id: 'Revision', description: 'What a machine was launched with.' });
+export type Revision = z.infer<typeof Revision>;
+
+export const RevisionPart = Revision.keyof();
+export type RevisionPart = z.infer<typeof RevisionPart>;
+
+type InstanceTypes = Pick<Revision, 'instanceTypes'> | undefined;
+
+/** The revision that a new machine of this slot gets. `base` is the runner's part, which all clusters share. */
+export function wantedRevision(
+  base: Revision,
+  spec: Grouping & { readonly placement?: InstanceTypes },
+  slot: string,
+): Revision {
+  return launchedRevision(base, { config: { image: memberOf(spec, slot)?.image }, choices: spec.placement });
+}
+
+interface Launch {
+  readonly config: { readonly image?: string | undefined };
+  readonly choices?: InstanceTypes;
+  readonly placement?: { readonly instanceType?: string | undefined } | undefined;
+}
+
+/** The revision of the machine that a launch creates. */
+export function launchedRevision(base: Revision, { config, choices, placement }: Launch): Revision {
+  const declared = choices?.instanceTypes;
+  const chosen = placement?.instanceType;
+  // An attempt keeps its type, even if the user has declared other types before its launch.
+  const instanceTypes = chosen === undefined || declared?.includes(chosen) ? declared : [chosen];
+  return { ...base, ...defined({ groupImage: config.image, instanceTypes }) };
+}
+
+/** The parts in which a machine differs from a new one. A machine that is not launched yet has none. */
+export function outdatedParts(actual: Revision | undefined, wanted: Revision): RevisionPart[] {
+  if (actual === undefined) return [];
+  return RevisionPart.options.filter((part) => String(actual[part]) !== String(wanted[part]));
+}

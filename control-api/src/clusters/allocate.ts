@@ -1,0 +1,30 @@
+import { type ClusterSpec, hasGroupWith, hasPrograms } from '@skep/contract';
+import { isKept } from '../decisions/addresses.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
+import { LaunchError, type Launcher, type NewSlot, type SlotPlace, slotPorts } from '../ports/launcher.ts';
+import type { Clusters } from './clusters.ts';
+
+/** Finds addresses for new slots of a cluster. Rejects with ProblemError `no-free-address`. */
+export async function allocate(
+  { clusters, launcher }: { clusters: Clusters; launcher: Launcher },
+  slots: readonly NewSlot[],
+  spec: ClusterSpec,
+  clusterUid: string,
+): Promise<readonly SlotPlace[]> {
+  if (launcher.allocate === undefined) return slots.map(() => slotPorts);
+  const taken = clusters
+    .all()
+    .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses).filter(isKept));
+  try {
+    const ownHosts =
+      spec.network !== undefined ||
+      hasPrograms(spec) ||
+      hasGroupWith(spec, 'client') ||
+      hasGroupWith(spec, 'attack');
+    const shapesInKernel = spec.shaping === 'kernel';
+    return await launcher.allocate(slots.length, taken, { clusterUid, ownHosts, shapesInKernel, slots });
+  } catch (error) {
+    if (!(error instanceof LaunchError)) throw error;
+    throw new ProblemError({ code: 'no-free-address', detail: error.message }, { cause: error });
+  }
+}

@@ -1,0 +1,192 @@
+/** Drives rolling updates: it passes the reports and the launcher's revision to the decisions in decisions/updates/. */
+import {
+  type Declaration,
+  isUpdating,
+  type NewNode,
+  type NewUpdate,
+  outdatedParts,
+  withRunnerDefaults,
+} from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
+import type { Host, Timer } from '@skep/host';
+import type { Liveness } from '../agents/liveness.ts';
+import { maxReportGapMs } from '../agents/reachability.ts';
+import { allocate } from '../clusters/allocate.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { type Clusters, gone } from '../clusters/clusters.ts';
+import { readMachineLog } from '../clusters/machine-log.ts';
+import { put } from '../decisions/decision.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
+import type { UpdateRow } from '../decisions/rows.ts';
+import { decideDeclare, decideUpdateOutdated, decideUpdateSelected } from '../decisions/updates/requests.ts';
+import { decideFailUpdate, decideGrow, decideUpdateStep, type StepInput } from '../decisions/updates/step.ts';
+import type { Launcher } from '../ports/launcher.ts';
+import type { Healing } from './healing.ts';
+
+export interface UpdatesComponents {
+  readonly host: Host;
+  readonly clusters: Clusters;
+  readonly liveness: Liveness;
+  readonly launcher: Launcher;
+  readonly healing: Healing;
+}
+
+export interface UpdatesOptions {
+  /** Time that an old machine gets to shut down. */
+  readonly drainMs: number;
+  readonly onError: (message: string) => void;
+}
+
+const TICK_MS = 500;
+/** Each step looks at all nodes. More steps in a row would delay the reports of a large cluster. */
+const MAX_STEPS_PER_TICK = 10;
+/** How often to ask the launcher for its revision. On AWS, that invokes a function. */
+const REFRESH_MS = 30_000;
+const REFRESH_IN_UPDATE_MS = 5_000;
+/** As Nomad's `min_healthy_time` and `healthy_deadline`. A runner with slow machines has its own values. */
+const MIN_READY_MS = 10_000;
+const DEADLINE_MS = 300_000;
+const LOG_BYTES = 4_000;
+
+export class Updates {
+  readonly #components: UpdatesComponents;
+  readonly #options: UpdatesOptions;
+  readonly #busy = new Set<ClusterRecord>();
+  readonly #refreshedAtMs = new WeakMap<ClusterRecord, number>();
+  #timer: Timer | undefined;
+
+  constructor(components: UpdatesComponents, options: UpdatesOptions) {
+    this.#components = components;
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#tick();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  /** Starts an operator's update of `slots`, or else of the outdated machines. Rejects with ProblemError. */
+  async request(
+    record: ClusterRecord,
+    request: NewUpdate,
+    slots: readonly string[] | undefined,
+  ): Promise<UpdateRow> {
+    const { clusters, launcher } = this.#components;
+    const { losesDisks = false } = launcher.abilities ?? {};
+    await this.#refreshRevision(record);
+    return clusters.transact(record, (state, now) =>
+      slots === undefined
+        ? decideUpdateOutdated(state, request, now)
+        : decideUpdateSelected(state, { request, slots, losesDisks }, now),
+    );
+  }
+
+  /** Applies a deployment to its cluster. Resolves with the id of its update, if it needs one. Rejects with ProblemError. */
+  async declare(declaration: Declaration): Promise<number | undefined> {
+    const { clusters, launcher } = this.#components;
+    const spec = withRunnerDefaults(declaration.spec, launcher.abilities);
+    const record = clusters.byName(spec.name);
+    if (record === undefined) throw gone(spec.name);
+    await this.#refreshRevision(record);
+    return clusters.transact(record, (state, now) => decideDeclare(state, { ...declaration, spec }, now));
+  }
+
+  #tick(): void {
+    const { host, clusters } = this.#components;
+    this.#timer = host.clock.setTimer(TICK_MS, () => this.#tick());
+    for (const record of clusters.all()) {
+      if (this.#busy.has(record) || record.about.state === 'deleting') continue;
+      this.#busy.add(record);
+      this.#advance(record)
+        .catch((error) => {
+          const isExpected = error instanceof ProblemError || this.#timer === undefined;
+          if (!isExpected)
+            this.#options.onError(`could not check for updates, retrying: ${messageOf(error)}`);
+        })
+        .finally(() => this.#busy.delete(record));
+    }
+  }
+
+  async #advance(record: ClusterRecord): Promise<void> {
+    const { clusters } = this.#components;
+    const ageMs = clusters.now() - (this.#refreshedAtMs.get(record) ?? -Infinity);
+    if (ageMs >= (isUpdating(record.update) ? REFRESH_IN_UPDATE_MS : REFRESH_MS))
+      await this.#refreshRevision(record);
+    for (let steps = 0; steps < MAX_STEPS_PER_TICK; steps++) {
+      const { update } = record;
+      if (update === undefined || !isUpdating(update) || this.#timer === undefined) return;
+      if (update.failure) return this.#fail(record, update);
+      const next = await clusters.transact(record, (state, now) =>
+        decideUpdateStep(state, this.#input(record, now), now),
+      );
+      if (next === undefined) return;
+      if (next !== 'again') await this.#grow(record, update, next);
+    }
+  }
+
+  /** Stores the launcher's revision, so that views, decisions and the deploy function all read the same one. */
+  async #refreshRevision(record: ClusterRecord): Promise<void> {
+    const { clusters, launcher } = this.#components;
+    this.#refreshedAtMs.set(record, clusters.now());
+    const current = await launcher.baseRevision?.();
+    const stored = record.baseRevision;
+    if (current === undefined || (stored !== undefined && outdatedParts(stored, current).length === 0))
+      return;
+    await clusters.transact(record, () => ({ answer: undefined, changes: [put.baseRevision(current)] }));
+  }
+
+  #input(record: ClusterRecord, now: number): StepInput {
+    const { launcher, liveness, healing } = this.#components;
+    const { losesDisks = false, minReadyMs = MIN_READY_MS, startMs = DEADLINE_MS } = launcher.abilities ?? {};
+    const reports: StepInput['reports'] = {
+      sinceMs: liveness.startedMs,
+      of(machine) {
+        const latest = liveness.of(record.uid, machine);
+        const maxGapMs =
+          maxReportGapMs(record, record.slots.get(machine.slot)!.role) + liveness.delayOf(record, machine);
+        return latest && { ...latest, isOverdue: now - latest.atMs > maxGapMs };
+      },
+    };
+    const { drainMs } = this.#options;
+    return {
+      reports,
+      losesDisks,
+      minReadyMs,
+      deadlineMs: startMs,
+      drainMs,
+      reportedTerm: healing.reportedTerm(record),
+    };
+  }
+
+  async #grow(record: ClusterRecord, { id }: UpdateRow, node: NewNode): Promise<void> {
+    const { clusters } = this.#components;
+    try {
+      const [addresses] = await allocate(this.#components, [node], record.about.spec, record.uid);
+      await clusters.transact(record, (state, now) => decideGrow(state, node, addresses!, now));
+    } catch (error) {
+      if (!(error instanceof ProblemError)) throw error;
+      await clusters.transact(record, (state, now) =>
+        decideFailUpdate(state, { id, message: error.message }, now),
+      );
+    }
+  }
+
+  /** Ends a stopped update, once the last lines of the failed machine can be read. */
+  async #fail(record: ClusterRecord, { id, failure, changedAtMs }: UpdateRow): Promise<void> {
+    const { clusters, launcher } = this.#components;
+    const machine = record.machines.get(failure?.machine ?? '');
+    if (machine && clusters.now() - changedAtMs < (launcher.abilities?.logDelayMs ?? 0)) return;
+    const log =
+      machine &&
+      (await readMachineLog(this.#components, record.uid, machine, LOG_BYTES).catch(
+        (error) => `The log could not be read: ${messageOf(error)}`,
+      ));
+    await clusters.transact(record, (state, now) =>
+      decideFailUpdate(state, { id, ...(log && { log }) }, now),
+    );
+  }
+}
