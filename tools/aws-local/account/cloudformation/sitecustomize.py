@@ -4,6 +4,7 @@ Python runs this file at startup when its folder is in PYTHONPATH.
 """
 
 import string
+import threading
 from collections.abc import Callable
 from typing import Any
 
@@ -17,6 +18,7 @@ Action = Callable[[Parameters], Response]
 Created = tuple[str, dict[str, str]]
 Create = Callable[[str, Properties, str], Created]
 Credentials = Callable[[Properties], dict[str, str]]
+KillWorkers = Callable[[list[Any]], None]
 
 
 def _rule_parameters(properties: Properties) -> Parameters:
@@ -95,6 +97,24 @@ def _execution_credentials(original: Credentials) -> Credentials:
     return execution_credentials
 
 
+def _kill_workers(original: KillWorkers) -> KillWorkers:
+    """
+    Lets running invocations finish when their function is updated, as AWS does. MiniStack would kill them, and then
+    repeat the asynchronous ones.
+    """
+
+    def kill_when_idle(worker: Any) -> None:
+        # An invocation holds this lock.
+        with worker._lock:
+            original([worker])
+
+    def kill_workers(workers: list[Any]) -> None:
+        for worker in workers:
+            threading.Thread(target=kill_when_idle, args=(worker,), daemon=True).start()
+
+    return kill_workers
+
+
 def _create_service_linked_role(original: Action, error: Callable[..., Response]) -> Action:
     """
     AWS answers InvalidInput if the role exists, and not EntityAlreadyExists:
@@ -141,6 +161,7 @@ def _patch() -> None:
 
     # The services import this function by name, so replace it before they load.
     lambda_runtime.execution_credentials = _execution_credentials(lambda_runtime.execution_credentials)
+    lambda_runtime.kill_workers = _kill_workers(lambda_runtime.kill_workers)
 
     from ministack.services import codebuild, ec2, iam, s3
     from ministack.services.cloudformation import provisioners

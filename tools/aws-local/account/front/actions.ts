@@ -129,7 +129,7 @@ export class Actions {
       const action = part === 'manifests' ? 'ecr:BatchGetImage' : 'ecr:GetDownloadUrlForLayer';
       return { action, resource: this.arn('ecr', `repository/${repository}`) };
     }
-    const [, invoked] = /\/functions\/([^/]+)\/invocations$/.exec(path) ?? [];
+    const [, invoked] = /\/functions\/(?:arn:[^/]+:function:)?([^/]+)\/invocations$/.exec(path) ?? [];
     if (service === 'lambda' && invoked !== undefined)
       return { action: 'lambda:InvokeFunction', resource: this.arn('lambda', `function:${invoked}`) };
     const [, zone] = /\/(hostedzone\/\w+)\/rrset\/?$/.exec(path) ?? [];
