@@ -4,7 +4,8 @@
  * from the real Dockerfile whenever its sources change.
  *
  * Run this file as a script to build the image and print its name. The argument `clients` adds the other
- * BitTorrent clients. `public` builds on the real `node:24-slim`, for `npm run aws:local`.
+ * BitTorrent clients. `public` builds on the real `node:24-slim`, for `npm run aws:local`. A second argument
+ * names a folder with other sources than those of this checkout.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomInt } from 'node:crypto';
@@ -19,7 +20,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
 
@@ -52,7 +53,14 @@ const unneededPaths = [
 ];
 
 /** The files and workspaces that determine the image's content. */
-const sources = ['package.json', 'package-lock.json', '.dockerignore', 'Dockerfile', 'tools/build.ts'];
+const sources = [
+  'package.json',
+  'package-lock.json',
+  '.dockerignore',
+  'Dockerfile',
+  'tools/build.ts',
+  'dashboard/tsconfig.json',
+];
 const workspaces = [
   'host',
   'linux',
@@ -64,9 +72,11 @@ const workspaces = [
   'dashboard',
   'server',
 ];
+/** The test code that .dockerignore excludes. A deployment uploads none of it, and must get the same hash. */
+const ignoredByDocker = /(\.test|-compliance)\.ts$|\/(testing|testdata|fixtures)\/|^host\/src\/compliance\//;
 
 const flavors = ['plain', 'clients', 'public'] as const;
-type Flavor = (typeof flavors)[number];
+export type Flavor = (typeof flavors)[number];
 
 /** Returns an unused /22 and its last /26. The choice is random, so that concurrent tests rarely collide. */
 export function freeSubnet(): { subnet: string; rest: string } {
@@ -85,7 +95,9 @@ export function freeSubnet(): { subnet: string; rest: string } {
  */
 export function productImage(flavor: Flavor = 'plain'): string {
   const image = imageName(flavor);
-  if (!imageExists(image)) runLocked(fileURLToPath(import.meta.url), flavor);
+  if (imageExists(image)) return image;
+  const [program, ...args] = buildCommand(flavor);
+  execFileSync(program!, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   return image;
 }
 
@@ -120,37 +132,38 @@ export function fixtureImage(): string {
   return image;
 }
 
-function imageName(flavor: Flavor): string {
-  return `${PRODUCT_REPOSITORY}:${sourceHash()}${flavor === 'plain' ? '' : `-${flavor}`}`;
+export function imageName(flavor: Flavor, source = root): string {
+  return `${PRODUCT_REPOSITORY}:${sourceHash(source)}${flavor === 'plain' ? '' : `-${flavor}`}`;
 }
 
 export function imageExists(image: string): boolean {
   return spawnSync('docker', ['image', 'inspect', image], { stdio: 'ignore' }).status === 0;
 }
 
-function sourceHash(): string {
+function sourceHash(source: string): string {
   const hash = createHash('sha256');
   const files = workspaces.flatMap((workspace) =>
-    readdirSync(join(root, workspace), { recursive: true, withFileTypes: true })
+    readdirSync(join(source, workspace), { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
-      .map((entry) => relative(root, join(entry.parentPath, entry.name)))
-      .filter((path) => /^[^/]+\/(package\.json|src\/|app\/)/.test(path) && !path.endsWith('.test.ts')),
+      .map((entry) => relative(source, join(entry.parentPath, entry.name)))
+      .filter((path) => /^[^/]+\/(package\.json|src\/|app\/)/.test(path) && !ignoredByDocker.test(path)),
   );
   for (const path of [...sources, ...files.sort()]) {
     hash
       .update(`${path}\0`)
-      .update(readFileSync(join(root, path)))
+      .update(readFileSync(join(source, path)))
       .update('\0');
   }
   return hash.digest('hex').slice(0, 16);
 }
 
-/** Runs a script under a lock that all processes of this user share. Linux may deny access to another user's lock. */
-function runLocked(program: string, argument: string): void {
+/**
+ * The command that builds the image, under a lock that all processes of this user share. Linux may deny access to
+ * another user's lock.
+ */
+export function buildCommand(flavor: Flavor, source = root): string[] {
   const lock = join(tmpdir(), `skep-test-image-${process.getuid?.()}.lock`);
-  execFileSync('flock', [lock, process.execPath, program, argument], {
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
+  return ['flock', lock, process.execPath, import.meta.filename, flavor, source];
 }
 
 /** Returns the name of the base image, building it if needed. Docker 20.10 cannot use the one for arm64. */
@@ -160,8 +173,8 @@ export function baseImage(isArm = false): string {
   return base;
 }
 
-function build(flavor: Flavor): string {
-  const image = imageName(flavor);
+function build(flavor: Flavor, source: string): string {
+  const image = imageName(flavor, source);
   if (imageExists(image)) return image;
   const buildArguments = {
     BASE_IMAGE: flavor === 'public' ? PUBLIC_BASE_IMAGE : baseImage(),
@@ -174,7 +187,7 @@ function build(flavor: Flavor): string {
     `${name}=${value}`,
   ]);
   const build = ['build', '--quiet', '--network', 'host', '--tag', image];
-  run('docker', [...build, ...given, '--label', TEST_LABEL, '.']);
+  run('docker', [...build, ...given, '--label', TEST_LABEL, source]);
   // Remove test images that are older than a day. Docker keeps any that a container uses.
   const filters = [`label=${TEST_LABEL}`, 'until=24h'].flatMap((filter) => ['--filter', filter]);
   run('docker', ['image', 'prune', '--all', '--force', ...filters]);
@@ -242,4 +255,6 @@ function run(program: string, args: readonly string[], input = ''): void {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url))
-  console.log(build(flavors.find((each) => each === process.argv[2]) ?? 'plain'));
+  console.log(
+    build(flavors.find((each) => each === process.argv[2]) ?? 'plain', resolve(process.argv[3] ?? root)),
+  );

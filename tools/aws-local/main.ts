@@ -4,11 +4,17 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { productImage } from '../../test/containers/image.ts';
 import { type EmulatedUser, emulatedUser } from './account/emulated-user.ts';
 import { type Limits, newAccount } from './account/front/limits.ts';
 import { bypassProxy, forgetRealAccounts, prepareShell } from './environment.ts';
 import { endProcesses, SESSION_VARIABLE } from './processes.ts';
-import { buildImage, checkRequirements, findOrInstallAwsCli, installEmulator } from './requirements.ts';
+import {
+  checkRequirements,
+  chooseImageFlavor,
+  findOrInstallAwsCli,
+  installEmulator,
+} from './requirements.ts';
 
 const USAGE = `Usage: npm run aws:local [-- [--new-account] [--free-plan] [COMMAND [ARGUMENT...]]]
 
@@ -26,7 +32,6 @@ and also the AWS CLI if that is missing. With SKEP_OFFLINE=1, it pulls no image.
 
 const WELCOME = `
 The emulated account is ready. It costs nothing, and "exit" removes it.
-Instances run the code as it is now. After you change that code, start a new session.
 
 To run your own scenario:
   npx skep aws deploy --context cluster=false
@@ -58,7 +63,11 @@ async function main(args: readonly string[]): Promise<number> {
   checkRequirements();
   installEmulator();
   const awsCli = findOrInstallAwsCli();
-  const image = buildImage();
+  console.error(
+    "Preparing Skep's image. This takes a few minutes the first time, and after a change of the code.",
+  );
+  const flavor = chooseImageFlavor();
+  productImage(flavor);
 
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interrupt.abort(name));
   // The clean-up must go on after the terminal has closed.
@@ -69,7 +78,7 @@ async function main(args: readonly string[]): Promise<number> {
   let user: EmulatedUser | undefined;
   try {
     console.error('Starting the emulated account.');
-    user = await emulatedUser(image);
+    user = await emulatedUser(flavor);
     interrupt.signal.throwIfAborted();
     for (const [option, limits] of Object.entries(limitsByOption)) {
       if (options.includes(option)) Object.assign(user.account.front.instances.limits, limits);

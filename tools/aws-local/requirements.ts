@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { isOffline } from '@skep/host/node';
-import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE, productImage } from '../../test/containers/image.ts';
+import { BASE_IMAGE, type Flavor, imageExists, PUBLIC_BASE_IMAGE } from '../../test/containers/image.ts';
 
 export interface AwsCli {
   readonly path: string;
@@ -69,18 +69,15 @@ export function findOrInstallAwsCli(): AwsCli {
   throw new Error('The AWS CLI could not be installed. Install it yourself, and try again.');
 }
 
-/** Returns the name of Skep's image for the current sources. */
-export function buildImage(): string {
-  console.error(
-    "Preparing Skep's image. This takes a few minutes the first time, and after a change of the code.",
-  );
+/** Chooses the base of Skep's image, and pulls it if it can. Throws if there is none. */
+export function chooseImageFlavor(): Flavor {
   if (!isOffline(process.env)) {
     const hasPublicBase = imageExists(PUBLIC_BASE_IMAGE) || runVisibly('docker', 'pull', PUBLIC_BASE_IMAGE);
-    if (hasPublicBase) return productImage('public');
+    if (hasPublicBase) return 'public';
     console.error('Trying a local base image instead.');
   }
   const canBuildBase = process.getuid?.() === 0 && findProgram('debootstrap') !== undefined;
-  if (imageExists(BASE_IMAGE) || canBuildBase) return productImage();
+  if (imageExists(BASE_IMAGE) || canBuildBase) return 'plain';
   throw new Error(
     `There is no base image. Check that "docker pull ${PUBLIC_BASE_IMAGE}" works and that SKEP_OFFLINE is not set. ` +
       'Without a registry, install debootstrap and run "npx node test/containers/image.ts" once as root.',

@@ -50,7 +50,13 @@ export function localRepository(
   return environment.SKEP_REPOSITORY!.replace(/^[^/]+/, new URL(account.AWS_ENDPOINT_URL!).host);
 }
 
-async function runCommand({ log, signal }: BuildJob, command: string, cwd: string, env: NodeJS.ProcessEnv) {
+/** Runs a shell command, and sends its output to the build's log. Rejects if it fails or the build is stopped. */
+export async function runCommand(
+  { log, signal }: BuildJob,
+  command: string,
+  cwd: string,
+  env: NodeJS.ProcessEnv,
+) {
   signal.throwIfAborted();
   log(`[Container] Running command ${command}`);
   // Its own process group lets us end the children of the shell.

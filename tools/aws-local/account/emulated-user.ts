@@ -9,14 +9,14 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { IAMClient, ListRolesCommand } from '@aws-sdk/client-iam';
 import { tagKeys } from '@skep/contract';
-import { productImage } from '../../../test/containers/image.ts';
+import { type Flavor, productImage } from '../../../test/containers/image.ts';
 import { type Account, startAccount } from './account.ts';
-import { localRepository, runBuildspec } from './buildspec-runner.ts';
-import type { BuildJob } from './front/builds.ts';
+import { runBuildspec } from './buildspec-runner.ts';
 import type { Instance } from './front/instances.ts';
 import { GROUP_TAG } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
 import { openSession } from './session.ts';
+import { buildSkepImage } from './skep-build.ts';
 import { installFakeTunnel } from './tunnel-programs.ts';
 
 export interface EmulatedUser {
@@ -45,17 +45,17 @@ const root = join(import.meta.dirname, '../../..');
 /** The control API's loopback port on its instance. */
 const CONTROL_PORT = 7701;
 
-/** All instances run `image` as Skep's image, even if a deployment uploads other source code. */
-export async function emulatedUser(image = productImage()): Promise<EmulatedUser> {
+/** CodeBuild builds Skep's image in the given flavor, whatever base image the deployment names. */
+export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUser> {
   const stopping = new AbortController();
   const atBuilds: string[][] = [];
   const account: Account = await startAccount({
-    instanceImage: buildInstanceImage(image),
+    instanceImage: await buildInstanceImage(productImage(flavor)),
     build: async (job) => {
       const isForGroup = 'SKEP_PACKS' in job.environment;
       if (isForGroup) return runBuildspec(job, account.environment);
       atBuilds.push(await linkedServices(account));
-      await pushImage(image, job, account);
+      await buildSkepImage(job, account.environment, flavor);
     },
     onError: (message) => {
       if (!stopping.signal.aborted) console.error(message);
@@ -114,18 +114,6 @@ export async function emulatedUser(image = productImage()): Promise<EmulatedUser
 async function linkedServices(account: Account): Promise<string[]> {
   const { Roles = [] } = await new IAMClient(clientOf({ account })).send(new ListRolesCommand({}));
   return Roles.flatMap(({ Path = '' }) => /^\/aws-service-role\/(.+)\/$/.exec(Path)?.[1] ?? []);
-}
-
-/** Replaces the build of Skep's own image: pushes the prebuilt image with the requested tag. */
-async function pushImage(image: string, job: BuildJob, account: Account): Promise<void> {
-  const { signal, environment } = job;
-  const pushed = `${localRepository(job, account.environment)}:${environment.SKEP_IMAGE_TAG}`;
-  await execute('docker', ['tag', image, pushed]);
-  try {
-    await execute('docker', ['push', '--quiet', pushed], { signal });
-  } finally {
-    await execute('docker', ['rmi', '--no-prune', pushed]);
-  }
 }
 
 export function clientOf({ account }: Pick<EmulatedUser, 'account'>) {

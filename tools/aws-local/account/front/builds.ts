@@ -14,6 +14,8 @@ export interface BuildJob {
   readonly environment: Readonly<Record<string, string>>;
   /** The project's buildspec, as YAML. */
   readonly buildspec: string;
+  /** The ZIP file with the project's source, as `bucket/key`. */
+  readonly source: string | undefined;
   /** The name of the project's role. */
   readonly role: string;
   /** Aborted when the build is stopped or has timed out. */
@@ -26,7 +28,7 @@ const Variables = z.array(z.object({ name: z.string(), value: z.string() })).def
 const Build = z.looseObject({ id: z.string() });
 const StartedBuild = Build.extend({
   environment: z.object({ environmentVariables: Variables }),
-  source: z.object({ buildspec: z.string() }),
+  source: z.object({ buildspec: z.string(), location: z.string().optional() }),
   serviceRole: z.string(),
   timeoutInMinutes: z.number(),
   logs: z.object({ groupName: z.string(), streamName: z.string() }),
@@ -105,6 +107,7 @@ export class Builds {
       await this.#work({
         environment: Object.fromEntries(run.environmentVariables.map(({ name, value }) => [name, value])),
         buildspec: build.source.buildspec,
+        source: build.source.location,
         role: build.serviceRole.split('/').at(-1)!,
         signal: AbortSignal.any([run.stopping.signal, timeout]),
         log,

@@ -56,7 +56,7 @@ describe('the front proxy (needs a Docker engine and tools/aws-local/install-emu
 
   beforeAll(async () => {
     account = await startAccount({
-      instanceImage: buildInstanceImage(productImage()),
+      instanceImage: await buildInstanceImage(productImage()),
       build: ({ environment }) => {
         const settle = Promise.withResolvers<void>();
         builds.push({ environment, settle });

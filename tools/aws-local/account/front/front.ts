@@ -13,6 +13,7 @@ import { SQSClient } from '@aws-sdk/client-sqs';
 import type Docker from 'dockerode';
 import { type BuildJob, Builds } from './builds.ts';
 import { Ec2 } from './ec2.ts';
+import { GuestImages } from './guest-images.ts';
 import { DockerGuests } from './guests.ts';
 import { Instances, SERVER_ERROR } from './instances.ts';
 import { LinkLocal } from './link-local.ts';
@@ -68,10 +69,11 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   );
   const guestEnvironment: Record<string, string> = {};
   const records = new MiniStackRecords({ ec2: new EC2Client(client) });
+  const images = new GuestImages({ upstream });
   const instances = new Instances(
     {
       records,
-      guests: new DockerGuests({ docker }, { network, label, environment: guestEnvironment }),
+      guests: new DockerGuests({ docker, images }, { network, label, environment: guestEnvironment }),
     },
     {
       onChange: (instance) => {

@@ -4,6 +4,7 @@
  * front proxy.
  */
 import type Docker from 'dockerode';
+import type { GuestImages } from './guest-images.ts';
 
 export interface Guest {
   /** Resolves when the container exits for any reason. */
@@ -15,7 +16,8 @@ export interface Guest {
 }
 
 export interface Guests {
-  start(order: { name: string; image: string; address: string }): Promise<Guest>;
+  /** `image` is the AMI's container image. `userData` is in base64. */
+  start(order: { name: string; image: string; address: string; userData?: string }): Promise<Guest>;
 }
 
 export interface DockerGuestsOptions {
@@ -38,19 +40,21 @@ const REMOVAL_IN_PROGRESS = 409;
 
 export class DockerGuests implements Guests {
   readonly #docker: Docker;
+  readonly #images: GuestImages;
   readonly #options: DockerGuestsOptions;
 
-  constructor({ docker }: { docker: Docker }, options: DockerGuestsOptions) {
+  constructor({ docker, images }: { docker: Docker; images: GuestImages }, options: DockerGuestsOptions) {
     this.#docker = docker;
+    this.#images = images;
     this.#options = options;
   }
 
-  async start({ name, image, address }: Parameters<Guests['start']>[0]): Promise<Guest> {
+  async start({ name, image, address, userData = '' }: Parameters<Guests['start']>[0]): Promise<Guest> {
     const { network, label, environment } = this.#options;
     const container = await this.#docker.createContainer({
       name: `${label}-${name}`,
       Hostname: `ip-${address.replaceAll('.', '-')}`,
-      Image: image,
+      Image: (await this.#images.forUserData(userData)) ?? image,
       // Merges stdout and stderr, like a serial console.
       Tty: true,
       Env: Object.entries(environment).map(([key, value]) => `${key}=${value}`),

@@ -182,9 +182,14 @@ export class Instances {
   }
 
   async #boot(instance: InstanceRecord, image: string): Promise<void> {
-    const { instanceId, address } = instance;
+    const { instanceId, address, launch } = instance;
     try {
-      instance.guest = await this.#guests.start({ name: instanceId, image, address });
+      instance.guest = await this.#guests.start({
+        name: instanceId,
+        image,
+        address,
+        userData: launch.userData,
+      });
     } catch (error) {
       instance.reason = { code: SERVER_ERROR, message: `${SERVER_ERROR}: ${(error as Error).message}` };
       if (instance.state === 'pending') this.#setState(instance, 'shutting-down');

@@ -2,7 +2,7 @@
 /**
  * Fake Docker CLI for emulated instances, which have no Docker engine.
  * - `login` saves the password, which `pull` needs.
- * - `pull` unpacks an image from ECR, unless it is Skep's image, whose files this instance already has.
+ * - `pull` unpacks an image from ECR, unless it is the Skep image that this guest was built on.
  * - `image inspect` prints an image's command.
  * - `run` starts the image's program directly, with its user, its environment and its cgroup. Skep's image gets only
  *   the added capabilities, and its mounts become symbolic links. Another image gets its own root folder and process
@@ -33,7 +33,6 @@ interface ImageConfig {
   readonly WorkingDir: string;
   readonly Entrypoint: readonly string[] | null;
   readonly Cmd: readonly string[] | null;
-  readonly Labels?: Readonly<Record<string, string>> | null;
   /** The folder with the image's files. Absent for Skep's image. */
   readonly root?: string;
 }
@@ -79,10 +78,12 @@ async function pull(reference: string): Promise<void> {
   };
   const manifest = (await (await fromRegistry('manifests', version)).json()) as Manifest;
   const id = manifest.config.digest;
-  const { config } = (await (await fromRegistry('blobs', id)).json()) as { config: ImageConfig };
-  // The guest has its own copy of Skep's image, whoever has built the one in the registry.
-  const isSkep =
-    config.Labels?.['org.opencontainers.image.title'] === 'skep' && config.Cmd?.join() === 'agent';
+  const { config, rootfs } = (await (await fromRegistry('blobs', id)).json()) as {
+    config: ImageConfig;
+    rootfs: { diff_ids: string[] };
+  };
+  const ownLayers = readFileSync(join(import.meta.dirname, 'own-layers'), 'utf8');
+  const isSkep = rootfs.diff_ids.join() === ownLayers && config.Cmd?.join() === 'agent';
   const root = isSkep ? undefined : join(IMAGES, id.replace('sha256:', ''));
   if (root !== undefined) {
     for (const { digest } of manifest.layers)

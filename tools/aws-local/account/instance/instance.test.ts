@@ -24,7 +24,7 @@ describe('an emulated instance (needs a Docker engine and tools/aws-local/instal
 
   beforeAll(async () => {
     const image = productImage();
-    const instanceImage = buildInstanceImage(image);
+    const instanceImage = await buildInstanceImage(image);
     ministack = await startMiniStack();
     product = await push(image, 'product');
     other = await push(BASE_IMAGE, 'other');
