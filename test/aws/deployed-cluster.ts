@@ -157,6 +157,11 @@ export class DeployedCluster {
     });
   }
 
+  /** The last 64 KiB of the console, with the log of the agent or the control API. It outlives the instance. */
+  consoleOf({ instanceId }: Instance): Promise<string> {
+    return this.#user.account.front.instances.consoleOutput(instanceId);
+  }
+
   /** Kills the instance without a clean shutdown. */
   async cutPower(instance: Instance): Promise<void> {
     await this.#container(instance).kill();

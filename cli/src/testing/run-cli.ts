@@ -23,9 +23,9 @@ export function startCli(
   state: string,
   env: Record<string, string> = {},
   commandPrefix: readonly string[] = [],
-  { detached = false } = {},
+  { detached = false, script = shim } = {},
 ): Running {
-  const [program, ...rest] = [...commandPrefix, process.execPath, shim, ...args];
+  const [program, ...rest] = [...commandPrefix, process.execPath, script, ...args];
   const child = spawn(program!, rest, {
     detached,
     stdio: ['ignore', 'pipe', 'pipe'],
