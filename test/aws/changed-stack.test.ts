@@ -91,6 +91,15 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
     expect(user.machines()).toEqual(before);
   });
 
+  it('refuses a field that a running cluster cannot change, before it replaces the control API', async () => {
+    const control = user.controlInstance()!.instanceId;
+    const changed = writeFile({ ...oneNode, name: 'first', grace: '9s' });
+    await expect(deploy(`spec=${changed}`, 'controlInstanceType=t3.medium')).rejects.toThrow(
+      'another value of grace',
+    );
+    expect(user.controlInstance()!.instanceId).toBe(control);
+  });
+
   it('deletes only the new cluster in a rollback', async () => {
     const before = user.machines();
     // The bootstrap node starts, but the peer cannot, with or without a fleet.

@@ -160,7 +160,8 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
         'already complete',
       );
       const redeploy = await run('nodes', 'redeploy', 'bootstrap-2', '--json');
-      expect(JSON.parse(redeploy.stdout)).toMatchObject({ id: 'bootstrap-2@3', cause: 'operator' });
+      expect(JSON.parse(redeploy.stdout)).toMatchObject({ state: 'complete', done: ['bootstrap-2@3'] });
+      expect((await run('nodes', 'redeploy', '--outdated')).stdout).toBe('No machine needs a replacement.\n');
       expect((await run('nodes', 'redeployments', 'cancel', 'bootstrap-2@9')).code).toBe(3);
       const logs = await run('logs', 'bootstrap-2', '--generation', '1', '--json');
       expect(JSON.parse(logs.stdout.split('\n')[0]!).text).toContain('listening');

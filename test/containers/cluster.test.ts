@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createApiClient, type NodeView } from '@skep/contract';
 import { type Running, runCli, startCli } from 'skep/testing';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { fetchOnNewConnection } from '../setup/fetch.ts';
 import { productImage } from './image.ts';
 
@@ -92,6 +92,32 @@ describe('clusters in containers (need a Docker engine)', () => {
     },
     TEST_MS,
   );
+
+  it('follow a rebuilt image in a rolling update, and stop at a bad one', { timeout: TEST_MS }, async () => {
+    const tag = `skep-test-update:${randomBytes(4).toString('hex')}`;
+    const skep = (...args: string[]) => runCli(args, state);
+    const updateTo = (instruction: string) => {
+      execFileSync('docker', ['build', '--quiet', '--tag', tag, '-'], {
+        input: `FROM ${image}\n${instruction}`,
+      });
+      return skep('nodes', 'redeploy', '--outdated');
+    };
+    docker('tag', image, tag);
+    onTestFinished(() => void docker('image', 'rm', tag));
+    try {
+      await skep('up', '--runner', 'docker', '--image', tag, '--bootstrap', '1', '--peers', '1');
+      expect(await updateTo('ENV NODE_OPTIONS=--require=nothing')).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/Cannot find module 'nothing'.*bootstrap-1@2 could not start/s),
+      });
+      expect((await skep('nodes')).stdout).toMatch(/peer-1 +1 +serving .*\(outdated\)/);
+      expect(await updateTo('ENV RELEASE=2')).toMatchObject({ code: 0 });
+      const nodes: NodeView[] = JSON.parse((await skep('nodes', '--json')).stdout);
+      expect(nodes.map(({ machine }) => docker('exec', machine!, 'printenv', 'RELEASE'))).toEqual(['2', '2']);
+    } finally {
+      await skep('down');
+    }
+  });
 
   it(
     'are cleaned up when the command is interrupted or killed',

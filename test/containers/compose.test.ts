@@ -133,6 +133,13 @@ describe('compose.yaml (needs docker-compose)', { timeout: TEST_MS }, () => {
       expect(torrents[0]!.downloadedBytes).toBeLessThan(2 * bytes.length);
   });
 
+  it('replaces its peers in a rolling update', async () => {
+    const params = { cluster: 'skep' };
+    await api().startUpdate({ params, body: { nodes: ['peer-1', 'peer-2'] } });
+    const waiting = { timeout: SETTLED_WITHIN_MS, interval: 1_000 };
+    await expect.poll(() => api().getUpdate({ params }), waiting).toMatchObject({ state: 'complete' });
+  });
+
   it('leaves nothing behind after down --volumes', async () => {
     const filter = ['--quiet', '--filter', `label=com.docker.compose.project=${project}`];
     const left = () => [

@@ -65,7 +65,7 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
     expect(await render({})).not.toContain('NetworkPolicy');
   });
 
-  it('a cluster survives a restart of the control API, and skep down leaves nothing', async () => {
+  it('a cluster survives a restart of the control API and an update, and skep down leaves nothing', async () => {
     const lab = await openLab();
     onTestFinished(async () => void (existsSync(lab.at('state/runner.json')) && (await lab.skep('down'))));
     const { api, cluster } = await lab.json('up', ...lab.flags, '--bootstrap', '1', '--peers', '1');
@@ -86,6 +86,11 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
     expect(await lab.json('up')).toMatchObject({ api, cluster: { uid: cluster.uid } });
     expect((await fetch(api)).status).toBe(200);
     expect((await lab.json('share', lab.file)).copies).toHaveLength(1);
+    expect(await lab.json('nodes', 'redeploy', 'all')).toMatchObject({ done: ['bootstrap-1@2', 'peer-1@2'] });
+    expect((await lab.json('nodes'))[1]).toMatchObject({
+      revision: { image: lab.image },
+      torrents: [{ state: 'seeding' }],
+    });
 
     expect(await lab.json('down')).toMatchObject({ controlApiStopped: true });
     await lab.expectNothingLeft();

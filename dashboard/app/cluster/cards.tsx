@@ -113,7 +113,9 @@ export function OutdatedCard({ player }: { player: Player }) {
         {describeParts(outdated.flatMap((node) => node.outdated ?? []))}).
       </p>
       <p>
-        To update, run <code>skep nodes redeploy --outdated</code>.
+        To update this cluster, run
+        <br />
+        <code>skep nodes redeploy --outdated</code>
       </p>
     </section>
   );

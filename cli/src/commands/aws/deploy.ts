@@ -188,11 +188,11 @@ function report({ output }: Context, deployed: Report): void {
   const { stack, region, expiresAt, tookMs } = deployed;
   output.result(deployed);
   output.line(`Deployed ${stack} to ${region} in ${formatDuration(tookMs)}. It expires at ${expiresAt}.`);
-  const { Url, LoadBalancerDnsName, OutdatedNodes = 'none' } = deployed.outputs;
+  const { Url, LoadBalancerDnsName, OutdatedNodes = 'none', ClusterName } = deployed.outputs;
   if (Url !== undefined) output.line(`  ${Url} must point to ${LoadBalancerDnsName}`);
   if (OutdatedNodes !== 'none') {
     output.line(`  Outdated:      ${OutdatedNodes}`);
-    output.line('  To update:     connect, and run `skep nodes redeploy --outdated`');
+    output.line(`  To update:     connect, and run skep nodes redeploy --outdated --cluster ${ClusterName}`);
   }
   output.line(`  To use it:     skep aws connect --stack ${stack}`);
   output.line(`  To remove it:  skep aws destroy --stack ${stack}`);

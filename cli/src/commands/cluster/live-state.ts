@@ -1,4 +1,5 @@
 /** Puts the faults and the metrics of a running cluster into words. */
+
 import {
   type ApiClient,
   type ClusterView,
@@ -12,7 +13,9 @@ import {
   unitOf,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
+import { shellCommand } from '@skep/experiments/shell-command';
 import { formatDuration, printable } from '../../basics/terminal/format.ts';
+import type { ApiFlags, ClusterFlags } from '../../operations/daemon/connect.ts';
 
 const MAX_SHOWN_NODES = 4;
 
@@ -42,11 +45,18 @@ export function describeMetrics(node: NodeView): string {
 }
 
 /** The progress of a rolling update, or else the advice to start one. Undefined if the cluster needs none. */
-export function describeOutdated({ nodes, update }: ClusterView): string | undefined {
+export function describeOutdated({ name, nodes, update }: ClusterView, flags: ApiFlags): string | undefined {
   if (update !== undefined)
     return `Rolling update ${update.id} is ${update.state}: ${printable(describeProgress(update))}`;
   const outdated = nodes.filter((node) => node.outdated);
   if (outdated.length === 0) return undefined;
   const parts = describeParts(outdated.flatMap((node) => node.outdated ?? []));
-  return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`skep nodes redeploy --outdated\`.`;
+  return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${redeployAdvice('--outdated', { ...flags, cluster: name })}\`.`;
+}
+
+/** A command `skep nodes redeploy` that reaches the same cluster as the user's own command. */
+export function redeployAdvice(argument: string, { cluster, api, tokenFile }: ClusterFlags): string {
+  const options = Object.entries({ '--cluster': cluster, '--api': api, '--token-file': tokenFile });
+  const given = options.flatMap(([name, value]) => (value === undefined ? [] : [name, value]));
+  return shellCommand(['skep', 'nodes', 'redeploy', argument, ...given]);
 }

@@ -43,7 +43,7 @@ export function nodesCommand(perform: Perform): Command {
             rows.map((row) => row.filter(isShown)),
           );
           for (const line of table) context.output.line(line);
-          const outdated = describeOutdated(cluster);
+          const outdated = describeOutdated(cluster, flags);
           if (outdated !== undefined) context.output.note(outdated);
         }),
       )

@@ -19,6 +19,7 @@ import { createBoard } from '../../basics/terminal/board.ts';
 import { formatDuration, printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import { redeployAdvice } from './live-state.ts';
 import { awaitingElection, parseInFileForm, selectNodes } from './selection.ts';
 
 interface RedeployFlags extends ClusterFlags {
@@ -86,9 +87,12 @@ async function redeploy(context: Context, text: string | undefined, flags: Redep
     context.output.line(`Rolling update ${begun.id} has already ended. Its state is ${begun.state}.`);
     return;
   }
-  const update = await follow(context, target, begun);
+  const update = await follow(context, target, begun).finally(() => {
+    if (context.interrupts.signal.aborted)
+      context.output.note(`The update goes on. To stop it, run \`${redeployAdvice('--cancel', flags)}\`.`);
+  });
   if (update.state !== (flags.cancel ? 'cancelled' : 'complete')) throw failureOf(context, update);
-  report(context, update);
+  report(context, update, flags);
 }
 
 async function replaceAtOnce(context: Context, target: Target, selector: NodeSelector): Promise<void> {
@@ -133,8 +137,6 @@ async function follow(context: Context, target: Target, begun: UpdateView): Prom
     }
   } finally {
     board.settle();
-    if (interrupts.signal.aborted)
-      output.note('The update goes on. To stop it, run `skep nodes redeploy --cancel`.');
   }
 }
 
@@ -165,7 +167,7 @@ function failureOf({ output }: Context, update: UpdateView): CliError {
   return new CliError('update-stopped', exitCodes.failed, message, { details: { update } });
 }
 
-function report({ output }: Context, update: UpdateView): void {
+function report({ output }: Context, update: UpdateView, flags: ClusterFlags): void {
   const { id, state, done, pending, skipped, startedAtMs, endedAtMs = startedAtMs } = update;
   output.result(update);
   if (state === 'cancelled')
@@ -177,6 +179,6 @@ function report({ output }: Context, update: UpdateView): void {
   else if (state === 'complete' && skipped.length === 0) output.line('No machine needs a replacement.');
   for (const [group, slots] of Map.groupBy(skipped, prefixOf)) {
     output.line(`Still outdated, because groups.${group}.replaceable is not set: ${shortList(slots)}`);
-    output.line(`  If the program survives new machines, run: skep nodes redeploy ${group}`);
+    output.line(`  If the program survives new machines, run: ${redeployAdvice(group, flags)}`);
   }
 }

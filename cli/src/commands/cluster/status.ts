@@ -47,7 +47,7 @@ export function statusCommand(perform: Perform): Command {
         if (clusters.length === 0) context.output.line('No clusters. Create one with `skep up`.');
         for (const [index, cluster] of clusters.entries()) {
           for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);
-          const outdated = describeOutdated(cluster);
+          const outdated = describeOutdated(cluster, flags);
           if (outdated !== undefined) context.output.line(`  update  ${outdated}`);
           for (const fault of faults[index]!)
             context.output.line(

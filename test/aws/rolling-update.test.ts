@@ -1,0 +1,127 @@
+/** Deploys changed code to a running cluster on an emulated account (see README.md). The steps depend on their order. */
+import { hash } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type NodeView, UpdateView } from '@skep/contract';
+import { createNodeHost } from '@skep/host/node';
+import { type Running, startCli } from 'skep/testing';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { DeployedCluster } from './deployed-cluster.ts';
+import { SourceCopy } from './source-copy.ts';
+
+const STEP_MS = 1_200_000;
+const STACK = 'Hive';
+const FILE = '/usr/bin/bash';
+const NEW_LINE = "console.log('This is the new line.');";
+const host = createNodeHost();
+let user: EmulatedUser;
+let source: SourceCopy;
+let cluster: DeployedCluster;
+let tunnel: Running | undefined;
+
+function deploy() {
+  const spec = join(user.environment.HOME!, 'cluster.yaml');
+  writeFileSync(spec, '{ bootstrap: 3, index: 1, peers: 1 }');
+  return source.skep('aws', 'deploy', spec, '--stack', STACK, '--yes', ...user.context);
+}
+
+async function succeeding(command: ReturnType<typeof deploy>): Promise<string> {
+  const { code, stdout, stderr } = await command;
+  expect(code, stdout + stderr).toBe(0);
+  return stdout + stderr;
+}
+
+/** Checks that all six nodes serve with the new line, that both peers have the file, and that a search finds it. */
+async function expectHealthy(): Promise<void> {
+  const nodes = await cluster.nodes();
+  expect(nodes.map(({ state, outdated }) => [state, outdated])).toEqual(
+    Array(6).fill(['serving', undefined]),
+  );
+  expect(user.machines()).toHaveLength(6);
+  for (const node of nodes)
+    expect(await cluster.consoleOf(cluster.instanceOf(node)!)).toContain('This is the new line.');
+  // A control API that has just started waits for the first reports.
+  await vi.waitFor(
+    async () => {
+      expect(copiesOn(await cluster.nodes())).toEqual(Array(2).fill(hash('sha256', readFileSync(FILE))));
+      const { results } = await cluster.api.search({ params: cluster.params, query: { q: 'bash' } });
+      expect(results).toMatchObject([{ name: 'bash' }]);
+    },
+    { timeout: 120_000, interval: 1_000 },
+  );
+}
+
+const copiesOn = (nodes: NodeView[]) => nodes.flatMap(({ torrents }) => torrents.map(({ sha256 }) => sha256));
+
+beforeAll(async () => {
+  user = await emulatedUser();
+  await user.bootstrap();
+  source = new SourceCopy(user);
+  // The update must outlast several invocations, and a control API that never starts must not cost 14 minutes.
+  source.replace('infra/lib/functions.ts', /^ {4}timeout: maxTimeout/m, '    timeout: Duration.minutes(4)');
+  expect(await succeeding(deploy())).toMatch(
+    /control API +starts\n +add +3 bootstrap nodes, 1 index node, 1 peer\n/,
+  );
+  cluster = await DeployedCluster.of(user, host, STACK);
+  tunnel = startCli(['aws', 'connect', '--stack', STACK, '--json'], user.state, user.environment);
+  await tunnel.line();
+  await succeeding(source.skep('share', FILE));
+  await succeeding(source.skep('nodes', 'add'));
+}, STEP_MS);
+afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
+afterAll(async () => {
+  tunnel?.child.kill('SIGINT');
+  await tunnel?.finished;
+  await host.close();
+  expect((await user?.stop()) ?? []).toEqual([]);
+}, STEP_MS);
+
+describe('a second deployment', { timeout: STEP_MS }, () => {
+  it('replaces nothing for a new expiry', async () => {
+    const before = [user.machines(), user.controlInstance()!.instanceId];
+    expect(await succeeding(deploy())).toMatch(
+      /keeps running\n +add +no nodes\n +replace +no nodes\n +remove +no nodes/,
+    );
+    expect([user.machines(), user.controlInstance()!.instanceId]).toEqual(before);
+  });
+
+  it('brings a changed line to every node, and keeps the added peer and the file', async () => {
+    source.runAtStart('agent', NEW_LINE);
+    const output = await succeeding(deploy());
+    expect(output).toMatch(
+      /control API +restarts.*replace +bootstrap-1, .*, peer-2 \(changed: Skep’s image\)/s,
+    );
+    expect(output).toContain('3 of 6 new machines are healthy');
+    await expectHealthy();
+  });
+
+  it('fails with the log if the nodes crash, and harms only one machine', async () => {
+    const before = user.machines();
+    source.runAtStart('agent', "throw new Error('The agent is broken.');");
+    const { code, stderr } = await deploy();
+    expect([code, stderr]).toEqual([
+      1,
+      expect.stringMatching(/has stopped.*could not start.*The agent is broken/),
+    ]);
+    expect(before.filter((instance) => !user.machines().includes(instance))).toHaveLength(1);
+    await expectHealthy();
+  });
+
+  it('costs no node if the control API crashes', async () => {
+    const before = user.machines();
+    source.runAtStart('control-api', "throw new Error('The control API is broken.');");
+    const { code, stderr } = await deploy();
+    expect([code, stderr]).toEqual([1, expect.stringContaining('The control API does not answer')]);
+    await expectHealthy();
+    expect(user.machines()).toEqual(before);
+  });
+
+  it('gets the file back from the bucket, in an update that the deploy function starts', async () => {
+    await succeeding(source.skep('nodes', 'remove', 'peer-2'));
+    const request = { action: 'start-update', cluster: cluster.name, nodes: 'peer' };
+    const update = await cluster.invoke(cluster.outputs.DeployFunction!, request, UpdateView);
+    expect(update).toMatchObject({ state: 'complete', done: ['peer-1@3'] });
+    expect(copiesOn(await cluster.nodes())).toEqual([hash('sha256', readFileSync(FILE))]);
+  });
+});
