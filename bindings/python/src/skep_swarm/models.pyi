@@ -754,6 +754,29 @@ An AWS region, for instance eu-central-1.
 """
 
 
+class Revision(TypedDict):
+    """
+    What a machine was launched with.
+    """
+
+    image: str
+    """
+    Skep’s image. On processes, the hash of the agent’s program.
+    """
+    groupImage: NotRequired[str]
+    """
+    The image of the node’s group.
+    """
+    instanceTypes: NotRequired[list[str]]
+    """
+    The types from which EC2 could choose.
+    """
+    ami: NotRequired[str]
+    """
+    The AMI, if the user has declared one.
+    """
+
+
 Role: TypeAlias = Literal['bootstrap', 'index', 'peer']
 
 
@@ -1019,6 +1042,43 @@ class TorrentSettings(TypedDict):
     """
 
 
+class Update(TypedDict):
+    id: int
+    """
+    Counts the updates of the cluster.
+    """
+    state: Literal['running', 'stopping', 'complete', 'failed', 'cancelled']
+    """
+    An update that is `stopping` starts no more replacements. It will fail, or be cancelled.
+    """
+    startedAtMs: float
+    endedAtMs: NotRequired[float]
+    pending: list[str]
+    """
+    The old machines that the update has not replaced yet.
+    """
+    starting: list[str]
+    """
+    The new machines that are not healthy yet.
+    """
+    done: list[str]
+    """
+    The new machines that have become healthy.
+    """
+    skipped: list[SlotName]
+    """
+    Programs that stay outdated, because they are not `replaceable`.
+    """
+    message: NotRequired[str]
+    """
+    Why the update waits, or why it has failed.
+    """
+    log: NotRequired[str]
+    """
+    The end of the log of the machine that did not become healthy.
+    """
+
+
 class ClusterEvent(TypedDict):
     sequence: int
     cluster: ClusterName
@@ -1093,6 +1153,14 @@ class ClusterFileGroups(TypedDict):
     metrics: NotRequired[dict[str, str]]
     """
     The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
+    """
+    replaceable: NotRequired[bool]
+    """
+    Lets a rolling update replace the outdated machines of this program. A new machine may have an empty disk.
+    """
+    maxUnavailable: NotRequired[int | str]
+    """
+    Number or share of this program’s machines that a rolling update replaces at once. By default, 1.
     """
     nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
     """
@@ -1300,7 +1368,7 @@ class ClusterFile(TypedDict):
     """
     orphan: NotRequired[Literal[0] | str]
     """
-    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 10 on AWS.
+    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour on AWS.
     """
     redeploymentsPerSlot: NotRequired[int]
     """
@@ -1309,6 +1377,10 @@ class ClusterFile(TypedDict):
     redeploymentsPerCluster: NotRequired[int]
     """
     Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once. Default: 20.
+    """
+    maxUnavailable: NotRequired[int | str]
+    """
+    Number or share of the BitTorrent peers that a rolling update replaces at once. By default, 25%.
     """
     upload: NotRequired[float | str]
     """
@@ -1398,6 +1470,14 @@ class ClusterSpecGroups(TypedDict):
     metrics: NotRequired[dict[str, str]]
     """
     The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
+    """
+    replaceable: NotRequired[bool]
+    """
+    Lets a rolling update replace the outdated machines of this program. A new machine may have an empty disk.
+    """
+    maxUnavailable: NotRequired[int | str]
+    """
+    Number or share of this program’s machines that a rolling update replaces at once. By default, 1.
     """
     nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
     """
@@ -1734,6 +1814,11 @@ class Node(TypedDict):
     state: NodeState
     address: NotRequired[Address]
     placement: NotRequired[MachinePlacement]
+    revision: NotRequired[Revision]
+    outdated: NotRequired[list[Literal['image', 'groupImage', 'instanceTypes', 'ami']]]
+    """
+    Set if a new machine would differ in these parts of its revision.
+    """
     moving: NotRequired[Literal['joining', 'leaving']]
     held: NotRequired[Literal[True]]
     machine: NotRequired[str]
@@ -2299,7 +2384,7 @@ class ClusterSpec(TypedDict):
     """
     orphanMs: NotRequired[int]
     """
-    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 10 on AWS.
+    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour on AWS.
     """
     redeploymentsPerSlot: int
     """
@@ -2308,6 +2393,10 @@ class ClusterSpec(TypedDict):
     redeploymentsPerCluster: int
     """
     Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once.
+    """
+    maxUnavailable: NotRequired[int | str]
+    """
+    Number or share of the BitTorrent peers that a rolling update replaces at once. By default, 25%.
     """
     uploadBytesPerSecond: int
     """
@@ -2371,5 +2460,9 @@ class Cluster(TypedDict):
     reportDelayMs: NotRequired[int]
     """
     Set while the control API is overloaded: how late the reports and the commands of the peers are.
+    """
+    update: NotRequired[Update]
+    """
+    The rolling update, until it has ended.
     """
     nodes: list[Node]
