@@ -246,6 +246,30 @@ describe('a rolling update', () => {
     expect(await cluster.outdated()).toEqual([]);
   });
 
+  it('does not go back to the old revision if the launcher answers out of order', async () => {
+    const cluster = await serving({ peers: 2 });
+    const slow = Promise.withResolvers<{ image: string }>();
+    const answers = [slow.promise];
+    const baseRevision = async () => answers.pop() ?? { image: cluster.image };
+    Object.assign(cluster.world.launcher, { baseRevision });
+    while (answers.length > 0) await cluster.pass(1);
+    const started = cluster.start('v2');
+    await cluster.pass(1);
+    slow.resolve({ image: 'v1' });
+    await started;
+    expect(await cluster.finish()).toMatchObject({ state: 'complete' });
+    expect(await cluster.machines()).toBe('bootstrap-1@2 peer-1@2 peer-2@2');
+  });
+
+  it('extends the time limit of a download even if a report is late just then', async () => {
+    const cluster = await serving({ peers: 2 });
+    await cluster.addFilm();
+    cluster.behaviour = ({ image, seconds }) =>
+      image === 'v2' &&
+      (seconds > 290 && seconds < 305 ? 'silent' : holding(Math.min(film.lengthBytes, seconds * 3_000)));
+    expect(await cluster.update('v2', { nodes: 'peer-1' })).toMatchObject({ state: 'complete' });
+  });
+
   it('refuses a second update, and finishes its open replacement when it is cancelled', async () => {
     const cluster = await serving({ peers: 2 });
     await cluster.start('v1', { nodes: 'all' });

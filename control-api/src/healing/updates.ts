@@ -9,6 +9,7 @@ import {
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
+import { KeyedQueue } from '@skep/host/timing';
 import type { Liveness } from '../agents/liveness.ts';
 import { maxReportGapMs } from '../agents/reachability.ts';
 import { allocate } from '../clusters/allocate.ts';
@@ -53,6 +54,8 @@ export class Updates {
   readonly #options: UpdatesOptions;
   readonly #busy = new Set<ClusterRecord>();
   readonly #refreshedAtMs = new WeakMap<ClusterRecord, number>();
+  /** Without this queue, a slow answer could bring the old revision back, and the update would find nothing to do. */
+  readonly #refreshes = new KeyedQueue();
   #timer: Timer | undefined;
 
   constructor(components: UpdatesComponents, options: UpdatesOptions) {
@@ -129,14 +132,16 @@ export class Updates {
   }
 
   /** Stores the launcher's revision, so that views, decisions and the deploy function all read the same one. */
-  async #refreshRevision(record: ClusterRecord): Promise<void> {
+  #refreshRevision(record: ClusterRecord): Promise<void> {
     const { clusters, launcher } = this.#components;
     this.#refreshedAtMs.set(record, clusters.now());
-    const current = await launcher.baseRevision?.();
-    const stored = record.baseRevision;
-    if (current === undefined || (stored !== undefined && outdatedParts(stored, current).length === 0))
-      return;
-    await clusters.transact(record, () => ({ answer: undefined, changes: [put.baseRevision(current)] }));
+    return this.#refreshes.run(record.uid, async () => {
+      const current = await launcher.baseRevision?.();
+      const stored = record.baseRevision;
+      if (current === undefined || (stored !== undefined && outdatedParts(stored, current).length === 0))
+        return;
+      await clusters.transact(record, () => ({ answer: undefined, changes: [put.baseRevision(current)] }));
+    });
   }
 
   #input(record: ClusterRecord, now: number): StepInput {

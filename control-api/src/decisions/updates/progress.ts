@@ -96,7 +96,6 @@ function withSignsOfLife(
 ): StartingMachine {
   const firstProgramStart = entry.firstProgramStart ?? report?.program?.starts;
   const { readySinceMs = timing.now, ...notReady } = { ...entry, ...defined({ firstProgramStart }) };
-  if (health === 'unknown') return entry;
   if (health === 'ready') {
     const programStarts = report!.program?.starts ?? 0;
     const hasRestarted = programStarts !== entry.programStarts;
@@ -105,7 +104,8 @@ function withSignsOfLife(
   // A large download may take any time, as long as it advances.
   const haveBytes = (report?.torrents ?? []).reduce((sum, holding) => sum + holding.haveBytes, 0);
   const getsMoreTime = isLate(entry.sinceMs, timing) && haveBytes > (entry.haveBytes ?? 0);
-  return getsMoreTime ? { ...notReady, haveBytes, sinceMs: timing.now } : notReady;
+  const waiting = health === 'unknown' ? entry : notReady;
+  return getsMoreTime ? { ...waiting, haveBytes, sinceMs: timing.now } : waiting;
 }
 
 /** A program may fail a few times until it has found the other nodes. */
