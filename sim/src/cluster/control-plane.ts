@@ -1,7 +1,7 @@
 /** Runs the control API of a simulated cluster, and restarts it after a crash. */
 
 import { type ApiClient, createApiClient } from '@skep/contract';
-import { messageOf } from '@skep/contract/unknown-values';
+import { defined, messageOf } from '@skep/contract/unknown-values';
 import { type ControlApi, createControlApi } from '@skep/control-api';
 import type { Host, HttpHandler } from '@skep/host';
 import { sleep } from '@skep/host/timing';
@@ -18,6 +18,8 @@ export interface ControlOptions {
   readonly latencyMs?: Distribution;
   /** Delay between a crash and the restart. @default 100 to 5000 */
   readonly restartMs?: Distribution;
+  /** Time that a launched machine has to join. @default the control API's default */
+  readonly joinTimeoutMs?: number;
 }
 
 interface ControlComponents {
@@ -162,6 +164,7 @@ export class ControlPlane {
         version: 'simulated',
         baseUrl: () => BASE_URL,
         masterSecret: new Uint8Array(32).fill(7),
+        ...defined({ joinTimeoutMs: this.#options.joinTimeoutMs }),
         onError: (message) => log(`control API: ${message}`),
       },
     );

@@ -3,7 +3,7 @@
  * and survives control API crashes. Each machine runs the unmodified agent on a SimHost, at its slot's
  * address or at one of its own.
  */
-import type { AgentConfig, LinkConditions } from '@skep/contract';
+import type { Abilities, AgentConfig, LinkConditions } from '@skep/contract';
 import type { LaunchRequest, MachineRef } from '@skep/control-api';
 import type { Host } from '@skep/host';
 import {
@@ -36,6 +36,8 @@ export interface FleetOptions {
    * they are free. By default, a slot keeps its address and its disk.
    */
   readonly ownAddresses?: boolean;
+  /** Prepares the fleet for rolling updates: the launcher reports images, and each new machine has an empty disk. */
+  readonly updates?: Pick<Abilities, 'minReadyMs' | 'startMs'>;
   /** Max offset of a machine's wall clock, ahead or behind. @default 0 */
   readonly clockSkewMs?: number;
   /** Returns the bandwidth limits of a slot. @default no limits */
@@ -74,6 +76,7 @@ export interface FleetMachine {
   readonly ref: MachineRef;
   readonly name: string;
   readonly address: string;
+  readonly image: number;
   readonly state: MachineState;
   /** Undefined until the machine boots. */
   readonly host: SimHost | undefined;
@@ -84,6 +87,8 @@ export interface FleetMachine {
   readonly exitedAtMs: number | undefined;
   /** When the last reboot began, if there was one. */
   readonly rebootedAtMs: number | undefined;
+  /** Whether the agent has received SIGTERM. */
+  readonly isTerminating?: boolean;
   /** Whether a strategy chooses the peers that this machine uploads to. */
   readonly choosesPeers?: boolean;
   /** Undefined unless the agent is running. */
@@ -116,6 +121,8 @@ export function nthAddress(index: number): string {
 }
 
 export class Fleet {
+  /** The version of the image that new machines get. All versions run the same code. */
+  image = 1;
   readonly #world: SimWorld;
   readonly #options: FleetOptions;
   readonly random: RandomStream;
@@ -182,6 +189,7 @@ export class Fleet {
       ref: machine,
       name: `sim-${this.#count}`,
       address: host === undefined ? this.#freeAddress() : this.#addressFor(host),
+      image: this.image,
       state: 'booting',
       host: undefined,
       evidence: undefined,
@@ -222,6 +230,7 @@ export class Fleet {
   terminate(machine: FleetMachine): void {
     const entry = this.#entry(machine);
     entry.host?.clock.setTimer(0, () => {
+      entry.isTerminating = true;
       if (entry.agent === undefined) this.crash(entry);
       else entry.agent.stop();
     });
@@ -246,6 +255,7 @@ export class Fleet {
     entry.host!.crash({ kind: 'machine', unsyncedLossRate: 0.5 });
     entry.state = 'booting';
     entry.rebootedAtMs = this.nowMs;
+    entry.isTerminating = false;
     entry.agent = undefined;
     if (disk === 'lose') this.eraseDisk(entry.address);
     this.#world.at(this.nowMs + downMs, () => this.#boot(entry));
@@ -312,7 +322,7 @@ export class Fleet {
   #boot(entry: Entry): void {
     if (entry.state !== 'booting') return;
     const { machine, config, ephemeral, emptyDisk } = entry.request;
-    const isEmpty = emptyDisk || config.listen.host === undefined;
+    const isEmpty = emptyDisk || this.#options.updates !== undefined || config.listen.host === undefined;
     if (isEmpty && entry.rebootedAtMs === undefined) this.eraseDisk(entry.address);
     const host = this.#hosts.get(entry.address)?.restart() ?? this.#createHost(entry);
     this.#hosts.set(entry.address, host);

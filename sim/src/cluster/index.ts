@@ -25,5 +25,6 @@ export {
   type SimulationOptions,
   simulate,
 } from './simulate.ts';
+export { hasCopy, updateInvariants } from './update-invariants.ts';
 export { partsOf } from './watched-host.ts';
 export type { AgentRequest, Layer } from './wire.ts';

@@ -3,7 +3,7 @@
  * launchers: failed launches, lost responses, late exit notifications and outages. A restarted control API
  * creates a new launcher for the same fleet.
  */
-import { runnerAbilities } from '@skep/contract';
+import { launchedRevision, type Revision, runnerAbilities } from '@skep/contract';
 import {
   LaunchError,
   type LaunchedMachine,
@@ -34,6 +34,8 @@ export function createSimLauncher(components: { fleet: Fleet; host: Host }): Lau
 export class SimLauncher implements Launcher {
   readonly modelsNetwork = true;
   readonly abilities = runnerAbilities.sim;
+  readonly recordsRevisions = true;
+  readonly baseRevision?: () => Promise<Revision>;
   readonly #fleet: Fleet;
   readonly #host: Host;
   readonly #listeners = new Set<(exit: MachineExit) => void>();
@@ -45,6 +47,14 @@ export class SimLauncher implements Launcher {
     this.#fleet.onChange((machine, change) => {
       if (change === 'exited') this.#reportExit(machine);
     });
+    const { updates } = this.#fleet.options;
+    if (updates === undefined) return;
+    this.abilities = { ...this.abilities, ...updates, losesDisks: true };
+    this.baseRevision = async () => {
+      const image = String(this.#fleet.image);
+      await this.#responseDelay();
+      return { image };
+    };
   }
 
   async allocate(count: number, taken: readonly SlotAddresses[]): Promise<readonly SlotAddresses[]> {
@@ -83,9 +93,11 @@ export class SimLauncher implements Launcher {
     if (machine.evidence === 'called off')
       throw new LaunchError('called-off', 'the launch was cancelled during boot');
     if (machine.state === 'exited') this.#reportExit(machine);
-    if (request.config.listen.host !== undefined) return { machine: ref, name: machine.name };
+    const revision = launchedRevision({ image: String(machine.image) }, request);
+    const launched = { machine: ref, name: machine.name, ...(this.baseRevision && { revision }) };
+    if (request.config.listen.host !== undefined) return launched;
     await sleep(this.#host.clock, drawMs(this.#fleet.random, addressDelayMs));
-    return { machine: ref, name: machine.name, host: machine.address };
+    return { ...launched, host: machine.address };
   }
 
   async stop(ref: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {

@@ -2,7 +2,7 @@
  * A copy of the control API's rows, built by observing commits. If a cluster is deleted and created again, it
  * gets a new uid. Accessors refer to the newest cluster unless they take a uid.
  */
-import type { Address, ClusterSpec, RingConfiguration } from '@skep/contract';
+import type { Address, ClusterSpec, Revision, RingConfiguration } from '@skep/contract';
 import type {
   EffectRow,
   LeaseRow,
@@ -12,7 +12,7 @@ import type {
   RedeploymentRow,
   SlotRow,
 } from '@skep/control-api';
-import { addressOf } from '@skep/control-api/decisions';
+import { addressOf, type TorrentRow, type UpdateRow } from '@skep/control-api/decisions';
 import type { Committed } from './store.ts';
 
 interface Tables {
@@ -22,6 +22,9 @@ interface Tables {
   readonly machines: MachineRow;
   readonly effects: EffectRow;
   readonly redeployments: RedeploymentRow;
+  readonly torrents: TorrentRow;
+  readonly baseRevision: Revision;
+  readonly update: UpdateRow;
 }
 
 /** A change to one row of cluster `uid`. `before` is undefined for an insert, and `after` for a delete. */
@@ -45,6 +48,8 @@ export class Ledger {
   spec: ClusterSpec | undefined;
   /** When the lease was last granted or renewed, in virtual ms. */
   leaseGrantedAtMs = Number.NEGATIVE_INFINITY;
+  /** When the control API decided on the latest commit. A store that hangs applies it much later. */
+  decidedAtMs = 0;
 
   /** The uid of the newest cluster, even if it was deleted. Undefined until a cluster is created. */
   get uid(): string | undefined {
@@ -57,6 +62,14 @@ export class Ledger {
 
   get ring(): RingConfiguration | undefined {
     return this.#rows.ring.values().next().value;
+  }
+
+  get update(): UpdateRow | undefined {
+    return this.#rows.update.values().next().value;
+  }
+
+  get torrents(): readonly TorrentRow[] {
+    return [...this.#rows.torrents.values()];
   }
 
   /** By slot name. */
@@ -99,7 +112,8 @@ export class Ledger {
   }
 
   /** Applies a commit made at virtual time `nowMs`, and returns the changed rows. */
-  apply({ writes, events }: Committed, nowMs: number): readonly RowChange[] {
+  apply({ writes, events, sentAtMs }: Committed, nowMs: number): readonly RowChange[] {
+    this.decidedAtMs = sentAtMs;
     this.events.push(...events);
     const changes: RowChange[] = [];
     for (const { key, put, remove } of writes) {
@@ -138,5 +152,8 @@ function noRows(): Rows {
     machines: new Map(),
     effects: new Map(),
     redeployments: new Map(),
+    torrents: new Map(),
+    baseRevision: new Map(),
+    update: new Map(),
   };
 }

@@ -29,6 +29,7 @@ export type StoreOutage = 'fail' | 'hang';
 export interface Committed {
   readonly writes: readonly Write[];
   readonly events: readonly NewEvent[];
+  readonly sentAtMs: number;
 }
 
 export class DurableRows {
@@ -64,13 +65,14 @@ export class DurableRows {
       get: (key) => through(() => rows.get(key)),
       list: (prefix): Promise<readonly Row[]> => through(() => rows.list(prefix)),
       commit: async (writes, events = []) => {
+        const sentAtMs = host.clock.now();
         const fails = this.#random.chance(failureRate);
         const backMs = this.#latencyMs();
         await sleep(host.clock, this.#latencyMs());
         if (fails && backMs * 2 < this.maxLatencyMs) throw lost();
         await this.#untilReached(host);
         const made = await rows.commit(writes, events);
-        if (made) for (const listener of this.#listeners) listener({ writes, events });
+        if (made) for (const listener of this.#listeners) listener({ writes, events, sentAtMs });
         await sleep(host.clock, backMs);
         if (fails) throw lost();
         return made;

@@ -69,6 +69,30 @@ export function planFaults(seed: number | string, slots: readonly string[]): Fau
       faults.push({ ...drawn, atMs: beginMs + ('atMs' in drawn ? drawn.atMs : 0) });
     }
   }
+  return planOf(faults);
+}
+
+/** About the time that an update of a small cluster takes. */
+const UPDATE_WINDOW_MS = 50_000;
+
+/** Adds an update to a plan, with more crashes, pauses and requests while it runs. */
+export function withUpdates(plan: FaultPlan, seed: number, slots: readonly string[]): FaultPlan {
+  const random = new RandomStream(seed, 'updates');
+  const draws: Draw[] = [drawCrash, drawPause, drawControlCrash, drawCancel, drawNewImage, drawUpdate];
+  const at = (atMs: number, draw: Draw) => draw(random, slots).map((drawn) => ({ ...drawn, atMs }));
+  const later = draws
+    .filter(() => random.chance(0.5))
+    .flatMap((draw) => at(random.between(0, UPDATE_WINDOW_MS), draw));
+  return planOf([
+    ...plan.faults,
+    ...at(0, drawNewImage),
+    ...at(random.between(0, 5_000), drawUpdate),
+    ...(random.chance(0.4) ? at(0, drawBareMajority) : []),
+    ...later,
+  ]);
+}
+
+function planOf(faults: PlannedFault[]): FaultPlan {
   faults.sort((one, other) => one.atMs - other.atMs);
   return { faults, endMs: Math.max(...faults.map(({ atMs, forMs }) => atMs + forMs)) };
 }
@@ -368,6 +392,34 @@ function drawSecondControl(random: RandomStream, slots: readonly string[]): Draw
     if (grows) world.in(deathMs * 2, () => operator.resize(size));
   };
   return [{ forMs, what: { name: `two control APIs, and ${nodes[0]} dies`, begin } }];
+}
+
+/** Pauses as many members as the ring can spare, so that an update must not take another one. */
+function drawBareMajority(random: RandomStream, slots: readonly string[]): Drawn {
+  const ring = ringOf(slots);
+  const nodes = ring.slice(Math.floor(ring.length / 2) + 1);
+  return timed({ kind: 'pause', nodes, forMs: duration(random, 5_000, 30_000) });
+}
+
+function drawNewImage(): Drawn {
+  const begin = ({ fleet }: ClusterWorld) => {
+    fleet.image += 1;
+  };
+  return [{ forMs: 0, what: { name: 'new machines get a newer image', begin } }];
+}
+
+function drawUpdate(random: RandomStream): Drawn {
+  const request = {
+    ...(random.chance(0.5) && { nodes: oneOf(random, ['all', 'bootstrap', 'peer']) }),
+    ...(random.chance(0.5) && { maxUnavailable: '100%' }),
+  };
+  const begin = (_: ClusterWorld, operator: Operator) => operator.update(request);
+  return [{ forMs: 0, what: { name: `an operator starts the update ${JSON.stringify(request)}`, begin } }];
+}
+
+function drawCancel(): Drawn {
+  const begin = (_: ClusterWorld, operator: Operator) => operator.cancelUpdate();
+  return [{ forMs: 0, what: { name: 'an operator cancels the update', begin } }];
 }
 
 function ringOf(slots: readonly string[]): string[] {

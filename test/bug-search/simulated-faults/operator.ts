@@ -3,7 +3,14 @@
  * cluster. It compares the stored state with its goals and sends requests until they match. It ignores the
  * responses, because faults can lose them.
  */
-import { type ApiClient, ApiError, ClusterSpec, type Role, type SlotName } from '@skep/contract';
+import {
+  type ApiClient,
+  ApiError,
+  ClusterSpec,
+  type NewUpdate,
+  type Role,
+  type SlotName,
+} from '@skep/contract';
 import { HostError } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 import type { ClusterWorld } from '@skep/sim';
@@ -35,6 +42,8 @@ export class Operator {
   /** Slots whose redeployment must be cancelled. Each stays empty until `untilMs`. */
   readonly #holding = new Map<string, { readonly generation: number; readonly untilMs: number }>();
   #isWorking = false;
+  /** The number of requests that wait for a response. */
+  openRequests = 0;
 
   constructor(world: ClusterWorld) {
     this.#world = world;
@@ -84,6 +93,18 @@ export class Operator {
   /** Starts a self-test run. Does not retry if the request fails. */
   test(): void {
     void this.#trySend('self-tests must run', () => this.#client.runTests({ params: this.#params }));
+  }
+
+  /** Starts a rolling update. Does not retry if the request fails. */
+  update(body: NewUpdate): void {
+    void this.#trySend('an update must start', () =>
+      this.#client.startUpdate({ params: this.#params, body }),
+    );
+  }
+
+  /** Does not retry if the request fails. */
+  cancelUpdate(): void {
+    void this.#trySend('the update must stop', () => this.#client.cancelUpdate({ params: this.#params }));
   }
 
   /** Deletes the cluster and creates another with the same name. */
@@ -199,11 +220,14 @@ export class Operator {
 
   /** Ignores API and network errors. The next poll shows whether the request took effect. */
   async #trySend(what: string, send: () => Promise<unknown>): Promise<void> {
+    this.openRequests += 1;
     try {
       await send();
       this.#world.log(`OPERATOR ${what}: request accepted`);
     } catch (error) {
       if (!(error instanceof ApiError || error instanceof HostError)) throw error;
+    } finally {
+      this.openRequests -= 1;
     }
   }
 

@@ -137,6 +137,27 @@ export function acceptsAnyCredential(): Layer {
   };
 }
 
+const REPEAT_AFTER_MS = 1_500;
+
+/** Removes all suspicions from the reports of ring members, and repeats the last report of a silent member. */
+export function repeatsLastReports(world: ClusterWorld): Layer {
+  const latest = new Map<string, Request>();
+  return (handler) => async (request, remote) => {
+    const parsed = await world.wire.read(request, remote);
+    if (parsed?.kind !== 'report' || parsed.ring === undefined) return handler(request, remote);
+    const forged = await rewritten(request, { body: { ring: { ...parsed.ring, suspected: [], dead: [] } } });
+    const { clock } = world.control.host;
+    latest.set(parsed.machine.slot, forged);
+    const send = () => {
+      clock.setTimer(REPEAT_AFTER_MS, () => {
+        if (latest.get(parsed.machine.slot) === forged) void send();
+      });
+      return handler(forged.clone(), remote);
+    };
+    return send();
+  };
+}
+
 const agentPaths: ReadonlySet<string> = new Set(['reports', 'lease', 'redeployments']);
 
 function nameOf(machine: { slot: string; generation: number }, attempt: number): string {

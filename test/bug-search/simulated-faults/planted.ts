@@ -14,6 +14,7 @@ import {
   hidesAdmission,
   hidesStamps,
   readingCommands,
+  repeatsLastReports,
   withCurrentCluster,
   withCurrentGeneration,
   withCurrentRing,
@@ -69,6 +70,13 @@ export const plants = {
   'relayed-lease': (): WorldHooks => rewritingRings(new RingRewriter(freezingLeases)),
   /** One node's suspicion makes all other nodes declare a member dead. */
   confirmations: (): WorldHooks => rewritingRings(new RingRewriter(trustingSuspicions)),
+  /** An update counts a silent ring member as healthy. */
+  'update-ring': (world: ClusterWorld): WorldHooks => ({ layer: repeatsLastReports(world) }),
+  /** An update assumes that a new machine inherits the old one's disk. */
+  'update-copies': (): WorldHooks => ({
+    launcher: (launcher) =>
+      Object.assign(launcher, { abilities: { ...launcher.abilities, losesDisks: false } }),
+  }),
 } as const satisfies Record<string, (world: ClusterWorld) => WorldHooks>;
 
 export type Planted = keyof typeof plants;

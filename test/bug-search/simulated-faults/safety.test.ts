@@ -81,6 +81,8 @@ describe('a planted fault', () => {
     ],
     'relayed-lease': [1, /^relaying a lease does not extend it$/],
     confirmations: [1, /^a slow node is not replaced$/],
+    'update-ring': [7, /^an update keeps the majority of the ring$/],
+    'update-copies': [2, /^an update keeps the last copy of a file$/],
   };
   const maxSeeds = 120;
 

@@ -2,8 +2,17 @@
  * Runs one seed of the safety search. The seed determines the cluster, the network and the faults. The run
  * checks all invariants until the faults have expired and the cluster has healed.
  */
-import { ClusterWorld, RandomStream, safetyInvariants, type Violation } from '@skep/sim';
-import { planFaults, schedule } from './fault-plan.ts';
+import { ApiError, isUpdating } from '@skep/contract';
+import {
+  ClusterWorld,
+  hasCopy,
+  RandomStream,
+  Simulation,
+  safetyInvariants,
+  updateInvariants,
+  type Violation,
+} from '@skep/sim';
+import { planFaults, schedule, withUpdates } from './fault-plan.ts';
 import { Operator } from './operator.ts';
 import { type Planted, plants } from './planted.ts';
 
@@ -36,17 +45,24 @@ const HEAL_MS = 240_000;
 /** How long to keep checking invariants after the cluster has healed. */
 const QUIET_MS = 5_000;
 const POLL_MS = 200;
+/** Shorter than on real runners, so that the faults meet more steps of an update. */
+const updateTimes = { minReadyMs: 2_000, startMs: 120_000 };
+/** Timeout for an update without faults. It allows for a slow launch of each machine. */
+const UPDATE_MS = 600_000;
+/** All seeds from this one have rolling updates. Below it, every tenth seed has them. */
+const FIRST_UPDATE_SEED = 1_000_000;
 
 export async function runSafety(seed: number, options: SafetyOptions = {}): Promise<SafetyResult> {
   // The first seeds of the planted faults were chosen with addresses that slots keep.
   const { planted, ownAddresses = planted === undefined && drawOwnAddresses(seed) } = options;
+  const hasUpdates = planted?.startsWith('update-') ?? (seed % 10 === 9 || seed >= FIRST_UPDATE_SEED);
   const random = new RandomStream(seed, 'cluster');
   const [min, max] = [random.between(1, 40), random.between(1, 120)].sort((a, b) => a - b);
   const cluster = await ClusterWorld.create({
     seed,
     spec: {
       bootstrap: 3 + Math.floor(random.float() * 3),
-      peers: Math.floor(random.float() * 3),
+      peers: hasUpdates ? 2 + Math.floor(random.float() * 5) : Math.floor(random.float() * 3),
       index: drawIndex(seed),
       redeploymentsPerSlot: 2 + Math.floor(random.float() * 3),
       graceMs: Math.round(random.between(3_000, 9_000)),
@@ -69,6 +85,7 @@ export async function runSafety(seed: number, options: SafetyOptions = {}): Prom
       stopMs: random.chance(0.5) ? [0, 5_000] : [0, 0],
       clockSkewMs: 300_000,
       ownAddresses,
+      ...(hasUpdates && { updates: updateTimes }),
     },
     rows: { failureRate: random.chance(0.4) ? 0.02 : 0 },
     control: {
@@ -77,7 +94,7 @@ export async function runSafety(seed: number, options: SafetyOptions = {}): Prom
         ? { latencyMs: { kind: 'exponential', meanMs: random.between(5, 150), maxMs: 2_000 } as const }
         : {}),
     },
-    invariants: safetyInvariants(),
+    invariants: [...safetyInvariants(), ...(hasUpdates ? updateInvariants() : [])],
     ...(planted === undefined ? {} : { hooks: plants[planted] }),
   });
   const search = new SafetySearch(cluster);
@@ -125,19 +142,75 @@ class SafetySearch {
   async run(seed: number): Promise<void> {
     const cluster = this.#cluster;
     if (!(await this.#healedWithin('every slot is filled at startup', START_MS))) return;
-    const plan = planFaults(seed, cluster.slots);
+    const { updates } = cluster.fleet.options;
+    if (updates) await this.#shareFile(seed);
+    const faults = planFaults(seed, cluster.slots);
+    const plan = updates ? withUpdates(faults, seed, cluster.slots) : faults;
     schedule(cluster, this.#operator, plan);
     for (const atMs of drawTests(seed, plan.endMs)) cluster.in(atMs, () => this.#operator.test());
     await this.#runFor(plan.endMs);
     if (cluster.violations.length > 0) return;
     cluster.log('FAULTS finished');
+    if (updates && !(await this.#updateEnds())) return;
     if (!(await this.#healedWithin('every dead slot is filled once faults have ended', HEAL_MS))) return;
+    if (updates) await this.#updateTheRest();
     await this.#runFor(QUIET_MS);
   }
 
-  async #healedWithin(invariant: string, withinMs: number): Promise<boolean> {
+  /** Shares a file and removes its seed, so that the peers' disks have the only copies. */
+  async #shareFile(seed: number): Promise<void> {
+    const { world, ledger, client, spec } = this.#cluster;
+    const simulation = new Simulation(this.#cluster, { seed });
+    // The simulated store can fail at random.
+    const ignoreStoreError = (error: unknown) => {
+      if (!(error instanceof ApiError) || error.problem?.code !== 'store-unavailable') throw error;
+    };
+    while (ledger.torrents.length === 0)
+      await simulation.share({ sizeBytes: 100_000 }).catch(ignoreStoreError);
+    await simulation.until(() => this.#copies() > 1);
+    const params = { cluster: spec.name, slot: 'peer-1' };
+    while (ledger.slots.has(params.slot) && !ledger.slots.get(params.slot)!.leaving)
+      await world.complete(client.removeNode({ params })).catch(ignoreStoreError);
+    await simulation.until(() => !ledger.slots.has(params.slot));
+  }
+
+  #copies(): number {
+    const { fleet, ledger } = this.#cluster;
+    return fleet.living().filter((machine) => ledger.torrents.some((file) => hasCopy(machine, file))).length;
+  }
+
+  /** Faults may stop an update. In the healed cluster, only the last copy of a file may stop the next one. */
+  async #updateTheRest(): Promise<void> {
+    const { ledger, fleet, monitor } = this.#cluster;
+    const invariant = 'an update of a healed cluster replaces every old machine';
+    const lastId = ledger.update?.id;
+    const start = () => {
+      if (ledger.update?.id !== lastId) return undefined;
+      if (this.#operator.openRequests === 0) this.#operator.update({});
+      return 'no update has started';
+    };
+    if (!(await this.#within(invariant, START_MS, start)) || !(await this.#updateEnds())) return;
+    const { state, message = '' } = ledger.update!;
+    if (this.#copies() < 2 && message.includes(' copy of ')) return;
+    const old = fleet.living().filter(({ image }) => image < fleet.image);
+    if (state !== 'complete' || old.length > 0)
+      monitor.record(invariant, `the update is ${state}, and ${old.length} machines are old. ${message}`);
+  }
+
+  #updateEnds(): Promise<boolean> {
+    return this.#within('an update ends once faults have ended', UPDATE_MS, () => {
+      if (this.#operator.openRequests > 0) return 'a request of the operator has no response';
+      const { update } = this.#cluster.ledger;
+      return isUpdating(update) ? `the update still waits: ${update?.message}` : undefined;
+    });
+  }
+
+  #healedWithin(invariant: string, withinMs: number): Promise<boolean> {
+    return this.#within(invariant, withinMs, () => this.#operator.pendingGoal ?? this.#cluster.unhealed());
+  }
+
+  async #within(invariant: string, withinMs: number, missing: () => string | undefined): Promise<boolean> {
     const cluster = this.#cluster;
-    const missing = () => this.#operator.pendingGoal ?? cluster.unhealed();
     const deadlineMs = cluster.nowMs + withinMs;
     while (cluster.violations.length === 0 && missing() !== undefined) {
       if (cluster.nowMs >= deadlineMs) {
