@@ -76,6 +76,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'accuracy of the simulator, compared with real swarms (the kernel part needs root)',
     options: '[--part kernel|shaped|all] [--rounds N]',
   },
+  update: {
+    description:
+      "time of a simulated rolling update at EC2's speeds, and the DHT lookups that succeed during it",
+    options: '[--peers N] [--seed N] [--json]',
+  },
   start: {
     description: 'startup time of `skep` and an agent, compared with plain Node',
     options: '[--rounds N]',

@@ -173,6 +173,13 @@ export const studies: Readonly<Record<string, Study>> = {
     args: [],
     text: 'Kernel shaping on processes, measured from inside the nodes. Rates include the IP and TCP headers.',
   },
+  update: {
+    class: 'simulated',
+    args: ['--json'],
+    text: `A simulated rolling update of 3 bootstrap nodes and 100 peers that share a small file, with the default
+      settings and EC2's estimated speeds. The goal is under 40 minutes. Every two seconds, a new DHT client looks up the
+      file through the bootstrap nodes. A lookup succeeds if it finds a running peer that has the whole file.`,
+  },
 };
 
 /** The arguments of `skep run`, without those that depend on the computer. */
