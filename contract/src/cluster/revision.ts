@@ -10,7 +10,7 @@ export const Revision = z
     instanceTypes: z.array(z.string()).optional().describe('The types from which EC2 could choose.'),
     ami: z.string().optional().describe('The AMI, if the user has declared one.'),
   })
-  .meta({ id: 'Revision', description: 'What a machine was launched with.' });
+  .meta({ id: 'Revision', description: 'The images and settings of a machine at its launch.' });
 export type Revision = z.infer<typeof Revision>;
 
 export const RevisionPart = Revision.keyof();

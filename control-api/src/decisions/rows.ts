@@ -111,7 +111,7 @@ export interface MachineRow {
   readonly emptyDisk?: true;
   /** Placement of the current attempt. */
   readonly placement?: MachinePlacement;
-  /** What the current attempt was launched with. Missing until its launch has returned. */
+  /** The revision of the current attempt. Missing until its launch has returned. */
   readonly revision?: Revision;
   /** Counts the attempts that got a machine but never joined, and describes the latest. */
   readonly failedStarts?: { readonly count: number; readonly attempt: number; readonly reason: string };

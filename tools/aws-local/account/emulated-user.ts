@@ -45,7 +45,7 @@ const root = join(import.meta.dirname, '../../..');
 /** The control API's loopback port on its instance. */
 const CONTROL_PORT = 7701;
 
-/** CodeBuild builds Skep's image in the given flavor, whatever base image the deployment names. */
+/** CodeBuild builds Skep's image in the given flavor, and ignores the base image that the deployment names. */
 export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUser> {
   const stopping = new AbortController();
   const atBuilds: string[][] = [];

@@ -756,7 +756,7 @@ An AWS region, for instance eu-central-1.
 
 class Revision(TypedDict):
     """
-    What a machine was launched with.
+    The images and settings of a machine at its launch.
     """
 
     image: str

@@ -10,7 +10,7 @@ import {
 import { type ClusterState, currentMachine, inSlotOrder } from '../decision.ts';
 import type { MachineRow, SlotRow, TorrentRow } from '../rows.ts';
 
-/** What this process has heard from a cluster's machines. */
+/** The reports that this process has received from a cluster's machines. */
 export interface Reports {
   /** The machine's latest report. It is overdue if the next one should have arrived. */
   of(

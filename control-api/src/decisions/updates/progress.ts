@@ -16,7 +16,7 @@ export interface Timing {
   readonly now: number;
 }
 
-/** One instance in hundreds fails to boot, whatever its image. So a new machine gets a second attempt. */
+/** One instance in hundreds fails to boot, even with a good image. So a new machine gets a second attempt. */
 const MAX_FAILED_STARTS = 2;
 
 /** Returns the update with its lists brought up to date. It is `stopping` if a new machine has failed. */
