@@ -108,8 +108,8 @@ describe('deploying again', () => {
     ]);
   });
 
-  it('with another peer changes only the cluster resource', () => {
-    expect(changedBy({ cluster: { peers: 3 } })).toEqual(['ClusterRunningbees']);
+  it('with another peer changes only the cluster resource and its check', () => {
+    expect(changedBy({ cluster: { peers: 3 } })).toEqual(['ClusterRunningbees', 'ClusterUpdateCheck']);
   });
 
   it('with a new control API repeats the wait for it', () => {
@@ -259,7 +259,7 @@ describe('the cluster resource', () => {
     expect(running.Properties).toMatchObject({ Kind: 'cluster', Deploy: {}, Teardown: {} });
     expect(running.Properties.ExpiresAt).toMatch(/^20\d\d-/);
     const own = Object.values(resources).filter(({ Type }) => /^Custom::Skep/.test(Type));
-    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual(Array(7).fill('960'));
+    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual([...Array(6).fill('960'), '3600']);
   });
 
   it('depends on all other resources', () => {
@@ -306,6 +306,7 @@ describe('the image', () => {
     expect(users.map(([, { Type }]) => Type).sort()).toEqual([
       'AWS::EC2::LaunchTemplate',
       'AWS::Lambda::Function',
+      'Custom::SkepCluster',
       'Custom::SkepControlApi',
     ]);
   });
