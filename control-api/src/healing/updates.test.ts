@@ -6,6 +6,7 @@ import {
   type NewUpdate,
   prefixOf,
   type Report,
+  type RunProgram,
   runsProgram,
 } from '@skep/contract';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -45,6 +46,8 @@ async function serving(fields: object) {
   });
   const api = world.client(ADMIN_TOKEN);
   const agents = new Map<string, { agent: FakeAgent; image: string; seconds: number }>();
+  /** The latest command of each slot's program. */
+  const commands = new Map<string, RunProgram>();
   const specWith = (changes = {}) =>
     ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 0, ...fields, ...changes });
 
@@ -62,7 +65,9 @@ async function serving(fields: object) {
       ...program,
       ...behaviour,
     };
-    await agent.report('serving', { term: 1, ringVersion: 1_000, fields });
+    const answer = await agent.report('serving', { term: 1, ringVersion: 1_000, fields });
+    for (const command of answer.commands ?? [])
+      if (command.kind === 'run-program') commands.set(slot, command);
     if (prefixOf(slot) !== 'bootstrap') return;
     const { held, holder, term } = await api.getLease({ params });
     if (!held) await agent.acquire(term + 1);
@@ -73,6 +78,7 @@ async function serving(fields: object) {
   const cluster = {
     world,
     api,
+    commands,
     image: 'v1',
     behaviour: (() => false) as Behaviour,
     /** The sets of machines that were starting at the same time, in order. */
@@ -416,6 +422,13 @@ describe('a deployment', () => {
     expect(await images()).toEqual(['store:2', 'store:2']);
     await cluster.deploy({}, { isRollback: true });
     expect(await images()).toEqual(['store:1', 'store:1']);
+  });
+
+  it('does not ask an outdated machine to start an image that it does not have', async () => {
+    const cluster = await serving(programs());
+    await cluster.deploy(programs({ image: 'store:2' }), { rollingUpdate: false });
+    await cluster.pass(1);
+    expect(cluster.commands.get('store-1')).toMatchObject({ image: 'store:1' });
   });
 
   it('does not start again when its request is repeated, and gives way to a later one', async () => {
