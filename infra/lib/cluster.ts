@@ -287,6 +287,7 @@ export class Cluster extends Construct {
     running: CustomResource | undefined,
   ): void {
     const { controlPlane, imageBuilder, functions, fleet, image, logGroup } = this;
+    const { ami } = fleet.baseRevision(image);
     const outputs: Record<string, string> = {
       ...(clusterName && { ClusterName: clusterName }),
       ...(running && { OutdatedNodes: running.getAttString('OutdatedNodes') }),
@@ -297,6 +298,7 @@ export class Cluster extends Construct {
       Table: controlPlane.state.table.tableName,
       BundlesBucket: controlPlane.state.bundles.bucketName,
       Image: image,
+      ...(ami && { DeclaredAmi: ami }),
       ...(imageBuilder && {
         Repository: imageBuilder.repository.repositoryUri,
         SourceHash: imageBuilder.sourceHash,

@@ -23,7 +23,10 @@ let tunnel: Running | undefined;
 function deploy() {
   const spec = join(user.environment.HOME!, 'cluster.yaml');
   writeFileSync(spec, '{ bootstrap: 3, index: 1, peers: 1 }');
-  return source.skep('aws', 'deploy', spec, '--stack', STACK, '--yes', ...user.context);
+  // As in `npm run aws:local`, only the CDK reads these settings. The plan must still be right.
+  const context = { amiParameter: user.account.amiParameter, cidr: user.account.vpcCidr };
+  writeFileSync(join(user.environment.HOME!, '.cdk.json'), JSON.stringify({ context }));
+  return source.skep('aws', 'deploy', spec, '--stack', STACK, '--yes');
 }
 
 async function succeeding(command: ReturnType<typeof deploy>): Promise<string> {
@@ -104,6 +107,7 @@ describe('a second deployment', { timeout: STEP_MS }, () => {
       1,
       expect.stringMatching(/has stopped.*could not start.*The agent is broken/),
     ]);
+    expect(stderr).toMatch(/rollback: rolling update \d is complete.*has rolled the stack back/s);
     expect(before.filter((instance) => !user.machines().includes(instance))).toHaveLength(1);
     await expectHealthy();
   });

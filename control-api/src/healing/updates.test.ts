@@ -336,7 +336,13 @@ describe('a rolling update', () => {
       image === 'v2' && {
         program: { state: 'ready', starts: Math.ceil(seconds / 4), appliedFaults: [], metrics: {} },
       };
-    expect(await cluster.update('v2')).toMatchObject({ state: 'failed', pending: ['store-2@1'] });
+    const line = JSON.stringify({ time: '2027-01-02T10:00:00Z', message: 'output', line: 'Unknown option' });
+    Object.assign(cluster.world.launcher, { logs: async () => `${line}\n`.repeat(99).slice(-4_000) });
+    expect(await cluster.update('v2')).toMatchObject({
+      state: 'failed',
+      pending: ['store-2@1'],
+      log: 'Unknown option',
+    });
   });
 });
 

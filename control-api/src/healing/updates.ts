@@ -7,6 +7,7 @@ import {
   outdatedParts,
   withRunnerDefaults,
 } from '@skep/contract';
+import { agentLinesOf } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
@@ -187,11 +188,21 @@ export class Updates {
     if (machine && clusters.now() - changedAtMs < (launcher.abilities?.logDelayMs ?? 0)) return;
     const log =
       machine &&
-      (await readMachineLog(this.#components, record.uid, machine, LOG_BYTES).catch(
+      (await readMachineLog(this.#components, record.uid, machine, LOG_BYTES).then(
+        lastLines,
         (error) => `The log could not be read: ${messageOf(error)}`,
       ));
     await clusters.transact(record, (state, now) =>
       decideFailUpdate(state, { id, ...(log && { log }) }, now),
     );
   }
+}
+
+/** Turns the end of an agent's log into plain text. A program that restarts repeats its lines, so each appears only once. */
+function lastLines(log: string): string {
+  const lines = agentLinesOf(log, 0).map(({ text }) => text);
+  const isCut = new TextEncoder().encode(log).length >= LOG_BYTES && lines.length > 1;
+  return lines
+    .filter((line, index) => lines.lastIndexOf(line) === index && !(isCut && index === 0))
+    .join('\n');
 }

@@ -150,6 +150,7 @@ function shortReason(message: string): string {
   const lines = log.map((line) => line.trim()).filter((line) => line !== '' && !line.startsWith('at '));
   const room = MAX_REASON_LENGTH - first.length - 1;
   if (lines.length === 0 || room <= 0) return first.slice(0, MAX_REASON_LENGTH);
+  while (lines.length > 1 && lines.join(' / ').length > room) lines.shift();
   return `${first} ${lines.join(' / ').slice(-room)}`;
 }
 

@@ -7,6 +7,8 @@ export interface CdkFailure {
   readonly stderr: string;
   /** Resource failures that CloudFormation reported. */
   readonly failures: readonly string[];
+  /** Whether CloudFormation has restored the last deployment. */
+  readonly isRolledBack?: boolean;
   readonly stack: string;
   readonly account: string;
   readonly region: string;
@@ -53,9 +55,12 @@ export function cdkError(failure: CdkFailure): CliError {
   return fail('cdk', exitCodes.failed, `${capitalised(reason)}. ${nextSteps(failure)}`);
 }
 
-function nextSteps({ failures, stack, region, logFile }: CdkFailure): string {
+function nextSteps({ isRolledBack, failures, stack, region, logFile }: CdkFailure): string {
   if (failures.length === 0) return `The CDK's output is in ${logFile}.`;
-  return `CloudFormation rolls back its changes, but keeps the logs: \`aws logs tail ${logGroupOf(stack)} --since 1h --region ${region}\`. The rollback of a first deployment deletes its built image. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
+  const logs = `\`aws logs tail ${logGroupOf(stack)} --since 1h --region ${region}\``;
+  if (isRolledBack)
+    return `CloudFormation has rolled the stack back to the last deployment. For more logs, run ${logs}. The CDK's output is in ${logFile}.`;
+  return `CloudFormation rolls back its changes, but keeps the logs: ${logs}. The rollback of a first deployment deletes its built image. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
 }
 
 /** Returns the last line that is not part of a stack trace. */

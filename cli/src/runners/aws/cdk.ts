@@ -39,6 +39,7 @@ export const STACK_ID = 'Skep';
 
 /** The parts of a CloudFormation template that Skep reads. */
 export interface Template {
+  readonly Parameters?: Record<string, { readonly Default?: string }>;
   readonly Resources: Record<string, { readonly Type: string; readonly Properties: Record<string, unknown> }>;
   readonly Outputs: Record<string, { readonly Value: unknown }>;
 }

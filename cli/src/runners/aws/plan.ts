@@ -62,8 +62,7 @@ export async function planUpdate(
   const source = String((SourceHash ?? Image)!.Value);
   // A new source has no digest before its build. Its hash serves as well, because it differs from every digest.
   const image = source === outputs.SourceHash ? baseRevision.image : source;
-  const { amiParameter } = change.context;
-  const ami = amiParameter && (await readParameter(account, amiParameter));
+  const ami = await declaredAmi(account, template);
   const keepsSettings =
     ControlSettings!.Value === outputs.ControlSettings &&
     image === baseRevision.image &&
@@ -94,7 +93,11 @@ function declaredIn(
   });
 }
 
-async function readParameter(account: AwsAccount, name: string): Promise<string | undefined> {
+/** The name of the parameter can also come from the CDK's own settings, so only the template is sure to have it. */
+async function declaredAmi(account: AwsAccount, template: Template): Promise<string | undefined> {
+  const reference = template.Outputs.DeclaredAmi?.Value as { Ref: string } | undefined;
+  if (reference === undefined) return undefined;
+  const name = template.Parameters![reference.Ref]!.Default!;
   const { SSMClient, GetParametersCommand } = await import('@aws-sdk/client-ssm');
   const { Parameters = [] } = await account.ask((abortSignal) =>
     new SSMClient(account.settings).send(new GetParametersCommand({ Names: [name] }), { abortSignal }),

@@ -26,11 +26,13 @@ export async function changeStack(context: Context, change: StackChange): Promis
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const logFile = join(stateDirectory(env), 'deployments', `${stack}.log`);
   let progress = noProgress;
+  let isRolledBack = false;
   const isDeploying = change.args[0] === 'deploy';
   const print = (text: string) => board.print(text);
   const stopWatching = isDeploying ? watchVerification(deployment.account, host.clock, print) : undefined;
   const ended = new AbortController();
-  if (isDeploying) void watchUpdate(deployment, host.clock, ended.signal, print);
+  const printUpdate = (text: string) => print(`  ${progress.failures.length > 0 ? 'rollback: ' : ''}${text}`);
+  const watching = isDeploying && watchUpdate(deployment, host.clock, ended.signal, printUpdate);
   const { exitCode, stderr, template } = await runCdk(change.args, {
     context: change.context,
     region,
@@ -38,14 +40,16 @@ export async function changeStack(context: Context, change: StackChange): Promis
     logFile,
     signal: interrupts.signal,
     onLine(line) {
+      isRolledBack ||= line.includes('UPDATE_ROLLBACK_COMPLETE');
       const before = progress.failures.length;
       progress = advanceProgress(progress, line);
       for (const failure of progress.failures.slice(before)) board.print(`  failed: ${failure}`);
       board.show(progressRows(progress));
     },
-  }).finally(() => {
+  }).finally(async () => {
     stopWatching?.();
     ended.abort();
+    if (!interrupts.signal.aborted) await watching;
     board.settle();
   });
   if (interrupts.signal.aborted) {
@@ -59,5 +63,5 @@ export async function changeStack(context: Context, change: StackChange): Promis
     throw interrupts.signal.reason;
   }
   if (exitCode === 0) return template;
-  throw cdkError({ stderr, failures: progress.failures, stack, account, region, logFile });
+  throw cdkError({ stderr, failures: progress.failures, isRolledBack, stack, account, region, logFile });
 }

@@ -1,5 +1,6 @@
 /** CloudFormation shows only that it waits for the cluster. The deploy function knows how far its rolling update is. */
 import { describeProgress, isUpdating, UpdateView } from '@skep/contract';
+import { shortList } from '@skep/contract/words';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 import { printable } from '../../basics/terminal/format.ts';
@@ -17,17 +18,25 @@ export async function watchUpdate(
   const outputs = await account.outputs(stack).catch(() => undefined);
   if (outputs?.ClusterName === undefined) return;
   const request = { action: 'follow-update', cluster: outputs.ClusterName, waitMs: 0 };
-  let last: string | undefined;
-  while (!signal.aborted) {
+  let last: { id: number; text: string } | undefined;
+  // One more poll follows the end of the deployment, to tell how its update has ended.
+  for (let isLastPoll = false; !isLastPoll; ) {
+    isLastPoll = signal.aborted;
     const update = await account
       .invoke(outputs.DeployFunction, request, { stack, answer: UpdateView, timeoutMs: POLL_MS })
       .catch(() => undefined);
-    const text =
-      update && isUpdating(update)
-        ? `  rolling update ${update.id}: ${printable(describeProgress(update))}`
-        : last;
-    if (text !== undefined && text !== last && !signal.aborted) note(text);
-    last = text;
+    if (update && (isUpdating(update) || update.id === last?.id)) {
+      const text = printable(describeUpdate(update));
+      if (text !== last?.text) note(text);
+      last = { id: update.id, text };
+    }
     await sleep(clock, POLL_MS, signal).catch(() => undefined);
   }
+}
+
+function describeUpdate(update: UpdateView): string {
+  const name = `rolling update ${update.id}`;
+  if (isUpdating(update)) return `${name}: ${describeProgress(update)}`;
+  if (update.state !== 'complete') return `${name} has stopped.`;
+  return `${name} is complete. Updated and healthy: ${shortList(update.done) || 'no machines'}.`;
 }
