@@ -26,7 +26,6 @@ export async function changeStack(context: Context, change: StackChange): Promis
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const logFile = join(stateDirectory(env), 'deployments', `${stack}.log`);
   let progress = noProgress;
-  let isRolledBack = false;
   const isDeploying = change.args[0] === 'deploy';
   const print = (text: string) => board.print(text);
   const stopWatching = isDeploying ? watchVerification(deployment.account, host.clock, print) : undefined;
@@ -40,7 +39,6 @@ export async function changeStack(context: Context, change: StackChange): Promis
     logFile,
     signal: interrupts.signal,
     onLine(line) {
-      isRolledBack ||= line.includes('UPDATE_ROLLBACK_COMPLETE');
       const before = progress.failures.length;
       progress = advanceProgress(progress, line);
       for (const failure of progress.failures.slice(before)) board.print(`  failed: ${failure}`);
@@ -63,5 +61,8 @@ export async function changeStack(context: Context, change: StackChange): Promis
     throw interrupts.signal.reason;
   }
   if (exitCode === 0) return template;
+  const after =
+    progress.failures.length > 0 ? await deployment.account.stack(stack).catch(() => undefined) : undefined;
+  const isRolledBack = after?.status === 'UPDATE_ROLLBACK_COMPLETE';
   throw cdkError({ stderr, failures: progress.failures, isRolledBack, stack, account, region, logFile });
 }

@@ -25,7 +25,7 @@ export async function watchUpdate(
     const update = await account
       .invoke(outputs.DeployFunction, request, { stack, answer: UpdateView, timeoutMs: POLL_MS })
       .catch(() => undefined);
-    if (update && (isUpdating(update) || update.id === last?.id)) {
+    if (update && (isUpdating(update) || (update.id === last?.id && update.state === 'complete'))) {
       const text = printable(describeUpdate(update));
       if (text !== last?.text) note(text);
       last = { id: update.id, text };
@@ -37,6 +37,5 @@ export async function watchUpdate(
 function describeUpdate(update: UpdateView): string {
   const name = `rolling update ${update.id}`;
   if (isUpdating(update)) return `${name}: ${describeProgress(update)}`;
-  if (update.state !== 'complete') return `${name} has stopped.`;
   return `${name} is complete. Updated and healthy: ${shortList(update.done) || 'no machines'}.`;
 }
