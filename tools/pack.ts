@@ -2,7 +2,7 @@
  * The `prepack` and `postpack` hook of every package that users install. npm runs it in the package's folder.
  *
  * Node does not run TypeScript below node_modules, so `prepare` writes JavaScript to `dist/package` and points
- * package.json there. The command gets its build, and a library gets its compiled modules. `restore`
+ * package.json there. The command and the constructs get a bundle, and a library gets its compiled modules. `restore`
  * undoes all this; `npm run postpack` also repairs a killed pack.
  */
 import { execFileSync } from 'node:child_process';
@@ -18,6 +18,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { build } from 'esbuild';
 import { buildCommand, external } from './build.ts';
 import { root, testCode } from './current-build.ts';
 
@@ -51,9 +52,10 @@ const writeJson = (path: string, value: unknown) =>
 async function prepare(): Promise<void> {
   const manifest: Workspace['manifest'] = readJson('package.json');
   const { workspaces, dependencies } = resolveDependencies(manifest.name);
-  const fields = manifest.bin
-    ? await packCommand(manifest.bin, dependencies)
-    : await packLibrary(manifest, workspaces);
+  let fields: object;
+  if (manifest.bin) fields = await packCommand(manifest.bin, dependencies);
+  else if (manifest.name === '@skep/infra') fields = await packConstructs(manifest, dependencies);
+  else fields = packLibrary(manifest, workspaces);
   cpSync(join(root, 'LICENSE'), 'LICENSE');
   cpSync('package.json', SAVED_MANIFEST);
   writeJson('package.json', { ...manifest, engines, dependencies, ...fields, files: ['dist/package'] });
@@ -71,7 +73,7 @@ async function packCommand(bin: Record<string, string>, dependencies: Record<str
 }
 
 /** Returns the fields that change in package.json. */
-async function packLibrary(manifest: Workspace['manifest'], workspaces: Iterable<Workspace>) {
+function packLibrary(manifest: Workspace['manifest'], workspaces: Iterable<Workspace>) {
   // No @skep package is on a registry, so the library contains the workspaces that it needs.
   for (const workspace of workspaces) {
     const { name } = workspace.manifest;
@@ -84,13 +86,43 @@ async function packLibrary(manifest: Workspace['manifest'], workspaces: Iterable
   }
   if (manifest.name === '@skep/sim')
     forwardHost(`${OUTPUT}node_modules/@skep/host`, '@skep/p2p-core/internal/host');
-  if (manifest.name === '@skep/infra') {
-    await addImageSource();
-    // `skep aws deploy` uses this file.
-    writeJson(join(OUTPUT, 'cdk.json'), { ...readJson(join(root, 'cdk.json')), app: 'node bin/skep.js' });
-    exports['./cdk.json'] = `${OUTPUT}cdk.json`;
-  }
   return { exports };
+}
+
+/**
+ * Returns the fields that change in package.json. A project from `cdk init` is CommonJS, and its Jest loads no ES modules. ES
+ * modules can import CommonJS, so this one format serves both, as it does for aws-cdk-lib.
+ */
+async function packConstructs(
+  { name, version }: Workspace['manifest'],
+  { yaml, zod }: Record<string, string>,
+) {
+  const [own] = resolveDependencies(name).workspaces;
+  const typesOnly = { emitDeclarationOnly: true };
+  compile(own!, resolve(OUTPUT), typesOnly);
+  for (const workspace of resolveDependencies('@skep/contract').workspaces)
+    compile(workspace, resolve(OUTPUT, 'node_modules', workspace.manifest.name), typesOnly);
+  writeJson(join(OUTPUT, 'package.json'), { name, version, type: 'commonjs' });
+  await build({
+    entryPoints: { index: 'lib/index.ts', app: 'bin/skep.ts' },
+    outdir: join(OUTPUT, 'lib'),
+    bundle: true,
+    platform: 'node',
+    target: 'node22',
+    format: 'cjs',
+    external: ['aws-cdk-lib', 'constructs', 'yaml', 'zod'],
+    define: { 'import.meta.dirname': '__dirname', 'import.meta.filename': '__filename' },
+    logOverride: { 'empty-import-meta': 'error' },
+  });
+  const { bundleFunctions } = await import('@skep/infra/functions');
+  mkdirSync(join(OUTPUT, 'functions'));
+  bundleFunctions(resolve(OUTPUT, 'functions'));
+  await addImageSource();
+  // `skep aws deploy` uses this file.
+  writeJson(join(OUTPUT, 'cdk.json'), { ...readJson(join(root, 'cdk.json')), app: 'node lib/app.js' });
+  const main = `${OUTPUT}lib/index.js`;
+  const exports = { '.': main, './cdk.json': `${OUTPUT}cdk.json` };
+  return { type: 'commonjs', main, exports, engines: { node: '>=22' }, dependencies: { yaml, zod } };
 }
 
 /**
@@ -135,7 +167,7 @@ function resolveDependencies(packageName: string) {
 }
 
 /** Compiles a workspace's TypeScript to `outDir` and copies its other files there. Skips test code. */
-function compile({ folder, manifest }: Workspace, outDir: string): void {
+function compile({ folder, manifest }: Workspace, outDir: string, options = {}): void {
   mkdirSync(outDir, { recursive: true });
   const files: string[] = [];
   for (const name of globSync('{bin,lib,src}/**', { cwd: folder })) {
@@ -155,6 +187,7 @@ function compile({ folder, manifest }: Workspace, outDir: string): void {
       declaration: true,
       rootDir: folder,
       outDir,
+      ...options,
     },
     files,
     include: [],

@@ -1,13 +1,13 @@
-import { existsSync, writeFileSync } from 'node:fs';
-import { basename, join, parse } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename, dirname, join } from 'node:path';
 import { AssetHashType, Duration } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Construct } from 'constructs';
-import { buildSync } from 'esbuild';
 import { grantLogs } from './deployment-logs.ts';
+import { isPackaged } from './packaged.ts';
 
 /** Each function's code is in lambdas/src/<name>/handler.ts. */
 export type FunctionName = 'build' | 'deploy' | 'run-tests' | 'teardown' | 'watchdog' | 'reap' | 'lifecycle';
@@ -15,11 +15,6 @@ export type FunctionName = 'build' | 'deploy' | 'run-tests' | 'teardown' | 'watc
 /** Properties of `Functions`. */
 export interface FunctionsProps {
   readonly logGroup: logs.ILogGroup;
-  /**
-   * Path of a Skep checkout from which to bundle the functions.
-   * @default - the code that comes with this package
-   */
-  readonly source?: string;
 }
 
 const runtime = lambda.Runtime.NODEJS_24_X;
@@ -55,7 +50,7 @@ export class Functions extends Construct {
 
   constructor(scope: Construct, id: string, props: FunctionsProps) {
     super(scope, id);
-    const code = bundle(props.source);
+    const code = functionCode();
     this.#functions = new Map(names.map((name) => [name, this.#make(name, code, props.logGroup)]));
   }
 
@@ -87,49 +82,49 @@ export class Functions extends Construct {
   }
 }
 
-/** Bundles all functions into one archive, so that esbuild runs once and they share common modules. */
-function bundle(source: string | undefined): lambda.Code {
-  // The handlers are TypeScript in the repository and JavaScript in an installed package.
-  const { dir, ext } =
-    source === undefined
-      ? parse(fileURLToPath(import.meta.resolve('@skep/lambdas/instance-boot')))
-      : { dir: join(source, 'lambdas/src'), ext: '.ts' };
-  const entryPoints = names.map((name) => ({
-    in: join(dir, name, `handler${ext}`),
-    out: name,
-  }));
-  for (const { in: entry, out: name } of entryPoints)
-    if (!existsSync(entry)) throw new Error(`The handler of the function ${name} is missing: ${entry}`);
+/** An installed package has the bundled code, so it needs neither esbuild nor the functions' dependencies. */
+function functionCode(): lambda.Code {
+  if (isPackaged) return lambda.Code.fromAsset(join(import.meta.dirname, '../functions'));
   const tryBundle = (outdir: string) => {
-    const { outputFiles } = buildSync({
-      absWorkingDir: join(dir, '../..'),
-      entryPoints,
-      // Source maps have paths relative to this folder. With the real one, the hash would depend on its place.
-      outdir: '.',
-      write: false,
-      outExtension: { '.js': '.mjs' },
-      bundle: true,
-      splitting: true,
-      platform: 'node',
-      target: 'node24',
-      format: 'esm',
-      mainFields: ['module', 'main'],
-      sourcemap: true,
-      sourcesContent: false,
-      logLevel: 'warning',
-      // CommonJS packages load Node's own modules with `require`.
-      banner: {
-        js: "import { createRequire } from 'node:module';const require = createRequire(import.meta.url);",
-      },
-    });
-    for (const { path, contents } of outputFiles) writeFileSync(join(outdir, basename(path)), contents);
+    bundleFunctions(outdir);
     return true;
   };
-  return lambda.Code.fromAsset(dir, {
+  return lambda.Code.fromAsset(handlersFolder(), {
     assetHashType: AssetHashType.OUTPUT,
     // The CDK requires an image, but uses Docker only if `tryBundle` returns false.
     bundling: { image: runtime.bundlingImage, local: { tryBundle } },
   });
+}
+
+const load = createRequire(import.meta.filename);
+const handlersFolder = () => dirname(load.resolve('@skep/lambdas/instance-boot'));
+
+/** Bundles all functions into one existing folder, so that they share common modules. Works only in the repository. */
+export function bundleFunctions(outdir: string): void {
+  const { buildSync } = load('esbuild') as typeof import('esbuild');
+  const folder = handlersFolder();
+  const { outputFiles } = buildSync({
+    absWorkingDir: join(folder, '../..'),
+    entryPoints: names.map((name) => ({ in: join(folder, name, 'handler.ts'), out: name })),
+    // Source maps have paths relative to this folder. With the real one, the hash would depend on its place.
+    outdir: '.',
+    write: false,
+    outExtension: { '.js': '.mjs' },
+    bundle: true,
+    splitting: true,
+    platform: 'node',
+    target: 'node24',
+    format: 'esm',
+    mainFields: ['module', 'main'],
+    sourcemap: true,
+    sourcesContent: false,
+    logLevel: 'warning',
+    // CommonJS packages load Node's own modules with `require`.
+    banner: {
+      js: "import { createRequire } from 'node:module';const require = createRequire(import.meta.url);",
+    },
+  });
+  for (const { path, contents } of outputFiles) writeFileSync(join(outdir, basename(path)), contents);
 }
 
 function pascal(name: string): string {

@@ -10,6 +10,7 @@ import { Asset } from 'aws-cdk-lib/aws-s3-assets';
 import { Construct } from 'constructs';
 import { buildProject, grantBuild, imageRepository, readBuildSpec } from './build-project.ts';
 import { type Architecture, DEFAULT_ARCHITECTURE } from './container-host.ts';
+import { isPackaged } from './packaged.ts';
 
 /** Properties of an `ImageBuilder`. */
 export interface ImageBuilderProps {
@@ -37,10 +38,7 @@ export interface ImageBuilderProps {
 /** A mirror of Docker Hub's `node` image, which avoids Docker Hub's rate limits. */
 const DEFAULT_BASE_IMAGE = 'public.ecr.aws/docker/library/node:24-slim';
 /** The repository, or in an installed package the copy that tools/pack.ts adds. */
-const defaultSource = join(
-  import.meta.dirname,
-  import.meta.url.endsWith('.js') ? '../image-source' : '../..',
-);
+const defaultSource = join(import.meta.dirname, isPackaged ? '../image-source' : '../..');
 const buildTimeout = Duration.minutes(14);
 const UNTAGGED_IMAGES_KEPT_DAYS = 1;
 const DEFAULT_KEPT_IMAGES = 20;

@@ -169,7 +169,7 @@ describe('the installed packages', { timeout: 180_000 }, () => {
   it('declare the version of Node that they need', () => {
     for (const name of ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra'])
       expect(JSON.parse(read(project, 'node_modules', name, 'package.json')).engines).toEqual({
-        node: '>=24',
+        node: name === '@skep/infra' ? '>=22' : '>=24',
       });
   });
 
