@@ -77,6 +77,7 @@ export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUs
     // Instances receive presigned S3 URLs, so they must be able to reach this endpoint.
     AWS_ENDPOINT_URL_S3: account.urlForInstances,
     HOME: directory,
+    CDK_DOCKER: join(import.meta.dirname, '../bin/docker'),
     PATH: `${installFakeTunnel(join(directory, 'bin'))}:${process.env.PATH}`,
     TUNNEL_TARGET: `127.0.0.1:${session.port}`,
     TUNNEL_LOG: join(directory, 'tunnels'),

@@ -131,6 +131,23 @@ def _create_service_linked_role(original: Action, error: Callable[..., Response]
     return create
 
 
+def _describe_images(ecr: Any) -> Callable[[Properties], Response]:
+    """
+    Fails for a missing image, as AWS does. Otherwise the CDK would think that it has pushed the image before:
+    https://docs.aws.amazon.com/AmazonECR/latest/APIReference/API_DescribeImages.html
+    """
+    original: Callable[[Properties], Response] = ecr._describe_images
+    error: Callable[..., Response] = ecr.error_response_json
+
+    def describe(request: Properties) -> Response:
+        name = request.get("repositoryName", "")
+        if name in ecr._repositories and not all(ecr._find_image(name, each) for each in request.get("imageIds", [])):
+            return error("ImageNotFoundException", f"The image does not exist within the repository {name}", 400)
+        return original(request)
+
+    return describe
+
+
 def _project_create(original: Create, projects: dict[str, Properties]) -> Create:
     """Keeps LogsConfig: https://docs.aws.amazon.com/codebuild/latest/APIReference/API_CloudWatchLogsConfig.html"""
 
@@ -163,7 +180,7 @@ def _patch() -> None:
     lambda_runtime.execution_credentials = _execution_credentials(lambda_runtime.execution_credentials)
     lambda_runtime.kill_workers = _kill_workers(lambda_runtime.kill_workers)
 
-    from ministack.services import codebuild, ec2, iam, s3
+    from ministack.services import codebuild, ec2, ecr, iam, s3
     from ministack.services.cloudformation import provisioners
 
     handlers = provisioners._RESOURCE_HANDLERS
@@ -180,6 +197,7 @@ def _patch() -> None:
     project = handlers["AWS::CodeBuild::Project"]
     project["create"] = _project_create(project["create"], codebuild._projects)
     codebuild._make_build_record = _build_record(codebuild._make_build_record)
+    ecr._describe_images = _describe_images(ecr)
     action = "CreateServiceLinkedRole"
     iam._IAM_HANDLERS[action] = _create_service_linked_role(iam._IAM_HANDLERS[action], iam._error)
 
