@@ -48,6 +48,7 @@ const changes: Record<keyof typeof DeploymentContext.shape, [unknown, ...string[
     'FunctionsDeploy',
   ],
   volumeGiB: [60, 'FleetPeerTemplate'],
+  volumeKeyArn: ['arn:aws:kms:eu-north-1:123456789012:key/1', 'FleetPeerTemplate', 'ControlPlaneTemplate'],
   volumeThroughput: [250, 'FleetPeerTemplate'],
   alertEmail: ['bob@example.org', 'MonitoringAlertsbobexampleorg'],
   budgetUsd: [10, 'MonitoringBudget'],

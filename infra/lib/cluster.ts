@@ -1,7 +1,7 @@
 import * as contract from '@skep/contract';
-import { Annotations, Aws, CfnOutput, type CustomResource, Duration, Fn, Lazy, Stack } from 'aws-cdk-lib';
+import { Annotations, CfnOutput, type CustomResource, Duration, Fn, Lazy, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
-import * as ecr from 'aws-cdk-lib/aws-ecr';
+import type * as ecr from 'aws-cdk-lib/aws-ecr';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Construct } from 'constructs';
 import * as z from 'zod';
@@ -13,6 +13,7 @@ import {
 } from './container-host.ts';
 import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
+import { type ClusterSpec, DeclaredCluster, importRepository } from './declared-cluster.ts';
 import { createLogs, deploymentLogs, grantLogs, redirectAutoDeleteLogs } from './deployment-logs.ts';
 import { Functions } from './functions.ts';
 import { GroupBuilder } from './group-builder.ts';
@@ -25,9 +26,6 @@ import { createServiceLinkedRole } from './service-linked-roles.ts';
 import { tagDeployment } from './tags.ts';
 import { Watchdog } from './watchdog.ts';
 import { connectFunctions, invokePolicy } from './wiring.ts';
-
-/** A cluster in the form of the REST API, such as `{ peers: 5, graceMs: 9000 }`. */
-export type ClusterSpec = Partial<z.input<typeof contract.ClusterSpec>>;
 
 /** The names of the options that the user has set, and of those that the user leaves out on purpose. */
 export interface OptionNames {
@@ -134,7 +132,7 @@ export interface ClusterProps extends VolumeProps, AlertProps {
  * A complete deployment: network, image, Lambda functions, launch templates, control API and schedules. By
  * default it also starts a cluster on this infrastructure, with one EC2 instance for each node.
  *
- * The constructor throws if a name or `expiresAt` is not valid, or if two properties contradict each other.
+ * The constructor throws if a name, `cluster` or `expiresAt` is not valid, or if two properties contradict each other.
  * Deleting the stack terminates the nodes, and deletes all data.
  *
  * @example
@@ -149,7 +147,9 @@ export interface ClusterProps extends VolumeProps, AlertProps {
  * // Only the infrastructure. `skep run --runner aws` then creates a cluster for each run.
  * new Cluster(stack, 'Lab', { cluster: false });
  */
-export class Cluster extends Construct {
+export class Cluster extends Construct implements ec2.IConnectable {
+  /** The network rules of all nodes, as in `cluster.connections.allowToDefaultPort(database)`. */
+  readonly connections: ec2.Connections;
   readonly network: INetwork;
   /** Undefined with a prebuilt image. */
   readonly imageBuilder: ImageBuilder | undefined;
@@ -163,6 +163,7 @@ export class Cluster extends Construct {
   /** The container image, as `registry/repository@sha256:…`. */
   readonly image: string;
   readonly deploymentName: string;
+  readonly #cluster: DeclaredCluster | undefined;
 
   constructor(scope: Construct, id: string, props: ClusterProps = {}) {
     super(scope, id);
@@ -172,6 +173,7 @@ export class Cluster extends Construct {
       cluster === false ? undefined : { ...cluster, name: cluster.name ?? deploymentName.toLowerCase() };
     checkNames(deploymentName, spec?.name);
     checkCluster(props, spec);
+    this.#cluster = spec && new DeclaredCluster(this, 'Declared', { spec, architecture });
     const { instanceTypes = [] } = spec?.placement ?? {};
     const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
     for (const type of placementTypes) checkInstanceType(type, architecture);
@@ -211,7 +213,7 @@ export class Cluster extends Construct {
     const repository = this.imageBuilder?.repository ?? repositoryOf(this, this.image);
     const build = this.imageBuilder && this.functions.get('build');
 
-    const host = { architecture, machineImage };
+    const host = { architecture, machineImage, volumeKey: props.volumeKey };
     this.fleet = new NodeFleet(this, 'Fleet', {
       ...host,
       network: this.network,
@@ -223,6 +225,8 @@ export class Cluster extends Construct {
       ...(props.spotRoles === undefined ? {} : { spotRoles: props.spotRoles }),
       onDemandFallback: props.onDemandFallback ?? false,
     });
+    this.connections = this.fleet.connections;
+    for (const each of this.#cluster?.repositories ?? []) each.grantPull(this.fleet.role);
     this.controlPlane = new ControlPlane(this, 'ControlPlane', {
       ...host,
       network: this.network,
@@ -268,13 +272,9 @@ export class Cluster extends Construct {
     this.#addOutputs(props, spec?.name, running);
   }
 
-  #declared(
-    { rollingUpdate = true }: ClusterProps,
-    spec: ClusterSpec,
-    image: string,
-  ): contract.DeclaredCluster {
+  #declared({ rollingUpdate = true }: ClusterProps, image: string): contract.DeclaredCluster {
     return {
-      Spec: JSON.stringify(spec),
+      ...this.#cluster!.properties,
       RollingUpdate: `${rollingUpdate}`,
       BaseRevision: this.fleet.baseRevision(image),
     };
@@ -358,7 +358,7 @@ export class Cluster extends Construct {
     const check = lifecycleResource(this, 'UpdateCheck', 'Custom::SkepUpdateCheck', lifecycle, {
       Kind: 'update-check',
       Cluster: spec?.name,
-      Declared: spec && this.#declared(props, spec, this.imageBuilder?.sourceHash ?? this.image),
+      Declared: spec && this.#declared(props, this.imageBuilder?.sourceHash ?? this.image),
       Replace: replace,
       Given: options?.given,
       Unset: options?.unset,
@@ -405,7 +405,7 @@ export class Cluster extends Construct {
         'With this `orphan`, the nodes may end themselves before a failed deployment has rolled back. Remove the field.',
       );
     }
-    const properties = { ...shared, Kind: 'cluster', ...this.#declared(props, spec, this.image) };
+    const properties = { ...shared, Kind: 'cluster', ...this.#declared(props, this.image) };
     // Another name gives another resource. CloudFormation then deletes the old one, but only after a successful update.
     const running = lifecycleResource(
       this,
@@ -422,17 +422,12 @@ export class Cluster extends Construct {
 
 /** Returns the repository of an image in ECR. Throws if the image has no digest. */
 function repositoryOf(scope: Construct, image: string): ecr.IRepository | undefined {
-  const [, registry, repositoryName] =
-    /^([a-z0-9.:-]+)\/([a-z0-9._/-]+)@sha256:[0-9a-f]{64}$/.exec(image) ?? [];
-  if (registry === undefined || repositoryName === undefined) {
+  if (!/^[a-z0-9.:-]+\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/.test(image)) {
     throw new Error(
       `The image ${image} has no registry or no digest. Use the form registry/repository@sha256:….`,
     );
   }
-  const [, account, region] = /^(\d{12})\.dkr[.-]ecr(?:-fips)?\.([a-z0-9-]+)\./.exec(registry) ?? [];
-  if (account === undefined) return undefined;
-  const repositoryArn = `arn:${Aws.PARTITION}:ecr:${region}:${account}:repository/${repositoryName}`;
-  return ecr.Repository.fromRepositoryAttributes(scope, 'Prebuilt', { repositoryArn, repositoryName });
+  return importRepository(scope, 'Prebuilt', image);
 }
 
 /** In lower case, a deployment's name is also the default name of its cluster and part of a DNS name. */
@@ -462,8 +457,6 @@ function checkExpiry(expiresAt: string): void {
 }
 
 function checkCluster(props: ClusterProps, spec: ClusterSpec | undefined): void {
-  const refusal = spec && contract.deploymentRefusal(spec);
-  if (refusal !== undefined) throw new Error(refusal);
   if (spec !== undefined && props.replace === spec.name)
     throw new Error(
       `Cluster ${spec.name} cannot replace itself. Give the new cluster another name, or remove replace.`,

@@ -4,6 +4,7 @@
  */
 import { Token } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import type * as kms from 'aws-cdk-lib/aws-kms';
 
 /** The processor of the instances. Skep builds its image for it. */
 export type Architecture = 'arm64' | 'x86_64';
@@ -84,12 +85,18 @@ export interface VolumeProps {
    * @default 125
    */
   readonly volumeThroughput?: number | undefined;
+  /**
+   * The KMS key that encrypts all disks, also that of the control API.
+   * @default - the AWS managed key `aws/ebs`, even if the account has another default key
+   */
+  readonly volumeKey?: kms.IKey | undefined;
 }
 
 export function rootVolume({
   volumeGiB = DEFAULT_VOLUME_GIB,
   volumeThroughput,
-}: VolumeProps = {}): ec2.BlockDevice {
+  volumeKey,
+}: VolumeProps): ec2.BlockDevice {
   return {
     deviceName: ROOT_DEVICE,
     volume: ec2.BlockDeviceVolume.ebs(volumeGiB, {
@@ -97,6 +104,7 @@ export function rootVolume({
       // A gp3 volume includes 3,000 IOPS, and needs 4 IOPS for each MiB/s.
       ...(volumeThroughput && { throughput: volumeThroughput, iops: Math.max(3_000, 4 * volumeThroughput) }),
       encrypted: true,
+      kmsKey: volumeKey,
       deleteOnTermination: true,
     }),
   };

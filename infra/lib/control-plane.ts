@@ -8,7 +8,13 @@ import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import * as route53 from 'aws-cdk-lib/aws-route53';
 import { Construct } from 'constructs';
-import { type ContainerHostProps, containerHost, imageAtLaunch, rootVolume } from './container-host.ts';
+import {
+  type ContainerHostProps,
+  containerHost,
+  imageAtLaunch,
+  rootVolume,
+  type VolumeProps,
+} from './container-host.ts';
 import { renderControlApiUserData } from './control-api-boot.ts';
 import { ControlLoadBalancer, type DomainProps } from './control-load-balancer.ts';
 import { ControlState } from './control-state.ts';
@@ -17,9 +23,10 @@ import { instanceRole } from './instance-role.ts';
 import { grantInvoke, lifecycleResource } from './invocation.ts';
 import { MachineEvents } from './machine-events.ts';
 import { type INetwork, selectNodeSubnets } from './network.ts';
+import { admitService, awsManagedKey } from './volume-key.ts';
 
 /** Properties of a `ControlPlane`. */
-export interface ControlPlaneProps extends ContainerHostProps {
+export interface ControlPlaneProps extends ContainerHostProps, Pick<VolumeProps, 'volumeKey'> {
   readonly network: INetwork;
   /** The image to run, as `registry/repository@sha256:…`, and the repository that holds it, unless it is public. */
   readonly image: string;
@@ -143,12 +150,13 @@ export class ControlPlane extends Construct {
     this.revision = [props.image, host.instanceType, host.machineImage.getImage(this).imageId, access].join(
       ',',
     );
+    if (props.volumeKey) admitService(this, props.volumeKey, 'autoscaling');
     this.launchTemplate = new ec2.LaunchTemplate(this, 'Template', {
       ...host,
       role: this.role,
       securityGroup: this.securityGroup,
-      associatePublicIpAddress: true,
-      blockDevices: [rootVolume()],
+      ...(network.vpc.selectSubnets(network.controlSubnets).hasPublic && { associatePublicIpAddress: true }),
+      blockDevices: [rootVolume({ volumeKey: props.volumeKey ?? awsManagedKey(this) })],
       requireImdsv2: true,
       httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
       // The container uses host networking, so it reaches the instance metadata service in one hop.

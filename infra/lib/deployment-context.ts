@@ -4,15 +4,24 @@
  */
 
 import { dirname, resolve } from 'node:path';
-import { ClusterFile, ClusterName, fileField, scenarioIssues, withProgramDefaults } from '@skep/contract';
+import {
+  buildFields,
+  ClusterFile,
+  ClusterName,
+  fileField,
+  scenarioIssues,
+  withProgramDefaults,
+} from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
 import * as z from 'zod';
-import { type ClusterProps, type ClusterSpec, DeploymentName, type OptionNames } from './cluster.ts';
+import { DeploymentName, type OptionNames } from './cluster.ts';
+import type { ClusterSpec } from './declared-cluster.ts';
 import type { NetworkAttributes } from './network.ts';
 import { nodeRoles } from './node-fleet.ts';
+import type { SkepStackProps } from './skep-stack.ts';
 
 /** These schemas also accept strings, because command-line values are strings. */
 const flag = z.stringbool().or(z.boolean());
@@ -66,6 +75,10 @@ const Settings = z.strictObject({
   /** The AMI's snapshot has 30 GiB, and a volume cannot be smaller than its snapshot. */
   volumeGiB: z.coerce.number().int().min(30).max(16_384).optional(),
   volumeThroughput: z.coerce.number().int().min(125).max(1_000).optional(),
+  volumeKeyArn: z
+    .string()
+    .regex(/^arn:[\w-]+:kms:.+:key\/.+/, 'must be the ARN of a KMS key, and not of an alias')
+    .optional(),
   alertEmail: z.email().optional(),
   budgetUsd: z.coerce.number().positive().optional(),
   /** IPv4 range of the new VPC, /16 to /18. */
@@ -106,7 +119,7 @@ export interface Deployment {
   readonly stackName: string;
   readonly options: OptionNames;
   readonly networkAttributes?: NetworkAttributes;
-  readonly props: Omit<ClusterProps, 'network'>;
+  readonly props: SkepStackProps;
 }
 
 /** Converts the context to stack properties. Throws if the context or the spec file is invalid. */
@@ -122,7 +135,10 @@ export function readDeployment(
   const { stack, spec, cluster, bootstrap, index, peers, zones, instanceTypes, spot, network, ...rest } =
     given;
   const fromFile = spec === undefined ? {} : readSpec(spec, readFile(spec));
-  for (const { strategy } of Object.values(fromFile.groups ?? {})) {
+  for (const group of Object.values(fromFile.groups ?? {})) {
+    const { strategy } = group;
+    const build = group.build && buildFields(group.build);
+    if (build) group.build = { ...build, context: resolve(dirname(spec!), build.context) };
     if (strategy === undefined) continue;
     fromFile.sources ??= {};
     fromFile.sources[strategy] ??= readFile(resolve(dirname(spec!), strategy));

@@ -1,9 +1,10 @@
 /** Skep's CDK constructs. `Cluster` is a complete deployment; its parts can also be used separately. */
-export { Cluster, type ClusterProps, type ClusterSpec, type OptionNames } from './cluster.ts';
+export { Cluster, type ClusterProps, type OptionNames } from './cluster.ts';
 export type { Architecture, ContainerHostProps, VolumeProps } from './container-host.ts';
 export type { DomainProps } from './control-load-balancer.ts';
 export { ControlPlane, type ControlPlaneProps } from './control-plane.ts';
 export { ControlState } from './control-state.ts';
+export type { ClusterSpec, EcrImage, GroupSpec } from './declared-cluster.ts';
 export { type FunctionName, Functions, type FunctionsProps } from './functions.ts';
 export { GroupBuilder, type GroupBuilderProps } from './group-builder.ts';
 export { ImageBuilder, type ImageBuilderProps } from './image-builder.ts';

@@ -8,6 +8,7 @@ import { type ContainerHostProps, containerHost, rootVolume, type VolumeProps } 
 import { instanceRole } from './instance-role.ts';
 import { grantImageLookup, grantLaunch, grantTerminate } from './machine-grants.ts';
 import { type INetwork, selectNodeSubnets } from './network.ts';
+import { admitService, awsManagedKey, grantVolumeKey } from './volume-key.ts';
 
 /** The job of a node. Bootstrap nodes form the ring, index nodes answer searches, and peers run the experiment. */
 export type NodeRole = 'bootstrap' | 'index' | 'peer';
@@ -55,9 +56,11 @@ export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
  * @example
  * // Let the nodes of a cluster accept connections from your own server.
  * const { fleet } = new Cluster(stack, 'Bees');
- * fleet.securityGroup.addIngressRule(ec2.Peer.ipv4('10.83.200.4/32'), ec2.Port.tcp(8080));
+ * fleet.connections.allowFrom(ec2.Peer.ipv4('10.83.200.4/32'), ec2.Port.tcp(8080));
  */
-export class NodeFleet extends Construct {
+export class NodeFleet extends Construct implements ec2.IConnectable {
+  /** The network rules of all nodes. */
+  readonly connections: ec2.Connections;
   /** One template per role. The `deploy` function adds the subnet and the user data at launch. */
   readonly launchTemplates: ReadonlyMap<NodeRole, ec2.LaunchTemplate>;
   readonly securityGroup: ec2.SecurityGroup;
@@ -69,6 +72,7 @@ export class NodeFleet extends Construct {
   readonly #deploymentName: string;
   /** Undefined for the default AMI, whose new releases must not replace the nodes. */
   readonly #declaredAmi: string | undefined;
+  readonly #volumeKey: VolumeProps['volumeKey'];
   readonly #usesSpot: boolean;
   readonly #peerMarket: string;
 
@@ -90,6 +94,7 @@ export class NodeFleet extends Construct {
       vpc: network.vpc,
       description: 'Machines of a Skep cluster: they reach each other, nobody else reaches them',
     });
+    this.connections = this.securityGroup.connections;
     // Programs and other clients choose their own ports. A node must reach neither SSH nor the freezer of another.
     for (const [port, what] of [
       [ec2.Port.tcpRange(FREEZER_PORT + 1, 65_535), 'TCP between nodes'],
@@ -116,12 +121,15 @@ export class NodeFleet extends Construct {
     );
     const instanceProfile = new iam.InstanceProfile(this, 'InstanceProfile', { role: this.role });
 
+    this.#volumeKey = props.volumeKey;
+    if (props.volumeKey && this.#usesSpot) admitService(this, props.volumeKey, 'spot');
+    const volume = rootVolume({ ...props, volumeKey: props.volumeKey ?? awsManagedKey(this) });
     const templateOf = (role: NodeRole) =>
       new ec2.LaunchTemplate(this, `${role[0]!.toUpperCase()}${role.slice(1)}Template`, {
         ...host,
         instanceProfile,
         securityGroup: this.securityGroup,
-        blockDevices: [rootVolume(props)],
+        blockDevices: [volume],
         requireImdsv2: true,
         httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
         // A limit of one hop blocks the instance metadata service for containers on a bridge network. The
@@ -186,6 +194,7 @@ export class NodeFleet extends Construct {
       instanceRole: this.role,
       usesSpot: this.#usesSpot,
     });
+    if (this.#volumeKey) grantVolumeKey(grantee, this.#volumeKey);
     grantImageLookup(grantee, this.launchTemplates.get('peer')!);
   }
 

@@ -1,6 +1,7 @@
 import { ClusterSpec } from '@skep/contract';
 import { monthlyPrice } from '@skep/contract/aws/prices';
 import { Annotations, Stack, type StackProps } from 'aws-cdk-lib';
+import * as kms from 'aws-cdk-lib/aws-kms';
 import type { Construct } from 'constructs';
 import { Cluster, type ClusterProps } from './cluster.ts';
 import { DEFAULT_ARCHITECTURE, DEFAULT_VOLUME_GIB, defaultInstanceTypes } from './container-host.ts';
@@ -13,6 +14,8 @@ export interface SkepStackProps extends StackProps, Omit<ClusterProps, 'network'
    * @default - a new VPC
    */
   readonly networkAttributes?: NetworkAttributes;
+  /** An existing key for `volumeKey`. */
+  readonly volumeKeyArn?: string;
 }
 
 /** The app's stack: one `Cluster`, and warnings about risky settings. */
@@ -21,9 +24,10 @@ export class SkepStack extends Stack {
 
   constructor(scope: Construct, id: string, props: SkepStackProps = {}) {
     super(scope, id, props);
-    const { networkAttributes } = props;
+    const { networkAttributes, volumeKeyArn } = props;
     this.cluster = new Cluster(this, 'Cluster', {
       ...props,
+      ...(volumeKeyArn && { volumeKey: kms.Key.fromKeyArn(this, 'VolumeKey', volumeKeyArn) }),
       ...(networkAttributes === undefined
         ? {}
         : { network: Network.fromAttributes(this, 'Network', networkAttributes) }),

@@ -95,7 +95,7 @@ describe('a second deployment', { timeout: STEP_MS }, () => {
     expect(output).toMatch(
       /control API +restarts.*replace +bootstrap-1, .*, peer-2 \(changed: Skep’s image\)/s,
     );
-    expect(output).toContain('3 of 6 new machines are healthy');
+    expect(output).toContain('3 of 6 nodes are updated');
     await expectHealthy();
   });
 

@@ -178,9 +178,11 @@ export const ClustersAnswer = z.object({
 });
 export const LaunchAnswer = z.object({ outcomes: z.array(LaunchOutcome) });
 export const ListedInstance = z.object({
+  /** Set if EC2 has ended the instance for a reason that the user must fix. Other terminated instances are not listed. */
+  problem: z.string().optional(),
   machine: MachineToken,
   instanceId: z.string(),
-  state: z.enum(['pending', 'running', 'stopping', 'stopped', 'shutting-down']),
+  state: z.enum(['pending', 'running', 'stopping', 'stopped', 'shutting-down', 'terminated']),
 });
 export type ListedInstance = z.infer<typeof ListedInstance>;
 export const ListAnswer = z.object({ instances: z.array(ListedInstance) });
@@ -300,6 +302,13 @@ export const ReapAnswer = z.object({
 /** The settings of a stack that decide about the nodes of its cluster. */
 export const DeclaredCluster = z.object({
   Spec: z.string(),
+  /** Replaces fields of the groups with values that CloudFormation resolves. Inside `Spec`, their quotes would break the JSON. */
+  Groups: z
+    .record(
+      z.string(),
+      z.object({ image: z.string(), env: z.record(z.string(), z.coerce.string()) }).partial(),
+    )
+    .optional(),
   RollingUpdate: z.enum(['true', 'false']),
   /** Before a build, `image` is the hash of the build's inputs. */
   BaseRevision: Revision,

@@ -12,37 +12,49 @@ import type { DeclaredCluster } from './lambdas.ts';
 export const MAX_UPDATE_WAIT_MS = 57 * 60_000;
 /** An estimate of the time to terminate an instance, to boot the next one and to see it serve for a while. */
 const BATCH_MS = 3 * 60_000;
+const RESTART_MS = 60_000;
 
 export const MANUAL_UPDATE_ADVICE =
   'Deploy with rollingUpdate set to false (--context rollingUpdate=false), and then run `skep nodes redeploy --outdated`.';
 
-/** The estimated time of the plan's replacements. It does not include downloads. */
-function estimatedUpdateMs({ nodes }: RunningCluster, { spec, replace, remove }: DeploymentPlan): number {
-  let batches = 0;
-  for (const [pool, { length }] of Map.groupBy(replace, ({ slot }) => prefixOf(slot))) {
-    const size = nodes.filter(({ slot }) => prefixOf(slot) === pool && !remove.includes(slot)).length;
-    // The first machine of each pool goes alone.
-    batches += 1 + Math.ceil((length - 1) / batchSize(spec, pool, size));
-  }
-  return batches * BATCH_MS;
+/** The estimated time of the plan's replacements and restarts. It does not include downloads. */
+function estimatedUpdateMs(
+  { nodes }: RunningCluster,
+  { spec, replace, restart, remove }: DeploymentPlan,
+): number {
+  const countBatches = (slots: readonly string[]) => {
+    let batches = 0;
+    for (const [pool, { length }] of Map.groupBy(slots, prefixOf)) {
+      const size = nodes.filter(({ slot }) => prefixOf(slot) === pool && !remove.includes(slot)).length;
+      // The first machine of each pool goes alone.
+      batches += 1 + Math.ceil((length - 1) / batchSize(spec, pool, size));
+    }
+    return batches;
+  };
+  return countBatches(replace.map(({ slot }) => slot)) * BATCH_MS + countBatches(restart) * RESTART_MS;
 }
 
-/** Parses the property `Spec` of a custom resource. Throws if it is not valid. */
-export function declaredSpec(json: string): ClusterSpec {
-  return ClusterSpec.parse(withProgramDefaults(JSON.parse(json)));
+/** Reads the spec from the properties of a custom resource. Throws if it is not valid. */
+export function declaredSpec({ Spec, Groups = {} }: Pick<DeclaredCluster, 'Spec' | 'Groups'>): ClusterSpec {
+  const spec = JSON.parse(Spec);
+  for (const [name, { image, env }] of Object.entries(Groups)) {
+    if (image) spec.groups[name].image = image;
+    if (env) Object.assign(spec.groups[name].env, env);
+  }
+  return ClusterSpec.parse(withProgramDefaults(spec));
 }
 
 /** `base` is the revision that new machines get after the update. */
 export function planStackUpdate(
   running: RunningCluster,
-  { Spec, RollingUpdate }: Pick<DeclaredCluster, 'Spec' | 'RollingUpdate'>,
+  declared: Omit<DeclaredCluster, 'BaseRevision'>,
   base: Revision,
 ): (DeploymentPlan & { readonly estimatedMs: number }) | { readonly refusal: string } {
-  const spec = withRunnerDefaults(declaredSpec(Spec), runnerAbilities.aws);
-  const plan = planDeployment(running, { spec, rollingUpdate: RollingUpdate === 'true' }, base);
+  const spec = withRunnerDefaults(declaredSpec(declared), runnerAbilities.aws);
+  const plan = planDeployment(running, { spec, rollingUpdate: declared.RollingUpdate === 'true' }, base);
   if ('refusal' in plan) return plan;
   const estimatedMs = estimatedUpdateMs(running, plan);
   if (estimatedMs < MAX_UPDATE_WAIT_MS) return { ...plan, estimatedMs };
-  const problem = `Replacing ${plan.replace.length} machines takes about ${estimatedMs / 60_000} minutes, which is too long for CloudFormation.`;
+  const problem = `Updating ${plan.replace.length + plan.restart.length} machines takes about ${estimatedMs / 60_000} minutes, which is too long for CloudFormation.`;
   return { refusal: `${problem} ${MANUAL_UPDATE_ADVICE}` };
 }

@@ -200,15 +200,12 @@ export function buildsRefusal(
   );
 }
 
-/** Explains why a stack cannot declare this cluster. CloudFormation cannot send it anything from the user's computer. */
+/** Explains why a stack cannot declare this cluster. Only images reach it from the user's computer. */
 export function deploymentRefusal({ groups = {} }: WithBuilds): string | undefined {
-  for (const [name, group] of Object.entries(groups)) {
-    const field = (['build', 'files'] as const).find((each) => group[each] !== undefined);
-    if (field === undefined) continue;
-    return (
-      `A deployment cannot send the \`${field}\` of the group ${name}. Deploy with --context cluster=false. ` +
-      'Then use `skep run FILE --runner aws`, or `skep aws connect` and `skep up FILE --api URL`.'
-    );
-  }
-  return undefined;
+  const name = Object.keys(groups).find((each) => groups[each]!.files !== undefined);
+  if (name === undefined) return undefined;
+  return `groups.${name}.files: A deployment cannot send files. Copy them into the image with a Dockerfile, and name its folder in \`build\`.`;
 }
+
+export const CROSS_BUILD_ADVICE =
+  'If the build fails with "exec format error", install QEMU (the package qemu-user-static), or set architecture to that of this computer: arm64 or x86_64.';

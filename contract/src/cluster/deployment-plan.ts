@@ -8,6 +8,8 @@ import { defined } from '../unknown-values.ts';
 import { ClusterSpec } from './cluster.ts';
 import { joinRefusal, memberOf, OTHERS, programGroups, sizedGroups } from './groups.ts';
 import { SlotName } from './identity.ts';
+import { isProgram, runsProgram } from './kinds.ts';
+import { commandFields } from './programs.ts';
 import { outdatedParts, Revision, type RevisionPart, wantedRevision } from './revision.ts';
 import { describeParts } from './revision-words.ts';
 import { prefixOf, roleOf } from './slot-names.ts';
@@ -16,13 +18,24 @@ import { prefixOf, roleOf } from './slot-names.ts';
 const Sizes = z.record(z.string(), z.int());
 export type Sizes = z.infer<typeof Sizes>;
 
+/** The `command` and `env` that a program keeps until a rolling update restarts it with those of the spec. */
+const OldProgram = z.object({ command: commandFields.command, env: commandFields.env });
+export type OldProgram = z.infer<typeof OldProgram>;
+
 /** The facts about a running cluster that a plan needs. */
 export const RunningCluster = z.object({
   spec: ClusterSpec,
   /** The sizes that deployments have declared so far. `skep nodes add` and `skep nodes remove` do not change them. */
   sizes: Sizes,
   /** The oldest nodes of each role come first. A node from `skep nodes add` is not declared. */
-  nodes: z.array(z.object({ slot: SlotName, isDeclared: z.boolean(), revision: Revision.optional() })),
+  nodes: z.array(
+    z.object({
+      slot: SlotName,
+      isDeclared: z.boolean(),
+      revision: Revision.optional(),
+      oldProgram: OldProgram.optional(),
+    }),
+  ),
 });
 export type RunningCluster = z.infer<typeof RunningCluster>;
 
@@ -42,15 +55,23 @@ export interface OutdatedNode {
   readonly parts: readonly RevisionPart[];
 }
 
-export interface DeploymentPlan {
+/** The work of a rolling update. */
+interface OutdatedPlan {
+  readonly replace: readonly OutdatedNode[];
+  /** The slots whose programs restart on their machines, and so keep their disks. */
+  readonly restart: readonly string[];
+  readonly stayOutdated: readonly OutdatedNode[];
+}
+
+export interface DeploymentPlan extends OutdatedPlan {
+  /** The running nodes, compared with the new spec. */
+  readonly nodes: RunningCluster['nodes'];
   /** The spec to store. It keeps the initial counts, because the names and groups of the slots follow from those. */
   readonly spec: ClusterSpec;
   readonly add: Sizes;
   readonly remove: readonly string[];
   /** The pools whose outdated machines may be replaced. See `batchSize` for pools. */
   readonly pools: readonly string[];
-  readonly replace: readonly OutdatedNode[];
-  readonly stayOutdated: readonly OutdatedNode[];
 }
 
 export function sizesOf(spec: ClusterSpec): Sizes {
@@ -76,13 +97,42 @@ export function replaceablePools(spec: ClusterSpec): string[] {
 
 /** `base` is the runner's part of each revision. Without it, no node is outdated. */
 export function outdatedNodes(
-  { spec, nodes }: Omit<RunningCluster, 'sizes'>,
+  {
+    spec,
+    nodes,
+  }: { spec: ClusterSpec; nodes: readonly Omit<RunningCluster['nodes'][number], 'isDeclared'>[] },
   base: Revision | undefined,
 ): OutdatedNode[] {
   if (base === undefined) return [];
   return nodes
-    .map(({ slot, revision }) => ({ slot, parts: outdatedParts(revision, wantedRevision(base, spec, slot)) }))
+    .map(({ slot, revision, oldProgram }) => {
+      const parts = outdatedParts(revision, wantedRevision(base, spec, slot));
+      return { slot, parts: oldProgram ? [...parts, 'program' as const] : parts };
+    })
     .filter(({ parts }) => parts.length > 0);
+}
+
+/** How an update of outdated machines treats a node, if it may replace those of `pools`. Without pools, it changes nothing. */
+export function remedyFor(
+  { slot, parts }: OutdatedNode,
+  pools: readonly string[],
+): 'replace' | 'restart' | undefined {
+  if (pools.includes(prefixOf(slot)) && parts.some((part) => part !== 'program')) return 'replace';
+  return pools.length > 0 && parts.includes('program') ? 'restart' : undefined;
+}
+
+export function planOutdated(outdated: readonly OutdatedNode[], pools: readonly string[]): OutdatedPlan {
+  const {
+    replace = [],
+    restart = [],
+    keep = [],
+  } = Object.groupBy(outdated, (node) => remedyFor(node, pools) ?? 'keep');
+  const restarted = restart.map(({ slot, parts }) => ({
+    slot,
+    parts: parts.filter((part) => part !== 'program'),
+  }));
+  const stayOutdated = [...keep, ...restarted].filter(({ parts }) => parts.length > 0);
+  return { replace, restart: restart.map(({ slot }) => slot), stayOutdated };
 }
 
 /** Explains why these programs, which are not `replaceable`, cannot keep their machines. Only Skep's image may be old. */
@@ -114,17 +164,29 @@ export function planDeployment(
   }
   const spec = withInitialCounts(declared, running.spec);
   const { add, remove } = planSizes(running, sizesOf(declared));
-  const nodes = running.nodes.filter(({ slot }) => !remove.includes(slot));
-  const outdated = outdatedNodes({ spec, nodes }, base);
+  const nodes = withOldPrograms(running, spec);
+  const outdated = outdatedNodes({ spec, nodes }, base).filter(({ slot }) => !remove.includes(slot));
   const permitted = [...replaceablePools(spec), ...(isRollback ? replaceablePools(running.spec) : [])];
   const pools = rollingUpdate ? [...new Set(permitted)] : [];
-  const replace = outdated.filter(({ slot }) => pools.includes(prefixOf(slot)));
-  const stayOutdated = outdated.filter(({ slot }) => !pools.includes(prefixOf(slot)));
+  const work = planOutdated(outdated, pools);
   const growingGroups = Object.keys(add).filter((key) => roleOf(key) === 'peer');
   const refusal =
     growingGroups.map((group) => joinRefusal(spec, group)).find(Boolean) ??
-    (rollingUpdate && !isRollback ? replacementRefusal(stayOutdated) : undefined);
-  return refusal === undefined ? { spec, add, remove, pools, replace, stayOutdated } : { refusal };
+    (rollingUpdate && !isRollback ? replacementRefusal(work.stayOutdated) : undefined);
+  return refusal === undefined ? { spec, nodes, add, remove, pools, ...work } : { refusal };
+}
+
+/** Marks the launched programs whose settings differ from those of `wanted`. */
+function withOldPrograms({ spec, nodes }: RunningCluster, wanted: ClusterSpec): RunningCluster['nodes'] {
+  return nodes.map(({ oldProgram, ...node }) => {
+    if (!runsProgram(node.slot) || node.revision === undefined) return node;
+    const programIn = (each: ClusterSpec) => {
+      const { command, env = {} } = memberOf(each, node.slot)!;
+      return defined({ command, env });
+    };
+    const actual = oldProgram ?? programIn(spec);
+    return changedFields(actual, programIn(wanted)).length === 0 ? node : { ...node, oldProgram: actual };
+  });
 }
 
 /** Applies only the change of each size. The newest declared nodes leave first. */
@@ -143,8 +205,11 @@ function planSizes({ spec, sizes, nodes }: RunningCluster, wanted: Sizes) {
 function fixedFields(spec: ClusterSpec): object {
   const { bootstrap, index, peers, joined, maxUnavailable, placement, groups = {}, ...others } = spec;
   const fixedGroups = Object.entries(groups).map(([name, group]) => {
-    const { count, image, replaceable, maxUnavailable, ...fixed } = group;
-    return [name, { ...fixed, image: image !== undefined }];
+    const { count, image, replaceable, maxUnavailable, command, env, ...fixed } = group;
+    return [
+      name,
+      { ...fixed, image: image !== undefined, ...(isProgram(group) ? { command: true } : { command, env }) },
+    ];
   });
   return {
     ...others,

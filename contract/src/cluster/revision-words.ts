@@ -5,6 +5,7 @@ const partNames: Record<RevisionPart, string> = {
   image: 'Skep’s image',
   groupImage: 'the group’s image',
   instanceTypes: 'the instance types',
+  program: 'the command or env',
   ami: 'the AMI',
 };
 

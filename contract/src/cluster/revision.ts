@@ -13,7 +13,9 @@ export const Revision = z
   .meta({ id: 'Revision', description: 'The images and settings of a machine at its launch.' });
 export type Revision = z.infer<typeof Revision>;
 
-export const RevisionPart = Revision.keyof();
+const launchParts = Revision.keyof().options;
+/** `program` stands for the group's `command` and `env`, whose change needs only a restart of the program. */
+export const RevisionPart = z.enum([...launchParts, 'program']);
 export type RevisionPart = z.infer<typeof RevisionPart>;
 
 type InstanceTypes = Pick<Revision, 'instanceTypes'> | undefined;
@@ -45,5 +47,5 @@ export function launchedRevision(base: Revision, { config, choices, placement }:
 /** The parts in which a machine differs from a new one. A machine that is not launched yet has none. */
 export function outdatedParts(actual: Revision | undefined, wanted: Revision): RevisionPart[] {
   if (actual === undefined) return [];
-  return RevisionPart.options.filter((part) => String(actual[part]) !== String(wanted[part]));
+  return launchParts.filter((part) => String(actual[part]) !== String(wanted[part]));
 }

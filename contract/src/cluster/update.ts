@@ -20,10 +20,10 @@ export function isUpdating(update: Pick<UpdateView, 'state'> | undefined): boole
   return update?.state === 'running' || update?.state === 'stopping';
 }
 
-/** For example "2 of 8 new machines are healthy. peer-1@2 is launching." */
+/** For example "2 of 8 nodes are updated. peer-1@2 is launching." */
 export function describeProgress({ pending, starting, done, message = '' }: UpdateView): string {
   const total = pending.length + starting.length + done.length;
-  return `${done.length} of ${total} new machines are healthy. ${message}`.trim();
+  return `${done.length} of ${total} nodes are updated. ${message}`.trim();
 }
 
 /** As in a Deployment of Kubernetes. */

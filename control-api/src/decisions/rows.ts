@@ -6,6 +6,7 @@ import type {
   MachinePlacement,
   NewUpdate,
   NodeState,
+  OldProgram,
   ProgramChange,
   RedeploymentView,
   Revision,
@@ -127,6 +128,8 @@ export interface RedeploymentRow extends Omit<RedeploymentView, 'askedBy'> {
 export interface StartingMachine {
   /** For example `peer-1@2`. */
   readonly name: string;
+  /** Set if only the program restarts: the id of the fault that stops it. */
+  readonly stopFault?: string;
   /** The start of its time limit. */
   readonly sinceMs: number;
   /** The downloaded bytes at that time. */
@@ -167,6 +170,8 @@ export interface DeclarationRow {
   readonly sizes: Sizes;
   /** The slots that deployments have added. Only these and the initial ones leave when a size shrinks. */
   readonly addedSlots: readonly string[];
+  /** The machines whose programs still have the settings of an earlier deployment. */
+  readonly oldPrograms: readonly { readonly machines: readonly string[]; readonly program: OldProgram }[];
 }
 
 export interface TorrentRow {

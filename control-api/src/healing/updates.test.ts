@@ -39,7 +39,7 @@ type Behaviour = (machine: {
 }) => 'crash' | 'silent' | Partial<Report> | false;
 
 /** A serving cluster with the image v1, on a runner whose machines lose their disks. */
-async function serving(fields: object) {
+async function serving(fields: object, behaviour: Behaviour = () => false) {
   const world = await createWorld();
   onTestFinished(async () => {
     await Promise.all([world.api.stop(), world.advance(2_000)]);
@@ -55,8 +55,11 @@ async function serving(fields: object) {
     if (behaviour === 'crash') return world.launcher.crash(agent.launched.machine);
     if (behaviour === 'silent') return;
     const { slot } = agent.id;
+    const { faults = [], env } = commands.get(slot) ?? {};
+    const appliedFaults = faults.filter(({ isActive }) => !isActive).map(({ id }) => id);
+    const state = env?.MODE === 'bad' ? ('failed' as const) : ('ready' as const);
     const program = runsProgram(slot) && {
-      program: { state: 'ready' as const, starts: 1, appliedFaults: [], metrics: {} },
+      program: { state, starts: 1 + appliedFaults.length, appliedFaults, metrics: {} },
     };
     await agent.join();
     const fields = {
@@ -80,7 +83,7 @@ async function serving(fields: object) {
     api,
     commands,
     image: 'v1',
-    behaviour: (() => false) as Behaviour,
+    behaviour,
     /** The sets of machines that were starting at the same time, in order. */
     batches: [] as string[],
     async pass(seconds: number) {
@@ -428,6 +431,67 @@ describe('a deployment', () => {
     expect(await images()).toEqual(['store:2', 'store:2']);
     await cluster.deploy({}, { isRollback: true });
     expect(await images()).toEqual(['store:1', 'store:1']);
+  });
+
+  it.each([false, true])(
+    'restarts programs in turn for a new command and env (replaceable: %s)',
+    async (replaceable) => {
+      const cluster = await serving(programs({ env: { OLD: 1 } }));
+      const changed = { command: 'serve', env: { MODE: 'new' } };
+      expect(await cluster.deploy(programs({ ...changed, replaceable }))).toMatchObject({
+        state: 'complete',
+      });
+      expect(cluster.batches).toEqual(['store-1@1', 'store-2@1']);
+      expect([...cluster.commands.values()].map(({ command, env }) => ({ command, env }))).toEqual([
+        changed,
+        changed,
+      ]);
+      expect(await cluster.outdated()).toEqual([]);
+    },
+  );
+
+  it('gives a bad env to one program only, and restores that on its machine', async () => {
+    const cluster = await serving(programs({ env: { MODE: 'old' } }));
+    const modes = () => [...cluster.commands.values()].map(({ env, faults }) => [env!.MODE, faults.length]);
+    expect(await cluster.deploy(programs({ env: { MODE: 'bad' } }))).toMatchObject({ state: 'failed' });
+    expect(await cluster.update('v1')).toMatchObject({ state: 'failed' });
+    expect(modes()).toEqual([
+      ['bad', 1],
+      ['old', 0],
+    ]);
+    expect(await cluster.deploy({}, { isRollback: true })).toMatchObject({ state: 'complete' });
+    expect(modes()).toEqual([
+      ['old', 2],
+      ['old', 0],
+    ]);
+    expect(await cluster.machines()).toBe('store-1@1 store-2@1');
+  });
+
+  it('does not take a program that has not restarted for an updated one', async () => {
+    const cluster = await serving(programs());
+    cluster.behaviour = () => ({ program: { state: 'ready', starts: 1, appliedFaults: [], metrics: {} } });
+    expect(await cluster.deploy(programs({ command: 'serve' }))).toMatchObject({
+      state: 'failed',
+      message: expect.stringContaining('has not restarted'),
+    });
+  });
+
+  it('can leave a restart to the operator, which keeps a machine with an old image of Skep', async () => {
+    const cluster = await serving(programs());
+    await cluster.deploy(programs({ command: 'serve' }), { rollingUpdate: false });
+    expect(await cluster.outdated()).toEqual(['store-1', 'store-2']);
+    expect(await cluster.update('v2')).toMatchObject({
+      done: ['store-1@1', 'store-2@1'],
+      skipped: ['store-1', 'store-2'],
+    });
+  });
+
+  it('fails early, and with the log, if the programs of a new cluster keep failing', async () => {
+    const cluster = await serving(programs(), ({ seconds }) => ({
+      state: 'joined',
+      program: { state: 'failed', starts: seconds, appliedFaults: [], metrics: {} },
+    }));
+    expect(await cluster.deploy({})).toMatchObject({ state: 'failed', log: 'log of store-1@1' });
   });
 
   it('does not ask an outdated machine to start an image that it does not have', async () => {

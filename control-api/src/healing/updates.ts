@@ -147,7 +147,7 @@ export class Updates {
 
   #input(record: ClusterRecord, now: number): StepInput {
     const { launcher, liveness, healing } = this.#components;
-    const { losesDisks = false, minReadyMs = MIN_READY_MS, startMs = DEADLINE_MS } = launcher.abilities ?? {};
+    const { minReadyMs = MIN_READY_MS, startMs = DEADLINE_MS } = launcher.abilities ?? {};
     const reports: StepInput['reports'] = {
       sinceMs: liveness.startedMs,
       of(machine) {
@@ -160,7 +160,7 @@ export class Updates {
     const { drainMs } = this.#options;
     return {
       reports,
-      losesDisks,
+      abilities: launcher.abilities,
       minReadyMs,
       deadlineMs: startMs,
       drainMs,

@@ -24,6 +24,7 @@ const Machine = z.object({
   generation: Generation,
   state: NodeState,
   reason: z.string().optional(),
+  failedStarts: z.object({ reason: z.string() }).optional(),
 });
 
 type Slots = z.infer<typeof StandUpAnswer>['slots'];
@@ -102,7 +103,8 @@ export async function slotStatuses(store: Store, uid: string): Promise<Slots> {
   );
   return slotRows.map(({ value }) => {
     const { slot, generation, held } = Slot.parse(value);
-    const { state = 'launching', reason } = machines.get(`${slot}@${generation}`) ?? {};
-    return { slot, generation, state, ...defined({ held, reason }) };
+    const { state = 'launching', reason, failedStarts } = machines.get(`${slot}@${generation}`) ?? {};
+    const lastFailure = state === 'launching' ? failedStarts?.reason : undefined;
+    return { slot, generation, state, ...defined({ held, reason: reason ?? lastFailure }) };
   });
 }

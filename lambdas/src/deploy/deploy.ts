@@ -16,6 +16,7 @@ import {
 import { sleep } from '@skep/host/timing';
 import type * as z from 'zod';
 import type { Instances } from '../ec2/instances.ts';
+import { keyProblemOf } from '../ec2/run-errors.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
 import { readRunningCluster, readUpdate } from './cluster-rows.ts';
@@ -82,9 +83,11 @@ export async function deploy(
         ...(instanceIds === undefined ? {} : { instanceIds }),
       });
       return {
-        instances: found.flatMap(({ instanceId, state, machine }) =>
-          machine === undefined || state === 'terminated' ? [] : [{ machine, instanceId, state }],
-        ),
+        instances: found.flatMap(({ instanceId, state, machine, reason }) => {
+          const problem = keyProblemOf(reason);
+          if (machine === undefined || (state === 'terminated' && problem === undefined)) return [];
+          return { machine, instanceId, state, ...(problem && { problem }) };
+        }),
       };
     }
     case 'console': {

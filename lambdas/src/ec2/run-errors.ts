@@ -74,3 +74,12 @@ export function classifyFleetErrors(errors: readonly CreateFleetError[]): RunErr
   const temporary = classified.find(({ kind }) => kind !== 'refused');
   return quota ?? (temporary === undefined ? classified[0]! : { ...temporary, kind: 'no-capacity' });
 }
+
+/**
+ * Explains the reason for an instance's end if the key of its disk can be the cause. EC2 accepts a launch with a key that it may not
+ * use, and then ends the instance with one of two misleading messages.
+ */
+export function keyProblemOf(reason = ''): string | undefined {
+  if (!/^Client\.(InvalidKMSKey|InternalError)/.test(reason)) return undefined;
+  return `${reason}. Check that the disk's KMS key (volumeKey) is enabled, and that its policy admits the deploy function`;
+}

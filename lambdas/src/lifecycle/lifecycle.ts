@@ -303,10 +303,10 @@ async function awaitControlApi(
 async function applyCluster(
   components: LifecycleComponents,
   event: LifecycleEvent,
-  { Spec, RollingUpdate, Deploy, Teardown }: LifecycleProperties & { Kind: 'cluster' },
+  { Spec, Groups, RollingUpdate, Deploy, Teardown }: LifecycleProperties & { Kind: 'cluster' },
   deadlineMs: number,
 ): Promise<Attributes> {
-  const spec = declaredSpec(Spec);
+  const spec = declaredSpec({ Spec, Groups });
   const declaration = {
     spec,
     rollingUpdate: RollingUpdate === 'true',
@@ -369,7 +369,8 @@ async function standUp(
     const { complete, uid, update } = answer;
     if (complete && uid !== undefined) return uid;
     if (update?.state === 'failed' || update?.state === 'cancelled') throw new Error(describeStop(update));
-    if (isUpdating(update)) running = update;
+    // CloudFormation does not know a new cluster's uid yet, so another invocation would take it for someone else's.
+    if (isUpdating(update) && uid === event.PhysicalResourceId) running = update;
     if (clock.now() < untilMs) continue;
     if (running === undefined) throw new Error(`the cluster is not serving yet: ${missingOf(answer)}`);
     if (clock.now() >= limitMs)

@@ -1815,7 +1815,9 @@ class Node(TypedDict):
     address: NotRequired[Address]
     placement: NotRequired[MachinePlacement]
     revision: NotRequired[Revision]
-    outdated: NotRequired[list[Literal['image', 'groupImage', 'instanceTypes', 'ami']]]
+    outdated: NotRequired[
+        list[Literal['image', 'groupImage', 'instanceTypes', 'ami', 'program']]
+    ]
     """
     Set if a new machine would differ in these parts of its revision.
     """

@@ -175,7 +175,7 @@ function report({ output }: Context, update: UpdateView, flags: ClusterFlags): v
       `Cancelled rolling update ${id}. It has left ${countOf(pending.length, 'old machine')} alone.`,
     );
   if (done.length > 0)
-    output.line(`Replaced ${countOf(done.length, 'machine')} in ${formatDuration(endedAtMs - startedAtMs)}.`);
+    output.line(`Updated ${countOf(done.length, 'machine')} in ${formatDuration(endedAtMs - startedAtMs)}.`);
   else if (state === 'complete' && skipped.length === 0) output.line('No machine needs a replacement.');
   for (const [group, slots] of Map.groupBy(skipped, prefixOf)) {
     output.line(`Still outdated, because groups.${group}.replaceable is not set: ${shortList(slots)}`);

@@ -1,4 +1,5 @@
 /** Converts the output of a failed CDK CLI run to an error with advice. */
+import { CROSS_BUILD_ADVICE } from '@skep/contract';
 import { type ExitCode, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { logGroupOf } from './stack-outputs.ts';
@@ -33,6 +34,10 @@ export function cdkError(failure: CdkFailure): CliError {
       exitCodes.refused,
       'AWS credentials are missing. Run `aws configure` or `aws sso login`, or choose a profile with --profile.',
     );
+  }
+  if (/Failed to build asset/.test(stderr)) {
+    const problem = `Docker could not build a group's image on this computer, so nothing was changed. See ${logFile}.`;
+    return fail('cdk', exitCodes.failed, `${problem} ${CROSS_BUILD_ADVICE}`);
   }
   if (/No stacks match/.test(output)) {
     return fail('not-found', exitCodes.notFound, `The CDK app has no stack ${stack}. See ${logFile}.`);

@@ -22,6 +22,7 @@ export interface Plan {
   readonly controlApi: 'starts' | 'restarts' | 'keeps running';
   readonly add: Sizes;
   readonly replace: readonly OutdatedNode[];
+  readonly restart: readonly string[];
   readonly remove: readonly string[];
   readonly stayOutdated: readonly OutdatedNode[];
   /** The estimated time of the replacements. */
@@ -36,6 +37,7 @@ export function firstPlan(spec: ClusterSpec | undefined): Plan {
     controlApi: 'starts',
     add: spec ? sizesOf(spec) : {},
     replace: [],
+    restart: [],
     remove: [],
     stayOutdated: [],
     estimatedMs: 0,
@@ -73,22 +75,31 @@ export async function planUpdate(
 
   if (cluster === undefined || ClusterName?.Value !== outputs.ClusterName)
     return { ...firstPlan(spec), controlApi, remove: cluster?.nodes.map(({ slot }) => slot) ?? [] };
-  const declared = declaredIn(template, { image, ami });
+  const declared = declaredIn(template, { image, ami }, change);
   const plan = planStackUpdate(cluster, declared, declared.BaseRevision);
   if ('refusal' in plan)
     throw new CliError('update-not-possible', exitCodes.refused, `${plan.refusal} Nothing was changed.`);
-  const { add, replace, remove, stayOutdated, estimatedMs } = plan;
-  return { controlApi, add, replace, remove, stayOutdated, estimatedMs };
+  const { add, replace, restart, remove, stayOutdated, estimatedMs } = plan;
+  return { controlApi, add, replace, restart, remove, stayOutdated, estimatedMs };
 }
 
 /** `resolved` has the values that the template only refers to. */
 function declaredIn(
   { Resources }: Template,
   resolved: { image: string; ami: string | undefined },
+  { account, deployment: { region } }: Pick<StackChange, 'account' | 'deployment'>,
 ): DeclaredCluster {
   const { Properties } = Object.values(Resources).find(({ Type }) => Type === 'Custom::SkepCluster')!;
+  const pseudoParameters: Record<string, string> = {
+    AccountId: account,
+    Region: region,
+    URLSuffix: region.startsWith('cn-') ? 'amazonaws.com.cn' : 'amazonaws.com',
+  };
+  // The name of an image from `build` refers to the account and the region.
+  const substitute = (text?: string) =>
+    text?.replace(/\$\{AWS::(\w+)\}/g, (_, name) => pseudoParameters[name]!);
   return DeclaredCluster.parse({
-    ...Properties,
+    ...JSON.parse(JSON.stringify(Properties), (_, value) => substitute(value?.['Fn::Sub']) ?? value),
     BaseRevision: { ...(Properties.BaseRevision as object), ...resolved },
   });
 }
@@ -109,6 +120,7 @@ export function describePlan({
   controlApi,
   add,
   replace,
+  restart,
   remove,
   stayOutdated,
   estimatedMs,
@@ -122,6 +134,8 @@ export function describePlan({
     ['replace', replace.length === 0 ? 'no nodes' : describeOutdated(replace)],
     ['remove', remove.length === 0 ? 'no nodes' : `${shortList(remove)} (the disks are deleted)`],
   ];
+  if (restart.length > 0)
+    rows.push(['restart', `${shortList(restart)} (new command or env; the disks stay)`]);
   if (stayOutdated.length > 0) rows.push(['stay outdated', describeOutdated(stayOutdated)]);
   if (estimatedMs > 0) rows.push(['time', `about ${estimatedMs / 60_000} minutes for the rolling update`]);
   return ['Plan:', ...rows.map(([label, text]) => `  ${label!.padEnd(14)}${text}`)];

@@ -1,10 +1,10 @@
 /** Moves the machines of a rolling update between its lists, and notices if a new one fails. */
-import { formatTime, MAX_STARTING, prefixOf } from '@skep/contract';
+import { formatTime, MAX_STARTING } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { ClusterState } from '../decision.ts';
 import type { MachineRow, StartingMachine, UpdateRow } from '../rows.ts';
 import type { JudgedNode } from './health.ts';
-import { isOutdated, slotOfMachine, stopped, watched } from './update-row.ts';
+import { remedyOf, slotOfMachine, stopped, watched } from './update-row.ts';
 
 export interface Timing {
   /** How long a new machine must be ready to count as healthy. */
@@ -31,7 +31,7 @@ export function withProgress(
   const starting: StartingMachine[] = [];
   const done = [...sorted.done];
   for (const before of sorted.starting) {
-    const node = bySlot.get(slotOfMachine(before.name))!;
+    const node = afterRestart(before, bySlot.get(slotOfMachine(before.name))!);
     const entry = withSignsOfLife(before, node, timing);
     const failure = failureOf(state, entry, node, timing);
     if (failure !== undefined) return stopped(sorted, failure, timing.now, entry.name);
@@ -41,6 +41,12 @@ export function withProgress(
   }
   const changedAtMs = starting.length < sorted.starting.length ? timing.now : update.changedAtMs;
   return { ...sorted, starting, done, changedAtMs };
+}
+
+/** Until a program has stopped, its health says nothing about its new settings. */
+function afterRestart({ stopFault }: StartingMachine, node: JudgedNode): JudgedNode {
+  if (stopFault === undefined || node.report?.program?.appliedFaults.includes(stopFault)) return node;
+  return { ...node, health: 'unknown', status: 'has not restarted its program' };
 }
 
 /** Follows the changes that the update has not made itself: healing, removed slots and a newer revision. */
@@ -54,8 +60,8 @@ function withCurrentMachines(
   const wasStarting = new Map(update.starting.map((entry) => [slotOfMachine(entry.name), entry]));
   const wasDone = new Map(update.done.map((name) => [slotOfMachine(name), name]));
   const removed = new Set(update.remove);
-  const needsReplacement = (machine: MachineRow | undefined) =>
-    machine !== undefined && update.pools.includes(prefixOf(machine.slot)) && isOutdated(state, machine);
+  const needsUpdate = (machine: MachineRow | undefined) =>
+    machine !== undefined && remedyOf(state, update, machine) !== undefined;
   const pending: string[] = [];
   const starting: StartingMachine[] = [];
   const done: string[] = [];
@@ -65,11 +71,11 @@ function withCurrentMachines(
     const old = wasPending.get(slot);
     const finished = wasDone.get(slot);
     const isSelected = old === name && (update.pools.length === 0 || held);
-    if (isSelected || (!held && needsReplacement(machine))) {
+    if (isSelected || (!held && needsUpdate(machine))) {
       pending.push(name);
     } else if (entry !== undefined) {
       // The failure of an older revision says nothing about the current one.
-      const isOfOldRevision = needsReplacement(state.machines.get(entry.name));
+      const isOfOldRevision = needsUpdate(state.machines.get(entry.name));
       starting.push(isOfOldRevision ? watched(machine, now) : entry);
     } else if (old !== undefined) {
       // Healing has replaced the old machine, or its revision is the current one again.
@@ -118,19 +124,19 @@ function failureOf(
   timing: Timing,
 ): string | undefined {
   const { machine, slot, report } = node;
-  const { name } = entry;
+  const { name, stopFault } = entry;
+  const subject = stopFault === undefined ? `The new machine ${name}` : name;
   if (node.name !== name || machine.state === 'dead') {
     const reason = state.machines.get(name)?.reason ?? state.redeployments.get(node.name)?.reason;
-    return `The new machine ${name} has ended (${reason}).`;
+    return `${subject} has ended (${reason}).`;
   }
-  if (slot.held) return `The new machine ${name} could not start (${machine.reason}).`;
+  if (slot.held) return `${subject} could not start (${machine.reason}).`;
   const { count = 0, reason } = machine.failedStarts ?? {};
-  if (count - entry.failedStarts >= MAX_FAILED_STARTS)
-    return `The new machine ${name} could not start (${reason}).`;
+  if (count - entry.failedStarts >= MAX_FAILED_STARTS) return `${subject} could not start (${reason}).`;
   if ((report?.program?.starts ?? 0) - (entry.firstProgramStart ?? Infinity) >= MAX_RESTARTS)
-    return `The program on the new machine ${name} keeps failing.`;
+    return `The new program on ${name} keeps failing.`;
   if (node.health === 'ready' || !isLate(entry.sinceMs, timing)) return undefined;
-  return `The new machine ${name} did not become healthy within ${formatTime(timing.deadlineMs)}. It ${node.status}.`;
+  return `${subject} did not become healthy within ${formatTime(timing.deadlineMs)}. It ${node.status}.`;
 }
 
 /** Whether the deadline has passed for a wait that began at `fromMs`. */

@@ -4,16 +4,20 @@ import {
   type Declaration,
   formatMachineId,
   isUpdating,
+  MAX_STARTING,
   type NewUpdate,
   outdatedNodes,
   planDeployment,
+  planOutdated,
   prefixOf,
   replaceablePools,
   replacementRefusal,
+  runsProgram,
   sizeKeyOf,
   sizesOf,
   wordOf,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import {
   type ClusterState,
   currentMachine,
@@ -23,7 +27,7 @@ import {
   type Refused,
   refuse,
 } from '../decision.ts';
-import type { UpdateRow } from '../rows.ts';
+import type { StartingMachine, UpdateRow } from '../rows.ts';
 import { runningCluster, slotOfMachine, watched } from './update-row.ts';
 
 /** Replaces the outdated machines. If an update does that already, answers with that one. */
@@ -40,13 +44,18 @@ export function decideUpdateOutdated(
       'This runner does not know which machines are outdated. Select the nodes instead.',
     );
   const pools = replaceablePools(state.about.spec);
-  const { replace = [], keep = [] } = Object.groupBy(
+  const { replace, restart, stayOutdated } = planOutdated(
     outdatedNodes(runningCluster(state), state.baseRevision),
-    ({ slot }) => (pools.includes(prefixOf(slot)) ? 'replace' : 'keep'),
+    pools,
   );
-  const refusal = replacementRefusal(keep);
+  const refusal = replacementRefusal(stayOutdated);
   if (refusal !== undefined) return refuse('update-not-possible', refusal);
-  return begin(state, slotsOf(replace), { request, pools, skipped: slotsOf(keep) }, now);
+  return begin(
+    state,
+    [...slotsOf(replace), ...restart],
+    { request, pools, skipped: slotsOf(stayOutdated) },
+    now,
+  );
 }
 
 /** Replaces the machines of `slots`, which the request's selector has chosen. */
@@ -110,7 +119,15 @@ export function decideDeclare(
   for (const [key, count] of Object.entries(add)) sizes[key]! -= count;
   for (const slot of remove) sizes[sizeKeyOf(spec, slot)]! += 1;
   const addedSlots = (declaration?.addedSlots ?? []).filter((slot) => state.slots.has(slot));
-  const stored = { declaredAtMs, sizes, addedSlots };
+  const byProgram = Map.groupBy(
+    plan.nodes.filter(({ oldProgram }) => oldProgram),
+    ({ oldProgram }) => JSON.stringify(oldProgram),
+  );
+  const oldPrograms = [...byProgram.values()].map((nodes) => ({
+    machines: nodes.map(({ slot }) => formatMachineId(state.slots.get(slot)!)),
+    program: nodes[0]!.oldProgram!,
+  }));
+  const stored = { declaredAtMs, sizes, addedSlots, oldPrograms };
   const changes = [put.about({ ...about, spec })];
 
   const skipped = declared.rollingUpdate ? slotsOf(plan.stayOutdated) : [];
@@ -119,8 +136,10 @@ export function decideDeclare(
     const row = state.slots.get(slot)!;
     return isDeclared && row.held && currentMachine(state, row).state === 'failed' && !remove.includes(slot);
   });
-  const slots = slotsOf([...plan.replace, ...refused]);
-  const begun = begin(state, slots, { pools, add, remove, skipped }, now);
+  const slots = [...slotsOf([...plan.replace, ...refused]), ...plan.restart];
+  const isFirst = declaration === undefined && update === undefined && declared.rollingUpdate;
+  const starting = isFirst ? startingPrograms(state, [...slots, ...remove], now) : undefined;
+  const begun = begin(state, slots, defined({ pools, add, remove, skipped, starting }), now);
   const hasWork = slots.length + remove.length + Object.keys(add).length > 0;
   const isOperatorUpdating = isUpdating(update) && update?.request !== undefined;
   const hasLeftovers = !isOperatorUpdating && (isUpdating(update) || begun.answer.starting.length > 0);
@@ -133,6 +152,16 @@ export function decideDeclare(
   };
 }
 
+/** A first deployment watches the programs that are not ready yet. So a bad one fails it early, and with its log. */
+function startingPrograms(state: ClusterState, except: readonly string[], now: number): StartingMachine[] {
+  return [...state.slots.values()]
+    .filter(({ slot, held }) => runsProgram(slot) && !held && !except.includes(slot))
+    .map((slot) => currentMachine(state, slot))
+    .filter((machine) => machine.state === 'launching' || machine.state === 'joined')
+    .slice(0, MAX_STARTING)
+    .map((machine) => watched(machine, now));
+}
+
 function begin(
   state: ClusterState,
   slots: readonly string[],
@@ -141,9 +170,13 @@ function begin(
 ): Decided<UpdateRow> {
   const { pools = [] } = fields;
   // A machine that has failed the last update is not outdated. Without a second look, a repeated update would succeed.
-  const unproven = (state.update?.starting ?? [])
-    .flatMap(({ name }) => state.slots.get(slotOfMachine(name)) ?? [])
-    .filter(({ slot, held }) => !held && pools.includes(prefixOf(slot)) && !slots.includes(slot));
+  const unproven = (state.update?.starting ?? []).flatMap(({ name, stopFault }) => {
+    const slot = state.slots.get(slotOfMachine(name));
+    const isCovered = stopFault === undefined ? pools.includes(prefixOf(name)) : pools.length > 0;
+    if (slot === undefined || slot.held || !isCovered || slots.includes(slot.slot)) return [];
+    const entry = watched(currentMachine(state, slot), now);
+    return entry.name === name ? { ...entry, ...defined({ stopFault }) } : entry;
+  });
   const update: UpdateRow = {
     id: (state.update?.id ?? 0) + 1,
     state: 'running',
@@ -151,7 +184,7 @@ function begin(
     changedAtMs: now,
     pools,
     pending: slots.map((slot) => formatMachineId(state.slots.get(slot)!)),
-    starting: unproven.map((slot) => watched(currentMachine(state, slot), now)),
+    starting: unproven,
     done: [],
     diedOnce: [],
     skipped: [],

@@ -1,5 +1,5 @@
 /**
- * Takes the next step of a rolling update. Each step replaces or removes at most one machine, in the same commit as the
+ * Takes the next step of a rolling update. Each step updates or removes at most one machine, in the same commit as the
  * update's row. So a control API that restarts simply goes on.
  *
  * 1. Old machines that are not healthy go first.
@@ -9,8 +9,10 @@
  *    only one machine.
  */
 import {
+  type Abilities,
   batchSize,
   clusterKindOf,
+  type Fault,
   formatTime,
   isUpdating,
   MAX_STARTING,
@@ -23,19 +25,19 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import { formatActor } from '../actor.ts';
 import { type Change, type ClusterState, type Decided, type Decision, put } from '../decision.ts';
+import { decideInjectFault } from '../faults.ts';
 import { isHeld } from '../healing/lease.ts';
 import { replace } from '../healing/redeployment.ts';
 import { decideAddNode, decideRemoveNode, type RingReports } from '../healing/ring-change.ts';
 import type { SlotPlace, UpdateRow } from '../rows.ts';
-import { type JudgedNode, judgeNodes, type Reports } from './health.ts';
+import { isUp, type JudgedNode, judgeNodes, type Reports } from './health.ts';
 import { isLate, type Timing, withProgress } from './progress.ts';
 import { type Copies, countCopies, lastCopyRefusal, riskToRing, riskToTorrents } from './safety.ts';
-import { ended, stopped, watched } from './update-row.ts';
+import { ended, remedyOf, stopped, watched } from './update-row.ts';
 
 export interface StepInput extends Pick<Timing, 'minReadyMs' | 'deadlineMs'> {
   readonly reports: Reports;
-  /** Whether a new machine starts with an empty disk. */
-  readonly losesDisks: boolean;
+  readonly abilities: Abilities | undefined;
   /** See `RedeploymentInput`. */
   readonly drainMs: number;
   readonly reportedTerm: number;
@@ -64,7 +66,7 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const nodes = judgeNodes(state, input.reports, now);
   const update = withProgress(state, stored, nodes, timing);
   if (update.failure) return save(state, update);
-  const copies = input.losesDisks ? countCopies(state, nodes, update) : [];
+  const copies = input.abilities?.losesDisks ? countCopies(state, nodes, update) : [];
   const situation = { state, update, nodes, copies, input, now };
   const isRunning = update.state === 'running';
   const refusal = isRunning ? lastCopyRefusal(copies, update) : undefined;
@@ -98,7 +100,7 @@ function replaceNext(situation: Situation): Step {
     node.health === 'down' || (node.health === 'unhealthy' && roomIn(situation, poolOf(node)) > 0);
   const unhealthy = pending.find((node) => goesFirst(node) && isSafe(node));
   if (unhealthy !== undefined && update.starting.length < MAX_STARTING)
-    return replaceNode(situation, unhealthy);
+    return updateNode(situation, unhealthy);
 
   const pool = poolOf(pending[0]!);
   const isInOtherPool = update.starting.some(({ name }) => prefixOf(name) !== pool);
@@ -110,7 +112,7 @@ function replaceNext(situation: Situation): Step {
   const followers = candidates.filter(({ name }) => name !== leader);
   const inTurn = followers.length > 0 ? followers : candidates;
   const next = inTurn.find(isSafe);
-  return next === undefined ? riskOf(situation, inTurn[0]!) : replaceNode(situation, next);
+  return next === undefined ? riskOf(situation, inTurn[0]!) : updateNode(situation, next);
 }
 
 /** How many more machines of a pool the update may replace now. */
@@ -141,6 +143,38 @@ function troubleOf({ state, update, nodes, now }: Situation, pool: string): stri
 
 function riskOf({ state, nodes, copies }: Situation, node: JudgedNode): string | undefined {
   return riskToRing(state, nodes, node) ?? riskToTorrents(copies, node);
+}
+
+function updateNode(situation: Situation, node: JudgedNode): Step {
+  const keepsMachine =
+    isUp(node.machine) && remedyOf(situation.state, situation.update, node.machine) === 'restart';
+  return keepsMachine ? restartProgram(situation, node) : replaceNode(situation, node);
+}
+
+/** As the `upgrade` of a timeline does, this changes the program's settings, and stops it for a moment. */
+function restartProgram({ state, update, input, now }: Situation, node: JudgedNode): Step {
+  const { abilities, reportedTerm } = input;
+  const fault: Fault = { kind: 'stop', nodes: [node.slot.slot], forMs: 1 };
+  const stop = decideInjectFault(
+    state,
+    { fault, abilities, reportedTerm, canPause: false, knowsControlApi: false },
+    now,
+  );
+  if ('refusal' in stop) return stop.refusal.detail;
+  const withoutNode = (names: readonly string[]) => names.filter((name) => name !== node.name);
+  const oldPrograms = state.declaration!.oldPrograms.map((old) => ({
+    ...old,
+    machines: withoutNode(old.machines),
+  }));
+  const starting = [...update.starting, { ...watched(node.machine, now), stopFault: stop.answer.id }];
+  // Settings from the REST API would hide the declared ones.
+  const { program: _, ...slot } = node.slot;
+  const rows = [
+    put.slot(slot),
+    put.declaration({ ...state.declaration!, oldPrograms }),
+    put.update({ ...update, pending: withoutNode(update.pending), starting, changedAtMs: now }),
+  ];
+  return { ...stop, answer: 'again', changes: [...stop.changes!, ...rows] };
 }
 
 function replaceNode({ state, update, input, now }: Situation, node: JudgedNode): Decided<Next> {
@@ -202,7 +236,9 @@ function removeNext(situation: Situation): Step {
 function addNext({ state, update }: Situation): Step {
   const key = Object.keys(update.add).find((each) => update.add[each]! > 0);
   if (key === undefined) return undefined;
-  const isReplacing = update.starting.some(({ name }) => state.machines.get(name)!.generation > 1);
+  const isReplacing = update.starting.some(
+    ({ name, stopFault }) => stopFault !== undefined || state.machines.get(name)!.generation > 1,
+  );
   if (isReplacing || update.starting.length >= MAX_STARTING) return 'New machines are starting.';
   // A machine counts against the quota until it is gone.
   const leaving = state.slots.values().find((slot) => slot.leaving);

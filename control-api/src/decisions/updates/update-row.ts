@@ -1,32 +1,32 @@
 /** Reads and changes the rows of a rolling update. */
 import {
   formatMachineId,
-  outdatedParts,
+  outdatedNodes,
   type RevisionPart,
   type RunningCluster,
+  remedyFor,
   sizesOf,
   type UpdateView,
-  wantedRevision,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { type ClusterState, currentMachine, type Decided, inSlotOrder, put } from '../decision.ts';
+import { oldProgramOf } from '../programs.ts';
 import type { MachineRow, StartingMachine, UpdateRow } from '../rows.ts';
 
 /** The slot in a machine's name, such as `peer-1` in `peer-1@2`. */
 export const slotOfMachine = (name: string): string => name.split('@')[0]!;
 
 /** The parts of a machine's revision that a new machine would not get. */
-export function outdatedPartsOf(
-  { about, baseRevision }: ClusterState,
-  { slot, revision }: MachineRow,
-): RevisionPart[] {
-  return baseRevision === undefined
-    ? []
-    : outdatedParts(revision, wantedRevision(baseRevision, about.spec, slot));
+export function outdatedPartsOf(state: ClusterState, machine: MachineRow): RevisionPart[] {
+  const { slot, revision } = machine;
+  const nodes = [{ slot, revision, oldProgram: oldProgramOf(state, machine) }];
+  return [...(outdatedNodes({ spec: state.about.spec, nodes }, state.baseRevision)[0]?.parts ?? [])];
 }
 
-export const isOutdated = (state: ClusterState, machine: MachineRow): boolean =>
-  outdatedPartsOf(state, machine).length > 0;
+/** How the update brings a machine up to date. Undefined if it need not or may not. */
+export function remedyOf(state: ClusterState, { pools }: UpdateRow, machine: MachineRow) {
+  return remedyFor({ slot: machine.slot, parts: outdatedPartsOf(state, machine) }, pools);
+}
 
 /** The entry of a machine that must become healthy from now on. */
 export function watched(
@@ -70,6 +70,7 @@ export function runningCluster(state: ClusterState): RunningCluster {
     slot: row.slot,
     isDeclared: row.ordinal <= initial[row.role] || added.has(row.slot),
     revision: row.held ? undefined : currentMachine(state, row).revision,
+    oldProgram: row.held ? undefined : oldProgramOf(state, row),
   }));
   return { spec, sizes: state.declaration?.sizes ?? sizesOf(spec), nodes };
 }

@@ -262,6 +262,18 @@ describe('AwsLauncher', () => {
     expect(exits).toMatchObject([{ evidence: 'its instance i-00000001 is terminated' }]);
   });
 
+  it('passes on the problem for which EC2 has ended an instance', async () => {
+    const { launcher, request, complete, exits, emitExit, listing, advance } = world();
+    const asked = request('peer-1');
+    await complete(launcher.launch(asked));
+    listing([
+      { machine: asked.machine, instanceId: idOf('peer-1'), state: 'terminated', problem: 'bad key' },
+    ]);
+    emitExit(idOf('peer-1'));
+    await advance(1_000);
+    expect(exits).toMatchObject([{ evidence: 'its instance i-00000001 is terminated: bad key' }]);
+  });
+
   it('retries while the queue cannot be read, and reports the error once', async () => {
     const { launcher, request, complete, exits, emitExit, advance, errors } = world({ queueFailures: 3 });
     await complete(launcher.launch(request('peer-1')));

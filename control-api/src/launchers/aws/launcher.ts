@@ -341,8 +341,8 @@ export class AwsLauncher implements Launcher {
     for (const instanceId of instanceIds) {
       const token = this.#tokens.get(instanceId);
       if (token === undefined || alive.has(instanceId)) continue;
-      const state = listed.find((each) => each.instanceId === instanceId)?.state ?? 'terminated';
-      this.#exited(token, `its instance ${instanceId} is ${state}`);
+      const { state = 'terminated', problem } = listed.find((each) => each.instanceId === instanceId) ?? {};
+      this.#exited(token, `its instance ${instanceId} is ${state}${problem ? `: ${problem}` : ''}`);
     }
     return alive;
   }

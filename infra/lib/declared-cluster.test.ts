@@ -1,0 +1,111 @@
+/** A cluster of the user's programs, in a stack with a private VPC, a database, a repository and a key. */
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { declaredSpec } from '@skep/contract';
+import { Stack } from 'aws-cdk-lib';
+import { Match, Template } from 'aws-cdk-lib/assertions';
+import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import * as ecr from 'aws-cdk-lib/aws-ecr';
+import * as kms from 'aws-cdk-lib/aws-kms';
+import * as rds from 'aws-cdk-lib/aws-rds';
+import { AwsSolutionsChecks } from 'cdk-nag';
+import { describe, expect, it } from 'vitest';
+import { newApp, resourcesOf } from '../testing/synthesis.ts';
+import { Cluster } from './cluster.ts';
+import type { GroupSpec } from './declared-cluster.ts';
+
+const build = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'program-'));
+writeFileSync(join(build, 'Dockerfile'), 'FROM redis');
+
+describe('a company’s stack', () => {
+  const stack = new Stack(newApp(), 'Test');
+  const subnetConfiguration = ['nodes', 'apps'].map((name) => ({
+    name,
+    subnetType: ec2.SubnetType.PRIVATE_ISOLATED,
+  }));
+  const vpc = new ec2.Vpc(stack, 'Vpc', { subnetConfiguration });
+  const apps = { subnetGroupName: 'apps' };
+  const database = new rds.DatabaseInstance(stack, 'Database', {
+    vpc,
+    vpcSubnets: apps,
+    engine: rds.DatabaseInstanceEngine.POSTGRES,
+  });
+  const groups = {
+    built: {
+      build,
+      env: { HOST: database.dbInstanceEndpointAddress, PORT: database.instanceEndpoint.port, LEVEL: 3 },
+    },
+    own: { image: { repository: new ecr.Repository(stack, 'OwnImages'), imageTag: 'v2' } },
+    named: { image: '123456789012.dkr.ecr.eu-west-1.amazonaws.com/team/app:1' },
+  };
+  const cluster = new Cluster(stack, 'Bees', {
+    network: { vpc, nodeSubnets: { subnetGroupName: 'nodes' }, peerSubnets: apps, controlSubnets: apps },
+    cluster: { groups },
+    spotRoles: ['peer'],
+    volumeKey: new kms.Key(stack, 'DiskKey'),
+  });
+  cluster.connections.allowToDefaultPort(database);
+  const template = Template.fromStack(stack);
+  const propertiesOf = (prefix: string) =>
+    Object.entries(resourcesOf(template)).find(([id]) => id.startsWith(prefix))![1].Properties;
+  const textOf = (prefix: string) => JSON.stringify(propertiesOf(prefix));
+
+  it('passes tokens outside the JSON, so that their values may have quotes', () => {
+    const { Spec, Groups } = propertiesOf('BeesRunning');
+    const attribute = (name: string) => ({
+      'Fn::GetAtt': [expect.stringMatching(/^Database/), `Endpoint.${name}`],
+    });
+    expect(Groups).toMatchObject({ built: { env: { HOST: attribute('Address'), PORT: attribute('Port') } } });
+    const resolved = { image: 'assets:1', env: { HOST: '"db"', PORT: '5432' } };
+    expect(declaredSpec({ Spec: Spec as string, Groups: { built: resolved } }).groups!.built).toEqual({
+      count: 1,
+      image: 'assets:1',
+      env: { ...resolved.env, LEVEL: 3 },
+    });
+  });
+
+  it.each(['container-assets', 'OwnImages', 'eu-west-1:123456789012:repository/team/app'])(
+    'lets the nodes pull from %s',
+    (name) => {
+      expect(textOf('BeesFleetRoleDefaultPolicy')).toContain(name);
+    },
+  );
+
+  it('lets the nodes reach the database, and asks for no public address', () => {
+    const groupOf = (id: string) => ({ 'Fn::GetAtt': [Match.stringLikeRegexp(`^${id}`), 'GroupId'] });
+    template.hasResourceProperties('AWS::EC2::SecurityGroupIngress', {
+      GroupId: groupOf('Database'),
+      SourceSecurityGroupId: groupOf('BeesFleet'),
+    });
+    expect(JSON.stringify(template)).not.toContain('AssociatePublicIpAddress');
+  });
+
+  it('encrypts all disks with the key, which each launching role may use', () => {
+    const KmsKeyId = { 'Fn::GetAtt': [Match.stringLikeRegexp('^DiskKey'), 'Arn'] };
+    template.allResourcesProperties('AWS::EC2::LaunchTemplate', {
+      LaunchTemplateData: { BlockDeviceMappings: [{ Ebs: { KmsKeyId } }] },
+    });
+    expect(textOf('BeesFunctionsDeployRoleDefaultPolicy')).toContain('kms:CreateGrant');
+    expect(textOf('DiskKey')).toMatch(/AWSServiceRoleForEC2Spot.*AWSServiceRoleForAutoScaling/);
+  });
+
+  it('has no findings of cdk-nag in the cluster', () => {
+    expect(new AwsSolutionsChecks(stack.node.root).validateScope(cluster).violations).toEqual([]);
+  });
+});
+
+it.each<[GroupSpec, string]>([
+  [{ build: 'missing' }, 'cluster.groups.app.build: There is no file'],
+  [{ build: { context: build, target: '?' } }, 'cluster.groups.app.build.target: '],
+  [{ build, image: 'redis' }, 'cluster.groups.app has both build and image'],
+  [
+    { build, files: ['a.py'] },
+    'cluster.groups.app.files: A deployment cannot send files. Copy them into the image',
+  ],
+  [{ build, ready: { tcp: 70_000 } }, 'cluster.groups.app.ready.tcp: '],
+  [{ build, region: 'eu-central-1' }, 'cluster.groups.app.region: '],
+])('names the property of a wrong group: %#', (app, message) => {
+  expect(() => new Cluster(new Stack(newApp(), 'Test'), 'Bees', { cluster: { groups: { app } } })).toThrow(
+    message,
+  );
+});

@@ -1,0 +1,64 @@
+/**
+ * The KMS key of the disks. Each launch needs rights to it, and only the key's own policy can give those to Auto Scaling and Spot.
+ * An EC2 Fleet of type `instant` launches with the rights of its caller.
+ * https://docs.aws.amazon.com/autoscaling/ec2/userguide/key-policy-requirements-EBS-encryption.html
+ * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-fleet-prerequisites.html
+ */
+import { Annotations, Aws } from 'aws-cdk-lib';
+import * as iam from 'aws-cdk-lib/aws-iam';
+import * as kms from 'aws-cdk-lib/aws-kms';
+import type { Construct } from 'constructs';
+
+const useActions = [
+  'kms:Decrypt',
+  'kms:DescribeKey',
+  'kms:Encrypt',
+  'kms:GenerateDataKey',
+  'kms:GenerateDataKeyWithoutPlaintext',
+  'kms:ReEncryptFrom',
+  'kms:ReEncryptTo',
+];
+const forAwsResource = { Bool: { 'kms:GrantIsForAWSResource': 'true' } };
+const serviceRoles = { autoscaling: 'AWSServiceRoleForAutoScaling', spot: 'AWSServiceRoleForEC2Spot' };
+
+/** Every role of an account may use this key for disks. That need not be true for the account's default key. */
+export function awsManagedKey(scope: Construct): kms.IKey {
+  return kms.Alias.fromAliasName(scope, 'VolumeKey', 'alias/aws/ebs');
+}
+
+/** Allows launching instances whose disks have this key. */
+export function grantVolumeKey(grantee: iam.IGrantable, key: kms.IKey): void {
+  const throughEc2 = { StringEquals: { 'kms:ViaService': `ec2.${Aws.REGION}.amazonaws.com` } };
+  for (const statement of statements({ resources: [key.keyArn] }, throughEc2))
+    grantee.grantPrincipal.addToPrincipalPolicy(statement);
+}
+
+/** Admits a service-linked role in the key's policy. Warns if the key is imported, because the app cannot change it then. */
+export function admitService(scope: Construct, key: kms.IKey, service: keyof typeof serviceRoles): void {
+  const role = serviceRoles[service];
+  const arn = `arn:${Aws.PARTITION}:iam::${Aws.ACCOUNT_ID}:role/aws-service-role/${service}.amazonaws.com/${role}`;
+  // KMS refuses a principal that does not exist yet, so a condition names the role.
+  const results = statements(
+    { principals: [new iam.AnyPrincipal()], resources: ['*'] },
+    { ArnEquals: { 'aws:PrincipalArn': arn } },
+  ).map((statement) => key.addToResourcePolicy(statement));
+  if (results.every(({ statementAdded }) => statementAdded)) return;
+  Annotations.of(scope).addWarningV2(
+    'skep:volumeKeyPolicy',
+    `The policy of volumeKey must let the role ${role} use the key and create grants. Otherwise EC2 ends its instances at once.`,
+  );
+}
+
+function statements(
+  scope: iam.PolicyStatementProps,
+  conditions: Record<string, unknown>,
+): iam.PolicyStatement[] {
+  return [
+    new iam.PolicyStatement({ ...scope, actions: useActions, conditions }),
+    new iam.PolicyStatement({
+      ...scope,
+      actions: ['kms:CreateGrant'],
+      conditions: { ...conditions, ...forAwsResource },
+    }),
+  ];
+}

@@ -1,0 +1,142 @@
+/** Performs docs/how-to/use-the-cdk.md on an emulated account, with Node 22 and the packed tarball. The steps depend on their order. */
+import { execFile } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { createNodeHost } from '@skep/host/node';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import * as z from 'zod';
+import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { pathOf } from '../../tools/aws-local/account/emulator.ts';
+import { DeployedCluster } from './deployed-cluster.ts';
+import { redisImage } from './redis-image.ts';
+
+const STEP_MS = 1_200_000;
+const STACK_FILE = 'lib/cache-stack.ts';
+const root = join(import.meta.dirname, '../..');
+const scratch = mkdtempSync(join(tmpdir(), 'skep-cdk-project-'));
+const project = join(scratch, 'cache');
+const guide = readFileSync(join(root, 'docs/how-to/use-the-cdk.md'), 'utf8');
+const blocks = (language: string) =>
+  guide
+    .split(`\`\`\`${language}\n`)
+    .slice(1)
+    .map((rest) => rest.split('```')[0]!);
+const host = createNodeHost();
+let user: EmulatedUser;
+let cluster: DeployedCluster;
+
+/** Runs a shell command in the project. Resolves with all its output, or rejects with it. */
+async function shell(command: string, more: NodeJS.ProcessEnv = {}): Promise<string> {
+  const { NODE_PATH, NODE_COMPILE_CACHE, npm_config_local_prefix, ...inherited } = process.env;
+  const env = { ...inherited, CDK_DISABLE_CLI_TELEMETRY: 'true', REPOSITORY: root, ...more };
+  const { stdout, stderr } = await promisify(execFile)('bash', ['-ec', command], { cwd: project, env }).catch(
+    (error) => {
+      throw new Error(`${error.message}${error.stdout}`);
+    },
+  );
+  return stdout + stderr;
+}
+
+const cdk = (args: string) =>
+  shell(`npx cdk ${args} --no-notices ${user.context.join(' ')}`, user.environment);
+const deploy = () => cdk('deploy --require-approval never');
+const read = (file: string) => readFileSync(join(project, file), 'utf8');
+const write = (file: string, text: string) => writeFileSync(join(project, file), text);
+
+function edit(file: string, from: string, to: string): void {
+  expect(read(file)).toContain(from);
+  write(file, read(file).replace(from, to));
+}
+
+/** Checks that a script succeeds on all three nodes. */
+async function expectOnEachNode(source: string): Promise<void> {
+  const request = { cluster: 'cache', script: { file: 'check.sh', source } };
+  const answer = await cluster.invoke(cluster.outputs.RunTestsFunction!, request, z.unknown());
+  expect(answer, JSON.stringify(answer)).toMatchObject({
+    ok: true,
+    results: Array(3).fill({ outcome: 'passed' }),
+  });
+}
+
+beforeAll(async () => {
+  mkdirSync(project);
+  // Packing rewrites package.json for a moment, so it runs in a copy. npm's scripts and npx prefer the project's own Node.
+  await shell(`
+    mkdir ../clone
+    (cd "$REPOSITORY" && git ls-files -z | tar --null -cT -) | tar -xC ../clone
+    ln -s "$REPOSITORY/node_modules" ../clone
+    (cd ../clone && npm pack --loglevel=error -w @skep/infra --pack-destination ..)
+    "$REPOSITORY/node_modules/.bin/cdk" init app --language typescript --generate-only --no-notices
+    npm install --prefer-offline --no-audit ../skep-infra-*.tgz node@22
+    mkdir redis`);
+  user = await emulatedUser();
+  await user.bootstrap();
+  write('redis/Dockerfile', blocks('dockerfile')[0]!.replace(/^FROM .*/, `FROM ${redisImage()}`));
+  write('redis/redis.conf', blocks('text')[0]!);
+  write(STACK_FILE, blocks('ts')[0]!);
+}, STEP_MS);
+afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
+afterAll(async () => {
+  await host.close();
+  rmSync(scratch, { recursive: true, force: true });
+  expect((await user?.stop()) ?? []).toEqual([]);
+}, STEP_MS);
+
+describe('a project from cdk init', { timeout: STEP_MS }, () => {
+  it('builds, and passes its Jest test and cfn-lint', async () => {
+    expect(await shell('npx node --version')).toMatch(/^v22\./);
+    const { dependencies } = JSON.parse(read('node_modules/@skep/infra/package.json'));
+    expect(Object.keys(dependencies)).toEqual(['yaml', 'zod']);
+    write(
+      'test/cache.test.ts',
+      `import type { GroupSpec } from '@skep/infra';
+      import { App } from 'aws-cdk-lib';
+      import { Template } from 'aws-cdk-lib/assertions';
+      import { CacheStack } from '../lib/cache-stack';
+      // @ts-expect-error The types of a group must resolve.
+      export const wrong: GroupSpec = { replaceable: 'yes' };
+      test('declares a cluster', () => {
+        Template.fromStack(new CacheStack(new App({ outdir: '../out' }), 'Cache')).resourceCountIs('Custom::SkepCluster', 1);
+      });`,
+    );
+    await shell('npm run build; npm test');
+    await shell(
+      `${pathOf('cfn-lint')} --regions eu-central-1 --non-zero-exit-code error --template ../out/Cache.template.json`,
+    );
+  });
+
+  it('deploys three nodes that run a script', async () => {
+    edit(STACK_FILE, 'import', "import { MachineImage } from 'aws-cdk-lib/aws-ec2';\nimport");
+    edit(STACK_FILE, "'Nodes', {", `'Nodes', { ${blocks('ts').at(-1)}`);
+    await deploy();
+    cluster = await DeployedCluster.of(user, host, 'CacheStack');
+    await expectOnEachNode('redis-cli set colour blue && redis-cli config get maxmemory | grep -x 104857600');
+  });
+
+  it('keeps the machines and their data for a new env with a token', async () => {
+    const before = user.machines();
+    edit(STACK_FILE, "'notice'", "'verbose', REGION: this.region");
+    await deploy();
+    expect(user.machines()).toEqual(before);
+    await expectOnEachNode(
+      `redis-cli get colour | grep -x blue && redis-cli config get loglevel | grep -x verbose && test "$REGION" = ${user.account.region}`,
+    );
+  });
+
+  it('brings a changed program to each node, and keeps the control API', async () => {
+    const { instanceId } = user.controlInstance()!;
+    edit('redis/redis.conf', '100mb', '200mb');
+    expect(await cdk('diff')).toMatch(/Custom::SkepCluster.*\.redis:.*\.image:/s);
+    await deploy();
+    await expectOnEachNode('redis-cli config get maxmemory | grep -x 209715200');
+    expect(user.controlInstance()!.instanceId).toBe(instanceId);
+  });
+
+  it('leaves nothing after cdk destroy', async () => {
+    await cdk('destroy --force');
+    expect(user.machines()).toEqual([]);
+    await expect.poll(() => cluster.resources()).toEqual([]);
+  });
+});
