@@ -52,7 +52,7 @@ function edit(file: string, from: string, to: string): void {
 
 /** Checks that a script succeeds on all three nodes. */
 async function expectOnEachNode(source: string): Promise<void> {
-  const request = { cluster: 'cache', script: { file: 'check.sh', source } };
+  const request = { cluster: 'cache', script: { source } };
   const answer = await cluster.invoke(cluster.outputs.RunTestsFunction!, request, z.unknown());
   expect(answer, JSON.stringify(answer)).toMatchObject({
     ok: true,
