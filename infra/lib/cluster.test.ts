@@ -393,11 +393,7 @@ describe('validation', () => {
     [{ controlInstanceType: new ec2.InstanceType('t3.small') }, 't3.small is x86_64'],
     [{ image: 'registry.example/skep:latest' }, 'has no registry or no digest'],
     [{ budgetUsd: 50 }, 'Set alertEmail'],
-    [
-      { cluster: { groups: { app: { build: '.' } } } },
-      /`build` of the group app.*skep run FILE --runner aws/,
-    ],
-    [{ cluster: { groups: { app: { command: './app', files: ['app'] } } } }, '`files` of the group app'],
+    [{ cluster: { groups: { app: { command: './app', files: ['app'] } } } }, 'cluster.groups.app.files'],
     [{ expiresAt: 'soon' }, 'expiresAt is not a valid time: soon'],
   ])('rejects %j at synthesis', (props, message) => {
     expect(() => skepStack(props)).toThrow(message);

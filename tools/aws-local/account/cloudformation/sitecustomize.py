@@ -141,8 +141,9 @@ def _describe_images(ecr: Any) -> Callable[[Properties], Response]:
 
     def describe(request: Properties) -> Response:
         name = request.get("repositoryName", "")
-        if name in ecr._repositories and not all(ecr._find_image(name, each) for each in request.get("imageIds", [])):
-            return error("ImageNotFoundException", f"The image does not exist within the repository {name}", 400)
+        images = request.get("imageIds", [])
+        if name in ecr._repositories and not all(ecr._find_image(name, each) for each in images):
+            return error("ImageNotFoundException", f"The repository {name} has no such image", 400)
         return original(request)
 
     return describe
