@@ -34,6 +34,8 @@ export const RunningCluster = z.object({
       isDeclared: z.boolean(),
       revision: Revision.optional(),
       oldProgram: OldProgram.optional(),
+      /** Settings from the REST API. They hide those of the spec, until a deployment undoes them. */
+      override: OldProgram.optional(),
     }),
   ),
 });
@@ -178,13 +180,17 @@ export function planDeployment(
 
 /** Marks the launched programs whose settings differ from those of `wanted`. */
 function withOldPrograms({ spec, nodes }: RunningCluster, wanted: ClusterSpec): RunningCluster['nodes'] {
-  return nodes.map(({ oldProgram, ...node }) => {
+  return nodes.map(({ oldProgram, override, ...node }) => {
     if (!runsProgram(node.slot) || node.revision === undefined) return node;
     const programIn = (each: ClusterSpec) => {
       const { command, env = {} } = memberOf(each, node.slot)!;
       return defined({ command, env });
     };
     const actual = oldProgram ?? programIn(spec);
+    if (override !== undefined) {
+      const { command = actual.command, env } = override;
+      return { ...node, oldProgram: defined({ command, env: { ...actual.env, ...env } }) };
+    }
     return changedFields(actual, programIn(wanted)).length === 0 ? node : { ...node, oldProgram: actual };
   });
 }

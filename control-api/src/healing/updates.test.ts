@@ -450,6 +450,16 @@ describe('a deployment', () => {
     },
   );
 
+  it.each(['v1', 'v2'])('undoes the settings from the REST API in a deployment of %s', async (image) => {
+    const cluster = await serving(programs({ replaceable: true, command: 'serve' }));
+    await cluster.api.changeProgram({ params: { ...params, slot: 'store-1' }, body: { command: 'other' } });
+    cluster.image = image;
+    expect(await cluster.deploy({})).toMatchObject({ state: 'complete' });
+    await cluster.api.addNode({ params, body: { role: 'peer', group: 'store' } });
+    await cluster.pass(5);
+    expect([...cluster.commands.values()].map(({ command }) => command)).toEqual(['serve', 'serve', 'serve']);
+  });
+
   it('gives a bad env to one program only, and restores that on its machine', async () => {
     const cluster = await serving(programs({ env: { MODE: 'old' } }));
     const modes = () => [...cluster.commands.values()].map(({ env, faults }) => [env!.MODE, faults.length]);

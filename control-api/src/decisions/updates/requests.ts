@@ -128,7 +128,13 @@ export function decideDeclare(
     program: nodes[0]!.oldProgram!,
   }));
   const stored = { declaredAtMs, sizes, addedSlots, oldPrograms };
-  const changes = [put.about({ ...about, spec })];
+  // Settings from the REST API would outlive each machine, and hide the declared ones. `oldPrograms` has them from now on.
+  const overridden = [...state.slots.values()].filter(({ program }) => program !== undefined);
+  const { upgrades, ...withoutUpgrades } = about;
+  const changes = [
+    put.about({ ...withoutUpgrades, spec }),
+    ...overridden.map(({ program, ...slot }) => put.slot(slot)),
+  ];
 
   const skipped = declared.rollingUpdate ? slotsOf(plan.stayOutdated) : [];
   // The runner has refused these nodes earlier, for example because of a quota that may be higher now.

@@ -71,6 +71,7 @@ export function runningCluster(state: ClusterState): RunningCluster {
     isDeclared: row.ordinal <= initial[row.role] || added.has(row.slot),
     revision: row.held ? undefined : currentMachine(state, row).revision,
     oldProgram: row.held ? undefined : oldProgramOf(state, row),
+    override: row.program,
   }));
   return { spec, sizes: state.declaration?.sizes ?? sizesOf(spec), nodes };
 }
