@@ -26,9 +26,9 @@ export function renderControlApiUserData({ image, environment, log }: ControlApi
       boot.file(ENVIRONMENT_FILE, '0600', lines.join('')),
       boot.file(`${boot.PROGRAMS}/run-control-api`, '0700', runControlApi(image, log)),
       boot.file(`${boot.PROGRAMS}/check-control-api`, '0700', HEALTH_CHECK_SCRIPT),
-      boot.file(`/etc/systemd/system/${CONTAINER}.service`, '0644', SERVICE_UNIT),
-      boot.file('/etc/systemd/system/skep-health-check.service', '0644', HEALTH_CHECK_UNIT),
-      boot.file('/etc/systemd/system/skep-health-check.timer', '0644', HEALTH_CHECK_TIMER),
+      boot.unitFile(`${CONTAINER}.service`, SERVICE_UNIT),
+      boot.unitFile('skep-health-check.service', HEALTH_CHECK_UNIT),
+      boot.unitFile('skep-health-check.timer', HEALTH_CHECK_TIMER),
     ],
     boot.file(`${boot.PROGRAMS}/become-control-plane`, '0700', setupScript(image, log)),
   );
@@ -68,8 +68,7 @@ esac
 
 const SERVICE_UNIT = `[Unit]
 Description=Skep control API
-Wants=docker.service network-online.target
-After=docker.service network-online.target
+${boot.AFTER_DOCKER}
 StartLimitIntervalSec=0
 
 [Service]
@@ -101,13 +100,8 @@ function setupScript(image: string, log: boot.LogStream | undefined): string {
   return `#!/bin/bash
 # Sets up the control API. If this fails, the instance powers off and its Auto Scaling group replaces it.
 ${boot.start('the control API', log)}
-${boot.START_DOCKER}
 retry pull '${image}'
 ${boot.MAKE_DATA_DIRECTORY}
 
-${boot.startUnits(
-  `${CONTAINER}.service skep-health-check.timer`,
-  `while :; do ${boot.PROGRAMS}/run-control-api; sleep 2; done`,
-  `/var/log/${CONTAINER}.log`,
-)}`;
+${boot.startUnits(`${CONTAINER}.service skep-health-check.timer`)}`;
 }

@@ -3,8 +3,9 @@ import { stringify } from 'yaml';
 
 export const PROGRAMS = '/usr/local/lib/skep';
 const DOCKER_CONFIG_DIRECTORY = '/etc/skep/docker';
-/** cloud-init copies the output of the boot script to this file. */
-const BOOT_LOG = '/var/log/cloud-init-output.log';
+/** A copy of the boot script's output. */
+const BOOT_LOG = '/var/log/skep-boot.log';
+const BOOT_UNIT = 'skep-boot.service';
 
 /** The place in CloudWatch Logs that receives an instance's log, which must outlive the instance. */
 export interface LogStream {
@@ -19,9 +20,27 @@ export function file(path: string, permissions: string, content: string) {
   return { path, permissions, content };
 }
 
-/** A cloud-config document that writes the files and the program, then runs the program. */
+export const unitFile = (name: string, content: string) =>
+  file(`/etc/systemd/system/${name}`, '0644', content);
+
+/** With `Requires` instead of `Wants`, a unit would never start without Docker, and the instance would stay idle forever. */
+export const AFTER_DOCKER = `Wants=docker.service network-online.target
+After=docker.service network-online.target`;
+
+/**
+ * A cloud-config document that writes the files and the program, and lets systemd run the program. Docker may wait for the end of
+ * cloud-init, so cloud-init must not wait for Docker:
+ * https://docs.aws.amazon.com/AmazonECS/latest/developerguide/ecs-agent-install.html
+ */
 export function cloudConfig(title: string, files: readonly BootFile[], program: BootFile): string {
-  const document = { write_files: [...files, program], runcmd: [[program.path]] };
+  const unit = `[Unit]\n${AFTER_DOCKER}\n\n[Service]\nExecStart=${program.path}\nStandardOutput=journal+console\n`;
+  const runcmd = [
+    // The AMI is made for ECS, whose agent would look for a cluster to join.
+    'systemctl mask --now --no-block ecs.service',
+    'systemctl daemon-reload',
+    `systemctl start --no-block ${BOOT_UNIT} || poweroff`,
+  ];
+  const document = { write_files: [...files, program, unitFile(BOOT_UNIT, unit)], runcmd };
   return `#cloud-config\n# ${title}\n${stringify(document, { lineWidth: 0 })}`;
 }
 
@@ -40,7 +59,7 @@ export function logOptions(log: LogStream | undefined): string {
 function sendBootLog({ region, group, stream }: LogStream): string {
   return `
     local to=(--region ${region} --log-group-name ${group} --log-stream-name ${stream}) events
-    sleep 1 # cloud-init writes the file through a pipe.
+    sleep 1 # tee writes the file through a pipe.
     events=$(tail -c 16000 ${BOOT_LOG} | python3 -c 'import json, sys, time; print(json.dumps([{"timestamp": int(time.time() * 1000), "message": sys.stdin.buffer.read().decode(errors="replace")}]))')
     timeout 20 aws logs create-log-stream "\${to[@]}"
     timeout 20 aws logs put-log-events "\${to[@]}" --log-events "$events" >/dev/null`;
@@ -67,6 +86,7 @@ WantedBy=multi-user.target
 export function start(subject: string, log: LogStream | undefined): string {
   return `set -euo pipefail
 export HOME=/root
+exec > >(tee ${BOOT_LOG}) 2>&1
 
 power_off_on_failure() {
   local status=$?
@@ -99,26 +119,10 @@ pull() {
   fi
   docker --config ${DOCKER_CONFIG_DIRECTORY} pull --quiet "$1"
 }
-
-has_systemd() { [ -d /run/systemd/system ]; }
 `;
 }
 
-export const START_DOCKER = `if has_systemd; then
-  # The AMI is made for ECS, whose agent would look for a cluster to join.
-  if systemctl cat ecs.service >/dev/null 2>&1; then systemctl mask --now --no-block ecs.service; fi
-  systemctl start docker.service
-fi`;
-
-/** End of a boot script: starts the units, or runs `command` where there is no systemd, as in an emulator. */
-export function startUnits(units: string, command: string, log: string): string {
-  return `if has_systemd; then
-  systemctl daemon-reload
-  systemctl enable ${units}
-  # Do not block: this script runs inside cloud-init, and other systemd jobs wait for cloud-init.
-  systemctl start --no-block ${units}
-else
-  setsid --fork bash -c '${command}' </dev/null >${log} 2>&1
-fi
+/** End of a boot script: starts the units now, and after each reboot. */
+export const startUnits = (units: string): string => `systemctl enable ${units}
+systemctl start --no-block ${units}
 `;
-}

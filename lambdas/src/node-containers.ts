@@ -20,6 +20,20 @@ const PROGRAM_CGROUP = 'skep.slice';
 const SHARED_FOLDER = '/data/slot';
 const SHARED_SOURCE = `${boot.DATA_DIRECTORY}/slot`;
 
+/**
+ * Sets `$memory` to the limit for a user's program, in KiB. The system and Skep keep 512 MiB and 5 %, but at most half of the
+ * memory. Without a limit, a leak would push their code out of the memory, and the instance would seem dead.
+ */
+const READ_MEMORY = `total=$(awk '/^MemTotal/ { print $2 }' /proc/meminfo)
+kept=$((524288 + total / 20))
+memory=$((kept < total / 2 ? total - kept : total / 2))k
+`;
+const LIMIT_MEMORY = '--memory "$memory" --memory-swap "$memory"';
+
+/** Whether the instance runs a program or a client that is not Skep's. */
+const runsOtherProgram = ({ programGroup, hasClients, image }: Config) =>
+  Boolean(programGroup || hasClients || image);
+
 /** The folder in which the agent keeps its data, and shares it with the group's image. */
 export const dataDirectoryOf = ({ image }: Config) => (image ? SHARED_FOLDER : '/data');
 
@@ -28,7 +42,7 @@ export const dataDirectoryOf = ({ image }: Config) => (image ? SHARED_FOLDER : '
  * match it (docker/for-linux#1028), so root tries to connect from a container in that cgroup.
  */
 export function blockImage(address: string, image: string): string {
-  return `if has_systemd; then systemctl start ${PROGRAM_CGROUP}; fi
+  return `systemctl start ${PROGRAM_CGROUP}
 iptables --insert OUTPUT --destination ${address} --match cgroup --path ${PROGRAM_CGROUP} --jump REJECT
 docker run --pull never --rm --network host --cgroup-parent ${PROGRAM_CGROUP} --user 0 --workdir / '${image}' \\
   bash -c 'if (</dev/tcp/${address}/80) 2>&-; then echo "skep: the firewall does not block the image" >&2; exit 1; fi'
@@ -44,17 +58,18 @@ export function packedFile(path: string, permissions: string, content: string) {
 export const companionUnits = (config: Config) => (config.programGroup ? [] : [FREEZER_UNIT]);
 
 export function companionFiles(config: Config) {
-  if (config.programGroup) return [];
+  // A shutdown would stop a usual slice at once, and so kill the program before the agent could ask it to stop.
+  const slice = config.image ? [boot.unitFile(PROGRAM_CGROUP, '[Unit]\nDefaultDependencies=no\n')] : [];
+  if (config.programGroup) return slice;
   return [
+    ...slice,
     boot.file(`${boot.PROGRAMS}/freezer`, '0700', freezerScript(config)),
-    boot.file(
-      `/etc/systemd/system/${FREEZER_UNIT}`,
-      '0644',
+    boot.unitFile(
+      FREEZER_UNIT,
       `[Socket]\nListenStream=0.0.0.0:${FREEZER_PORT}\nAccept=yes\n\n[Install]\nWantedBy=sockets.target\n`,
     ),
-    boot.file(
-      '/etc/systemd/system/skep-freezer@.service',
-      '0644',
+    boot.unitFile(
+      'skep-freezer@.service',
       `[Service]\nExecStart=-${boot.PROGRAMS}/freezer\nStandardInput=socket\nStandardError=journal\n`,
     ),
   ];
@@ -76,6 +91,7 @@ export function startCompanions(image: string, config: Config): string {
 mapfile -d '' -t command < <(docker image inspect --format '${words('Entrypoint')}${words('Cmd')}' '${config.image}')
 install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
 ${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --security-opt no-new-privileges \\
+  ${LIMIT_MEMORY} \\
   ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${nameOptions(config, ',readonly')} \\
   --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
 `;
@@ -84,7 +100,12 @@ ${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --securit
 install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
 `;
   // The helper comes last, because it waits only a minute for the agent.
-  return [config.programGroup && forProgram, config.image && program, config.shapesInKernel && helper]
+  return [
+    runsOtherProgram(config) && READ_MEMORY,
+    config.programGroup && forProgram,
+    config.image && program,
+    config.shapesInKernel && helper,
+  ]
     .filter(Boolean)
     .join('');
 }
@@ -92,7 +113,9 @@ install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
 /** More options for the agent's container. Its token stays out of the directory that the group's image sees. */
 export function companionOptions(config: Config): string {
   const forImage = ` ${MOUNT_TOOLS} --tmpfs ${SHARED_FOLDER}/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
-  return nameOptions(config) + (config.image ? forImage : '');
+  // A command without an image runs in the agent's container. start.sh makes the kernel kill it before the agent.
+  const forCommand = runsOtherProgram(config) ? ` ${LIMIT_MEMORY}` : '';
+  return nameOptions(config) + (config.image ? forImage : forCommand);
 }
 
 /** Options that give a program the name of its node, and the names of the others. */

@@ -105,6 +105,7 @@ describe('user data of a node', () => {
       strategy,
       apiCertificate,
       shapesInKernel: true as const,
+      nodeRanges: Array(6).fill('10.183.128.4-10.183.131.254'),
       listen: { port: 6881 },
     };
     const file = filesOf(
@@ -123,15 +124,15 @@ describe('user data of a node', () => {
     const { content } = filesOf(renderNodeUserData({ image, config, logs })).get(
       '/usr/local/lib/skep/set-up-machine',
     )!;
-    const programs = 'chown chmod install systemctl iptables setsid sleep dnf aws poweroff'.split(' ');
+    const programs = 'chown chmod install systemctl iptables sleep dnf aws poweroff'.split(' ');
     const fakes = [
       ...programs.map((name) => `${name}() { echo ${name} "$@" >&2; }`),
       `docker() { echo docker "$@" >&2; [ "$3" != pull ] || return ${pullStatus}; }`,
       `timeout() { "\${@:2}"; }; tail() { echo 'pull "denied"'; }`,
     ];
     // The test must not write to this computer's /var/log, and only root could.
-    const script = content.replaceAll('/var/log/skep-agent.log', '/dev/null');
-    return spawnSync('bash', ['-c', [...fakes, script].join('\n')], { encoding: 'utf8' }).stderr;
+    const script = content.replaceAll('/var/log/skep-boot.log', '/dev/null');
+    return spawnSync('bash', ['-c', [...fakes, script].join('\n')], { encoding: 'utf8' }).stdout;
   }
 
   it('logs in only for an image in ECR, and installs nothing', { tags: ['needs-bash'] }, () => {
@@ -151,6 +152,16 @@ describe('user data of a node', () => {
       ) ?? [];
     expect(stream).toBe(`nodes/bootstrap-2@3/attempt-1/${config.clusterUid}`);
     expect(JSON.parse(events!)).toEqual([{ timestamp: expect.any(Number), message: 'pull "denied"\n' }]);
+  });
+
+  it.each([
+    [{ programGroup: 'web', image: 'nginx' }, ['skep-program']],
+    [{ programGroup: 'web' }, ['skep-agent']],
+    [{}, []],
+  ])('limits the memory of the container that runs a program: %j', (more, expected) => {
+    const files = filesOf(renderNodeUserData({ image: FROM_ECR, config: { ...config, ...more } }));
+    const script = files.get('/usr/local/lib/skep/run-agent')!.content.replaceAll('\\\n', '');
+    expect([...script.matchAll(/--name (\S+) .*--memory /g)].map(([, name]) => name)).toEqual(expected);
   });
 
   it('is deterministic', () => {

@@ -64,7 +64,7 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
       ),
       boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),
-      boot.file('/etc/systemd/system/skep-agent.service', '0644', agentUnit(machine)),
+      boot.unitFile('skep-agent.service', agentUnit(machine)),
     ],
     boot.file(`${boot.PROGRAMS}/set-up-machine`, '0700', setupScript(machine, image, config, log)),
   );
@@ -87,19 +87,22 @@ ${startCompanions(image, config)}exec docker run --pull never --name skep-agent 
   --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
   ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)} \\
   --env SKEP_CONFIG=/run/skep/agent.json --env SKEP_INSTANCE_DEVICE="$device" --env SKEP_ADDRESS="$address" \\
-  '${image}' agent
+  ${log && config.shapesInKernel ? serviceOption(log.region) : ''}'${image}' agent
 `;
 }
 
-/**
- * Uses `Wants` instead of `Requires`, so that without Docker the unit starts, fails and powers the instance
- * off. Otherwise the instance would stay idle forever.
- */
+/** Names the hosts of CloudWatch and Session Manager, so that faults spare their VPC endpoints. */
+function serviceOption(region: string): string {
+  const hosts = ['logs', 'ssm', 'ssmmessages', 'ec2messages'].map(
+    (name) => `${name}.${region}.amazonaws.com`,
+  );
+  return `--env SKEP_INSTANCE_SERVICES=${hosts.join()} `;
+}
+
 function agentUnit(machine: string): string {
   return `[Unit]
 Description=Skep agent ${machine}
-Wants=docker.service network-online.target
-After=docker.service network-online.target
+${boot.AFTER_DOCKER}
 SuccessAction=poweroff
 FailureAction=poweroff
 
@@ -123,7 +126,6 @@ chown -R ${boot.CONTAINER_UID}:${boot.CONTAINER_UID} ${MACHINE_DIRECTORY}
 chmod 0700 ${MACHINE_DIRECTORY}
 ${boot.MAKE_DATA_DIRECTORY}
 
-${boot.START_DOCKER}
 retry pull '${image}'
 ${config.image ? `retry pull '${config.image}'\n` : ''}
 # The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
@@ -131,5 +133,5 @@ if ! iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --
   echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2${runsUserCode ? '\n  exit 1' : ''}
 fi
 ${config.image ? blockImage(METADATA_ADDRESS, image) : ''}
-${boot.startUnits([...companionUnits(config), 'skep-agent.service'].join(' '), `${boot.PROGRAMS}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;
+${boot.startUnits([...companionUnits(config), 'skep-agent.service'].join(' '))}`;
 }

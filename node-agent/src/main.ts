@@ -6,6 +6,7 @@
  * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
  * - SKEP_ADDRESS: the machine's IP address, if that file has no listen host.
  * - SKEP_INSTANCE_DEVICE: the network device of the EC2 instance. If set, the agent reports the instance's counters.
+ * - SKEP_INSTANCE_SERVICES: host names, separated by commas, that the instance must reach during a fault.
  * - SKEP_AWAIT_CONFIG=1: wait for that file to appear.
  *
  * Exit codes:
@@ -46,7 +47,13 @@ async function openNetwork(config: AgentConfig) {
   const { connectKernel } = await import('@skep/linux/network');
   // The agent shapes its link to the control API itself.
   const exemptHost = new URL(config.apiUrl).hostname;
-  return connectKernel({ address: config.listen.host, exemptHost, nat: natOf(config) }).catch(brokenNetwork);
+  return connectKernel({
+    address: config.listen.host,
+    exemptHost,
+    services: process.env.SKEP_INSTANCE_SERVICES?.split(','),
+    ranges: config.nodeRanges,
+    nat: natOf(config),
+  }).catch(brokenNetwork);
 }
 
 async function main(): Promise<void> {

@@ -14,7 +14,7 @@ import type { HttpServer } from '@skep/host';
 import { createNodeHost } from '@skep/host/node';
 import { renderNodeUserData } from '@skep/lambdas/user-data';
 import Docker from 'dockerode';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { askFreezer } from '../../control-api/src/launchers/aws/freezer.ts';
 import { createVpcNetwork, type VpcNetwork } from '../../tools/aws-local/account/vpc-network.ts';
 import { productImage } from '../containers/image.ts';
@@ -29,14 +29,18 @@ const AGENT_CONFIG = '/var/lib/skep/machine/agent.json';
 const host = createNodeHost();
 const { clock } = host;
 const CLAIM = '/var/lib/skep/machine/machine.json';
+/** It needs a second to save its data. */
+const PROGRAM = `trap 'sleep 1; echo saved >"$SKEP_DATA/state"' TERM; python3 -m http.server 80 & wait`;
 
 /** Allocates fixed addresses. The test starts the machines itself from the recorded launch requests. */
 class FixedAddresses extends MemoryLauncher {
   readonly abilities = runnerAbilities.aws;
+  readonly nodeRanges: readonly string[];
   readonly #hosts: readonly string[];
   constructor(hosts: readonly string[]) {
     super();
     this.#hosts = hosts;
+    this.nodeRanges = [`${hosts[0]}-${hosts.at(-1)}`];
   }
 
   override async allocate(): Promise<readonly SlotAddresses[]> {
@@ -98,7 +102,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     const baseUrl = `http://${network.gateway}:${server.local.port}`;
     client = createApiClient({ baseUrl, token: ADMIN_TOKEN, fetch: fetchOnNewConnection });
     const groups = {
-      web: { image, command: 'python3 -m http.server 80', ready: { tcp: 80, withinMs: 280_000 } },
+      web: { image, command: PROGRAM, ready: { tcp: 80, withinMs: 280_000 } },
     };
     const patience = { graceMs: TIMEOUT_MS, orphanMs: TIMEOUT_MS };
     await client.createCluster({ body: { name: CLUSTER, bootstrap: 1, peers: 1, groups, ...patience } });
@@ -141,6 +145,9 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
       SecurityOpt: ['no-new-privileges'],
     });
     expect(Config).toMatchObject({ User: '10001:10001', Image: image });
+    expect(node.run('docker', 'info', '--format', '{{.CgroupDriver}} {{.CgroupVersion}}')).toBe(
+      'systemd 2\n',
+    );
   });
 
   it('blocks the agent’s access to the instance metadata service', () => {
@@ -176,9 +183,10 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
   const params = { cluster: CLUSTER };
   const peerView = async () => (await client.listNodes({ params })).find(({ role }) => role === 'peer')!;
   const inspect = (container: string) => JSON.parse(peer.run('docker', 'inspect', `skep-${container}`))[0];
+  const connects = (from: Machine, to: string, port: number) =>
+    from.run('bash', '-c', `timeout 2 bash -c '</dev/tcp/${to}/${port}' && echo yes || true`) === 'yes\n';
   /** Whether the other machine can connect to the peer's program. */
-  const isReachable = () =>
-    node.run('bash', '-c', `timeout 2 bash -c '</dev/tcp/${address(12)}/80' && echo yes || true`) === 'yes\n';
+  const isReachable = () => connects(node, address(12), 80);
 
   it('runs the image of a group, which even as root gets no secrets and no metadata', async () => {
     await until(
@@ -223,6 +231,16 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     expect([node, peer].map(listens)).toEqual([true, false]);
   });
 
+  it('lets the kernel kill the program before the agent', () => {
+    const scoreOf = (word: string) =>
+      peer.run(
+        'sh',
+        '-c',
+        `cat "$(dirname "$(grep -lsx -z '${word}' /proc/[0-9]*/cmdline | tail -n 1)")/oom_score_adj"`,
+      );
+    expect(Number(scoreOf('http[.]server'))).toBeGreaterThan(Number(scoreOf('/usr/local/bin/agen[t]')));
+  });
+
   it('applies a partition in the kernel, and pauses a node and a program meanwhile', async () => {
     const inject = (kind: 'partition' | 'pause', slot = 'web-1') =>
       client.injectFault({ params, body: { kind, nodes: [slot], forMs: TIMEOUT_MS } });
@@ -241,6 +259,46 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
       await client.cancelFault({ params: { ...params, fault: id } });
     await until(arePaused(false), () => 'the node is still paused');
     await until(isReachable, () => peer.console());
+  });
+
+  it.each([{ kind: 'partition' }, { kind: 'degrade', lossRate: 1 }] as const)(
+    'keeps its way to the services of AWS during a fault: %j',
+    async (fault) => {
+      // The registry stands for CloudWatch. Unlike the control API, it has an address outside the VPC.
+      const other = await createVpcNetwork({ docker: new Docker() }, `${name}-outside`);
+      onTestFinished(other.remove);
+      const outside = other.gateway;
+      expect(connects(peer, outside, registry.port)).toBe(true);
+      const { id } = await client.injectFault({
+        params,
+        body: { ...fault, nodes: ['web-1'], forMs: 30_000 },
+      });
+      await until(
+        () =>
+          /drop/.test(
+            peer.run(
+              'docker',
+              'exec',
+              'skep-network',
+              'sh',
+              '-c',
+              'nft list ruleset | grep -A1 "chain path" || true',
+            ),
+          ),
+        () => peer.console(),
+      );
+      expect.soft([isReachable(), connects(peer, outside, registry.port)]).toEqual([false, true]);
+      await client.cancelFault({ params: { ...params, fault: id } });
+      await until(isReachable, () => peer.console());
+    },
+  );
+
+  it('lets the program save its data in a shutdown, and does not blame it', async () => {
+    peer.run('systemctl', 'poweroff', '--no-block');
+    await peer.off();
+    const events = await client.listEvents({ params, query: { limit: 1_000 } });
+    expect.soft(events.map(({ kind }) => kind)).not.toContain('program-failed');
+    expect(peer.read('/var/lib/skep/data/slot/program/state')).toBe('saved\n');
   });
 
   it('powers off when the cluster is deleted', async () => {

@@ -7,6 +7,7 @@ const senders = {
   neighbour: '10.0.0.5',
   unlistedNode: '10.0.0.6',
   controlApi: '10.0.0.7',
+  endpoint: '10.0.0.77',
   nameServer: '10.0.0.8',
   nextControlApi: '10.0.0.9',
   outside: '10.0.1.5',
@@ -20,10 +21,11 @@ const AGENT = `import { execSync } from 'node:child_process';
   const senders = ${JSON.stringify(senders)};
   setServers([senders.nameServer]);
   mock.timers.enable({ apis: ['setInterval'] });
-  writeFileSync('/etc/hosts', senders.controlApi + ' api');
+  writeFileSync('/etc/hosts', senders.controlApi + ' api\\n' + senders.endpoint + ' logs');
   const { connectKernel } = await import('@skep/linux/network');
-  const kernel = await connectKernel({ address: '10.0.0.4', exemptHost: 'api' });
-  const paths = [{ with: [senders.neighbour] }, { with: ['10.0.0.4-10.0.0.254'], cut: 'both' }];
+  const ranges = ['10.0.0.4-10.0.0.254'];
+  const kernel = await connectKernel({ address: '10.0.0.4', exemptHost: 'api', services: ['logs'], ranges });
+  const paths = [{ with: [senders.neighbour] }, { with: 'any', cut: 'both' }];
   await kernel.setConditions(combineConditions([{ paths }]));
   writeFileSync('/etc/hosts', senders.nextControlApi + ' api');
   await new Promise((resolve) => {

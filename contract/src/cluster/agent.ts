@@ -91,6 +91,11 @@ export const AgentConfig = z
     hasClients: z.boolean().optional(),
     /** Set if the launcher gives the machine its own network namespace, with a network helper in it. */
     shapesInKernel: z.literal(true).optional(),
+    /** If set, the kernel cuts and delays only the traffic with these ranges, such as `10.0.0.4-10.0.0.254`. */
+    nodeRanges: z
+      .array(z.string().regex(/^[\d.]+-[\d.]+$/))
+      .readonly()
+      .optional(),
     /** The group of a peer that runs a program. The peer waits for `run-program`. */
     programGroup: z.string().optional(),
     /** The user of the peer's group. */

@@ -46,21 +46,6 @@ describe('combineConditions', () => {
     });
   });
 
-  it('keeps a host exempt from its range, and adds the paths of other layers to both', () => {
-    const range = '10.0.0.1-10.0.0.9';
-    const graph: PathConditions[] = [{ with: [a] }, { with: [range], cut: 'both' }];
-    const slow: PathConditions[] = [
-      { with: [b], delayMs: 1 },
-      { with: 'any', delayMs: 5 },
-    ];
-    expect(Conditions.parse(combineConditions([{ paths: graph }, { paths: slow }])).paths).toEqual([
-      { with: [a], delayMs: 5 },
-      { with: [b], delayMs: 1, cut: 'both' },
-      { with: [range], delayMs: 5, cut: 'both' },
-      { with: 'any', delayMs: 5 },
-    ]);
-  });
-
   it('keeps a remote exempt from a catch-all path', () => {
     const paths: PathConditions[] = [{ with: [a] }, { with: 'any', cut: 'both' }];
     expect(combineConditions([{ paths }])).toEqual({ paths });

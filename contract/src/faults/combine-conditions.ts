@@ -1,5 +1,4 @@
 /** Merges the layers of conditions that apply to a machine: the base network and each active fault. */
-import { ipv4Number } from '../aws/ipv4.ts';
 import type { Conditions, DiskConditions, PathConditions } from './conditions.ts';
 
 type Path = Omit<PathConditions, 'with'>;
@@ -58,34 +57,17 @@ function lookup(paths: readonly PathConditions[]): Lookup {
 function combinePaths(lists: readonly (readonly PathConditions[])[]): PathConditions[] {
   const layers = lists.map(lookup);
   const others = combinePath(layers.flatMap((layer) => layer.others ?? []));
-  const remotes = [...new Set(layers.flatMap((layer) => [...layer.byRemote.keys()]))];
-  const ranges = remotes.filter(isRange);
-  const pathTo = (remote: string, range = remote) =>
-    combinePath(
-      layers.flatMap(({ byRemote, others }) => byRemote.get(remote) ?? byRemote.get(range) ?? others ?? []),
-    );
   const groups = new Map<string, Path & { with: string[] }>();
-  for (const host of remotes.filter((remote) => !isRange(remote))) {
-    const range = ranges.find((each) => contains(each, host));
-    const path = pathTo(host, range);
+  for (const host of new Set(layers.flatMap((layer) => [...layer.byRemote.keys()]))) {
+    const path = combinePath(layers.flatMap(({ byRemote, others }) => byRemote.get(host) ?? others ?? []));
     const key = JSON.stringify(path);
-    if (key === JSON.stringify(range ? pathTo(range) : others)) continue;
+    if (key === JSON.stringify(others)) continue;
     if (!groups.has(key)) groups.set(key, { with: [], ...path });
     groups.get(key)!.with.push(host);
   }
-  const paths: PathConditions[] = [
-    ...groups.values(),
-    ...ranges.map((range) => ({ with: [range], ...pathTo(range) })),
-  ];
+  const paths: PathConditions[] = [...groups.values()];
   if (Object.keys(others).length > 0) paths.push({ with: 'any', ...others });
   return paths;
-}
-
-const isRange = (remote: string) => remote.includes('-');
-
-function contains(range: string, host: string): boolean {
-  const [first, last] = range.split('-').map(ipv4Number);
-  return first! <= ipv4Number(host) && ipv4Number(host) <= last!;
 }
 
 function combinePath(paths: readonly Path[]): Path {

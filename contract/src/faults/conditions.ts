@@ -44,7 +44,7 @@ export const PathConditions = z.strictObject({
   with: z.union([
     z.literal('any'),
     z
-      .array(z.union([z.ipv4(), z.ipv6(), z.string().regex(/^[\d.]+-[\d.]+$/)]))
+      .array(z.union([z.ipv4(), z.ipv6()]))
       .min(1)
       .max(MAX_REMOTES)
       .readonly(),

@@ -51,7 +51,6 @@ export class Faults {
     this.#networkContext = {
       controlApiHosts: [],
       modelsNetwork: components.launcher.modelsNetwork ?? false,
-      nodeRanges: components.launcher.nodeRanges,
     };
   }
 

@@ -32,8 +32,6 @@ export interface NetworkContext {
   readonly controlApiHosts: readonly string[];
   /** True if the launcher already applies the spec's network, as the simulator does. */
   readonly modelsNetwork: boolean;
-  /** See `Launcher.nodeRanges`. */
-  readonly nodeRanges?: readonly string[] | undefined;
 }
 
 type Path = Omit<PathConditions, 'with'>;
@@ -50,7 +48,7 @@ export function baseConditions(
   network: NetworkSpec,
   state: ClusterState,
   slot: SlotRow,
-  { controlApiHosts, modelsNetwork, nodeRanges }: NetworkContext,
+  { controlApiHosts, modelsNetwork }: NetworkContext,
 ): Conditions {
   if (modelsNetwork) return {};
   const link = linkOf(network, state.about.spec, slot.slot);
@@ -63,7 +61,7 @@ export function baseConditions(
   const uniform = typeof network.latencyMs === 'number' && !isInGraph;
   // A node of a graph drops all unknown senders. A list of senders to drop would miss a node that has just joined or moved.
   const toUnlisted: PathConditions = isInGraph
-    ? { with: nodeRanges ?? 'any', cut: 'both' }
+    ? { with: 'any', cut: 'both' }
     : { with: 'any', ...pathTo(uniform ? (network.latencyMs as number) : undefined) };
   const paths: PathConditions[] = [
     ...pathTowards(hostsOf([slot.slot], state), {}),

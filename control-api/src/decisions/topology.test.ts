@@ -30,14 +30,6 @@ it.each([
   expect([pathOf('app-1', other), pathOf(other, 'app-1')]).toEqual([expected, expected]);
 });
 
-it("cuts only the nodes' own addresses, if the launcher knows their ranges", () => {
-  const { state } = cluster();
-  const nodeRanges = ['10.0.0.4-10.0.0.254'];
-  const context = { controlApiHosts: [], modelsNetwork: false, nodeRanges };
-  const { paths } = baseConditions(state.about.spec.network!, state, state.slots.get('app-1')!, context);
-  expect(paths!.filter(({ cut }) => cut)).toEqual([{ with: nodeRanges, cut: 'both' }]);
-});
-
 it('lets a node that leaves say goodbye, but no longer lists it', () => {
   const { state, pathOf } = cluster();
   apply(

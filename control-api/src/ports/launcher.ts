@@ -125,8 +125,8 @@ export interface Launcher {
    */
   readonly modelsNetwork?: boolean;
   /**
-   * The ranges that hold the addresses of all nodes, such as `10.0.0.4-10.0.0.254`. A topology drops only senders
-   * in them. Set this if a machine needs packets from outside the cluster.
+   * The ranges that hold the addresses of all nodes, such as `10.0.0.4-10.0.0.254`. The kernel cuts and delays only
+   * the traffic with them. Set this if a machine needs packets from outside the cluster.
    */
   readonly nodeRanges?: readonly string[];
   /** Implemented by launchers that run a group's image, but never pull or build one. */

@@ -24,19 +24,28 @@ export interface OwnNetwork {
   readonly address: string;
   /** A host name or an address. The kernel leaves the traffic with this host alone, and that with the name servers. */
   readonly exemptHost: string;
+  /** More such hosts, which are looked up only once. On AWS, a VPC endpoint can lie between the nodes. */
+  readonly services?: readonly string[] | undefined;
+  readonly ranges?: KernelOptions['ranges'];
   readonly nat?: Nat | undefined;
 }
 
 /** Sets up the network of the node in which this process runs. Rejects if the helper or one of its tools fails. */
-export async function connectKernel({ address, exemptHost, nat }: OwnNetwork): Promise<KernelTarget> {
+export async function connectKernel({
+  address,
+  exemptHost,
+  services = [],
+  ranges,
+  nat,
+}: OwnNetwork): Promise<KernelTarget> {
   const helper = await connectHelper();
+  const exempt = await Promise.all([exemptHost, ...services].map(addressesOf));
   const kernel = await openKernelNetwork(helper, {
     system: systemFacts(),
     address,
     device: deviceOf(address),
-    exemptHosts: [
-      ...new Set(['127.0.0.1', ...(await addressesOf(exemptHost)), ...getServers().filter(isIPv4)]),
-    ],
+    exemptHosts: [...new Set(['127.0.0.1', ...exempt.flat(), ...getServers().filter(isIPv4)])],
+    ranges,
     nat,
   });
   // On AWS, a new control API has a new address. A topology could drop its packets, and no command could change that.

@@ -36,6 +36,8 @@ export interface KernelOptions {
   readonly device: string;
   /** The kernel neither shapes nor counts the traffic with these addresses. */
   readonly exemptHosts: readonly string[];
+  /** The conditions of paths apply only to these ranges, such as `10.0.0.4-10.0.0.254`. @default all addresses */
+  readonly ranges?: readonly string[] | undefined;
   readonly nat?: Nat | undefined;
   readonly capture?: Capture | undefined;
 }
@@ -93,6 +95,7 @@ class KernelNetwork implements KernelTarget {
   readonly #helper: NetworkHelper;
   readonly #device: string;
   #exemptHosts: readonly string[];
+  readonly #ranges: KernelOptions['ranges'];
   /** Classes are never removed, so that the packets in them still arrive after a fault has ended. */
   readonly #classes: DelayClass[] = [];
   /** Set behind a NAT, where a move changes only the public address. */
@@ -113,7 +116,7 @@ class KernelNetwork implements KernelTarget {
 
   constructor(
     helper: NetworkHelper,
-    { system, address, device, exemptHosts, nat, capture }: KernelOptions,
+    { system, address, device, exemptHosts, ranges, nat, capture }: KernelOptions,
     hasNetem: boolean,
     broadcasts: readonly string[],
   ) {
@@ -124,6 +127,7 @@ class KernelNetwork implements KernelTarget {
     this.#nat = nat && { kind: nat.kind, ownAddress: address };
     this.#device = device;
     this.#exemptHosts = exemptHosts;
+    this.#ranges = ranges;
     this.lost = Promise.race([helper.lost, this.#firstFailure.promise]);
     this.facts = { ...system, delay: hasNetem ? 'netem' : 'nfqueue' };
   }
@@ -223,6 +227,7 @@ class KernelNetwork implements KernelTarget {
       [{ with: [...this.#exemptHosts, this.#nat?.ownAddress ?? this.#address] }, ...paths],
       this.facts.delay === 'netem',
       (delay) => this.#idOf(delay),
+      this.#ranges,
     );
     if (this.#classes.length > known) await this.#addDelayClasses(known);
     // The kernel passes up to 64 kB as one packet, so one drop would lose dozens of segments.

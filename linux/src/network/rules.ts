@@ -66,7 +66,7 @@ export const netemClass = (id: number, [delayMs, jitterMs]: DelayClass): string 
 /**
  * Returns three tables, each as input that replaces it. The receiver drops packets, because a drop at the sender gives
  * the program an error that no real network would. Both ends of a path get its conditions, so nothing is
- * missed. `idOf` numbers the delay classes from 1.
+ * missed. `idOf` numbers the delay classes from 1. No path applies to an address outside `ranges`.
  *
  * The receiver also delays packets. A delay at the sender would take them out of the socket's buffer before the
  * rate limit. The program would then never block, and would overflow the link's queue.
@@ -76,6 +76,7 @@ export function pathRules(
   paths: readonly PathConditions[],
   hasNetem: boolean,
   idOf: (delay: DelayClass) => number,
+  ranges?: readonly string[],
 ): string[] {
   const enter = (delay: DelayClass) =>
     hasNetem
@@ -109,13 +110,14 @@ export function pathRules(
         : [''];
       return ofPorts.map((match) => `${ofHosts}${match} goto path${at}`);
     });
+    const outside = ranges && `ip ${field} != { ${ranges.join()} } accept`;
     // Deleting a hook of the family ip would drop all packets that wait in the netfilter queue.
     const clear = name.startsWith('ip ') ? 'flush' : 'delete';
     return `table ${name}
     ${clear} table ${name}
     table ${name} {
       ${listed.map((path, at) => chain(`path${at}`, rulesOf(path))).join('\n')}
-      ${chain('choose', [...hook, ...choices])}
+      ${chain('choose', [...hook, outside, ...choices])}
     }`;
   };
   // Incoming packets are dropped and delayed before the connection tracking of a NAT sees them.

@@ -8,6 +8,9 @@ RUN apt-get update -qq \
     systemd-sysv dbus cloud-init docker.io iptables iproute2 >/dev/null \
   && rm -rf /var/lib/apt/lists/*
 RUN mkdir --parents /var/lib/cloud/seed/nocloud
+# AWS warns that Docker can wait for the end of cloud-init. Here it always does.
+RUN sed -i '/^After=/s/multi-user.target//' /lib/systemd/system/cloud-final.service \
+  && sed -i 's/^After=/After=cloud-final.service /' /lib/systemd/system/docker.service
 COPY datasource.cfg /etc/cloud/cloud.cfg.d/99-skep.cfg
 COPY daemon.json /etc/docker/daemon.json
 COPY boot /usr/local/sbin/boot

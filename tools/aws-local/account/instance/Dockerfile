@@ -10,8 +10,7 @@ RUN cd /opt/instance && chmod +x *.ts poweroff \
   && ln -s /opt/instance/aws.ts /usr/local/bin/aws \
   && ln -s /opt/instance/curl.ts /usr/local/bin/curl \
   && ln -s /opt/instance/systemctl.ts /usr/local/bin/systemctl \
-  && ln -s /opt/instance/poweroff /usr/local/bin/poweroff \
-  && mkdir -p /run/systemd/system
+  && ln -s /opt/instance/poweroff /usr/local/bin/poweroff
 HEALTHCHECK NONE
 ENTRYPOINT ["tini", "--", "node", "/opt/instance/main.ts"]
 CMD []

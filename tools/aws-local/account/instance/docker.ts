@@ -109,7 +109,7 @@ async function run(args: string[]): Promise<void> {
   const one = { type: 'string' } as const;
   const many = { type: 'string', multiple: true } as const;
   const unconfined = { pull: one, network: one, tmpfs: many, ulimit: many, memory: one, 'pids-limit': one };
-  const ignored = { hostname: one, 'no-healthcheck': flag, rm: flag };
+  const ignored = { 'memory-swap': one, hostname: one, 'no-healthcheck': flag, rm: flag };
   const logging = { 'log-driver': one, 'log-opt': many };
   const confinement = { 'read-only': flag, 'cap-drop': many, 'cap-add': many, 'security-opt': many };
   const at = args.findIndex((arg) => existsSync(imageFile(arg)));

@@ -26,7 +26,6 @@ const SUPERVISE = '--supervise';
 const [verb, ...rest] = process.argv.slice(2);
 const names = rest.filter((word) => !word.startsWith('--'));
 if (verb === SUPERVISE) await run(readUnit(names[0]!));
-else if (verb === 'cat') process.exit(names.every((name) => existsSync(fileOf(name))) ? 0 : 1);
 else if (verb === 'start') for (const name of names) start(name);
 else if (!['daemon-reload', 'enable', 'mask'].includes(verb ?? '')) {
   process.stderr.write(`the fake systemctl does not support ${verb}\n`);
