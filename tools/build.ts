@@ -51,13 +51,13 @@ export async function buildCommand(folder: string, options: esbuild.BuildOptions
     build(folder, { ...serverPrograms, ...commandPrograms }, options),
     writePlayground(join(folder, 'playground')),
   ]);
-  for (const name of ['scenarios', 'charts', 'cli/src/templates', 'cli/src/operations/container/Dockerfile'])
+  for (const name of ['charts', 'cli/src/templates', 'cli/src/operations/container/Dockerfile'])
     cpSync(join(root, name), join(folder, basename(name)), { recursive: true });
   // Stop esbuild's child process, which would otherwise run until this process exits.
   await esbuild.stop();
 }
 
-/** Builds `programs`, the agent, their scripts and the pages of the control API. */
+/** Builds `programs`, the agent, their scripts, and the pages and scenarios of the control API. */
 async function build(folder: string, programs: Record<string, string>, options = {}): Promise<void> {
   const [dashboard, ...bundles] = await Promise.all([
     buildDashboard(),
@@ -94,7 +94,12 @@ async function build(folder: string, programs: Record<string, string>, options =
   const scripts = globSync('linux/src/*/{*.sh,*.py,skep-network-helper}', { cwd: root }).map((path) =>
     join(root, path),
   );
-  for (const path of [pathOf('@skep/control-api/page/docs.html'), ...swaggerUi, ...scripts])
+  for (const path of [
+    pathOf('@skep/control-api/page/docs.html'),
+    ...swaggerUi,
+    ...scripts,
+    join(root, 'scenarios'),
+  ])
     cpSync(path, join(folder, basename(path)), { recursive: true });
   const inputs = bundles.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const licenses = licensesOf([...inputs, ...swaggerUi.map((path) => relative(root, path))]);

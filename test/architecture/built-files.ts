@@ -7,6 +7,7 @@ export const builtFiles = [
   'licenses.txt',
   'namespaces.sh',
   'proxy.sh',
+  'scenarios',
   'skep-assertion-files.py',
   'skep-disk.py',
   'skep-exec.py',

@@ -30,7 +30,7 @@ it('the stable entry points export the listed names', async () => {
 });
 
 it('the build has the listed files', async () => {
-  const onlyForTheCommand = ['Dockerfile', 'charts', 'playground', 'scenarios', 'templates'];
+  const onlyForTheCommand = ['Dockerfile', 'charts', 'playground', 'templates'];
   const files = readdirSync(await currentBuild()).filter((name) => !name.endsWith('.mjs'));
   expect(files.sort()).toEqual([...builtFiles, ...onlyForTheCommand].sort());
 });

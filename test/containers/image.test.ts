@@ -1,7 +1,8 @@
 /** Builds the Skep image and checks its contents, user and entry points. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { builtFiles } from '../architecture/built-files.ts';
+import { startBrowser, Tab } from '../dashboard/browser.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 /** Catches only accidents. Python takes 39 MB, the npm packages 38 MB, and the tools for kernel shaping 10 MB. */
@@ -65,13 +66,28 @@ describe('the image (needs a Docker engine)', () => {
     }
   });
 
-  it('serves the dashboard and the API reference', () => {
-    const paths = ['/', '/docs', '/docs/swagger-ui-bundle.js'];
-    const request = `for (const path of ${JSON.stringify(paths)})
-      console.log((await fetch("http://127.0.0.1:7700" + path)).status)`;
-    const script = `exec 3< <(control-api); read -u 3; node --input-type=module -e '${request}'`;
-    const state = ['--tmpfs', '/data:uid=10001', '--env', 'SKEP_STATE_DIRECTORY=/data'];
-    expect(run(...state, image, 'bash', '-c', script).stdout).toBe('200\n200\n200\n');
+  it('serves the dashboard with its experiments, and the API reference', { timeout: BUILD_MS }, async () => {
+    const settings = ['SKEP_STATE_DIRECTORY=/data', 'SKEP_LISTEN=0.0.0.0:7700'];
+    const options = [
+      '--tmpfs=/data:uid=10001',
+      '--publish=127.0.0.1::7700',
+      ...settings.map((each) => `--env=${each}`),
+    ];
+    const docker = (...args: string[]) => execFileSync('docker', args, { encoding: 'utf8' }).trim();
+    const container = docker('run', '--detach', '--read-only', ...options, image, 'control-api');
+    onTestFinished(() => void docker('rm', '--force', container));
+    const url = `http://${docker('port', container, '7700')}`;
+    await expect.poll(async () => (await fetch(url)).status, { timeout: 60_000 }).toBe(200);
+    const token = docker('exec', container, 'cat', '/data/admin-token');
+    const browser = await startBrowser();
+    onTestFinished(() => browser.close());
+
+    const dashboard = await Tab.open(browser, `${url}/#token=${token}`);
+    await dashboard.click('Experiments');
+    await dashboard.sees('nav.list', 'leader-dies');
+    const reference = await Tab.open(browser, `${url}/docs`);
+    await reference.sees('.opblock-summary-path', '/v1/clusters');
+    expect([...dashboard.problems, ...reference.problems]).toEqual([]);
   });
 
   it('runs the agent or the control API, and reports missing settings', () => {

@@ -12,6 +12,7 @@ import { createHash, randomInt } from 'node:crypto';
 import {
   copyFileSync,
   cpSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -148,7 +149,8 @@ function sourceHash(source: string): string {
       .map((entry) => relative(source, join(entry.parentPath, entry.name)))
       .filter((path) => /^[^/]+\/(package\.json|src\/|app\/)/.test(path) && !ignoredByDocker.test(path)),
   );
-  for (const path of [...sources, ...files.sort()]) {
+  const scenarios = globSync('scenarios/*.yaml', { cwd: source });
+  for (const path of [...sources, ...scenarios.sort(), ...files.sort()]) {
     hash
       .update(`${path}\0`)
       .update(readFileSync(join(source, path)))
