@@ -16,6 +16,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     up: async () => (await import('./commands/cluster/up.ts')).upCommand,
     down: async () => (await import('./commands/cluster/down.ts')).downCommand,
     share: async () => (await import('./commands/cluster/share.ts')).shareCommand,
+    fetch: async () => (await import('./commands/cluster/fetch.ts')).fetchCommand,
     status: async () => (await import('./commands/cluster/status.ts')).statusCommand,
     nodes: async () => (await import('./commands/cluster/nodes.ts')).nodesCommand,
     kill: async () => (await import('./commands/cluster/kill.ts')).killCommand,

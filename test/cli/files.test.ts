@@ -1,4 +1,5 @@
 /** Moves files through `skep ui` and through a cluster of real processes, and compares their bytes. */
+import { execFileSync } from 'node:child_process';
 import { hash, randomBytes } from 'node:crypto';
 import {
   existsSync,
@@ -6,6 +7,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -198,4 +200,29 @@ it('imports files into a cluster, survives the death of the first peer, and copi
   await expect.poll(() => readdirSync(content), slowly).toEqual([two.infoHash]);
   await skep('down');
   expect(readdirSync(content)).toEqual([]);
+});
+
+it('a search from another computer advises skep fetch, which copies all files and replaces none', async () => {
+  // One answer of the control API lists 1,000 files.
+  mkdirSync(at('album/many'));
+  for (let index = 0; index < 1_001; index++) writeFileSync(at(`album/many/${index}`), String(index));
+  await skep('up', '--bootstrap', '1', '--index', '1', '--peers', '1');
+  const { magnet } = await skep('share', at('album'));
+  renameSync(at('album'), at('original'));
+  const remote = ['--api', connect('state').url, '--token-file', at('state/admin-token')];
+  const search = async () =>
+    (await runCli(['torrent', 'search', 'album', ...remote], at('elsewhere'))).stderr;
+  await expect.poll(search, slowly).toContain(`skep fetch ${remote.join(' ')} 'MAGNET' -o DIR`);
+
+  const fetchAs = (torrent: string) =>
+    runCli(['fetch', ...remote, torrent, '-o', at('back')], at('elsewhere'));
+  const { code, stderr } = await fetchAs(magnet);
+  expect(code, stderr).toBe(0);
+  execFileSync('diff', ['--recursive', at('original'), at('back/album')]);
+  expect(await fetchAs('album')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('already exists'),
+  });
+  expect(await fetchAs('film')).toMatchObject({ code: 3, stderr: expect.stringContaining('It has album.') });
+  expect(readdirSync(at('back'))).toEqual(['album']);
 });

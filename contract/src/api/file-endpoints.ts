@@ -51,15 +51,17 @@ export const FileList = z
   .object({
     progress: z.number().min(0).max(1).describe('The part of the content that the server has verified.'),
     error: z.string().optional().describe('The reason why the server cannot get the content.'),
+    fileCount: z.int().describe('The number of all files. It is 0 until the server has all of the content.'),
     files: z
       .array(
         z.object({
           path: z.string(),
           lengthBytes: z.number(),
+          isExecutable: z.boolean().optional(),
           url: z.string().describe('Path and query for a browser. It needs no token, and works for an hour.'),
         }),
       )
-      .describe('The first 1,000 files. Empty until the server has all of the content.'),
+      .describe('At most 1,000 files. Empty until the server has all of the content.'),
   })
   .meta({ id: 'FileList' });
 export type FileList = z.infer<typeof FileList>;
@@ -209,6 +211,9 @@ export const fileEndpoints = {
     summary:
       'Copies a torrent’s content from the peers to the control API. Repeat the call until it lists files.',
     params: clusterTorrent,
+    query: z.object({
+      offset: z.coerce.number().int().min(0).default(0).describe('The number of files to skip.'),
+    }),
     response: FileList,
   }),
   getFile: endpoint({

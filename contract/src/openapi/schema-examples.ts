@@ -53,6 +53,7 @@ export const download: DownloadView = {
   settings,
 };
 export const fileList: FileList = {
+  fileCount: 1,
   progress: 1,
   files: [{ path: file.name, lengthBytes: file.lengthBytes, url: `/v1/files/${TICKET}` }],
 };

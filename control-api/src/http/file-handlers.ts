@@ -66,18 +66,20 @@ export function createFileHandlers(
     );
     return [...claim, toHex(signature)].join('.');
   };
-  const listFiles = async (from: Seedbox, infoHash: string): Promise<FileList> => {
+  const listFiles = async (from: Seedbox, infoHash: string, offset = 0): Promise<FileList> => {
     const { haveBytes, lengthBytes, message } = from.view(infoHash);
     const stored = await from.content(infoHash);
     const untilMs = Math.round(host.clock.wallTime() + TICKET_MS);
-    const files = (stored ? offeredFiles(stored) : [])
-      .slice(0, MAX_LISTED_FILES)
-      .map(([index, { path, length }]) => ({
+    const all = stored ? offeredFiles(stored) : [];
+    const files = all
+      .slice(offset, offset + MAX_LISTED_FILES)
+      .map(([index, { path, length, isExecutable }]) => ({
         path,
         lengthBytes: length,
+        ...(isExecutable && { isExecutable }),
         url: `/v1/files/${ticketFor(infoHash, index, untilMs)}`,
       }));
-    return { progress: haveBytes / (lengthBytes || 1), error: message, files };
+    return { progress: haveBytes / (lengthBytes || 1), error: message, fileCount: all.length, files };
   };
 
   return {
@@ -119,13 +121,13 @@ export function createFileHandlers(
       return reportedTorrentView(record, row, liveness);
     },
 
-    async copyTorrent({ params: { cluster, infoHash } }) {
+    async copyTorrent({ params: { cluster, infoHash }, query }) {
       const record = reachable(find(cluster));
       const row = record.torrents.get(infoHash);
       if (row === undefined) throw notFound(`${cluster} has no torrent ${infoHash}`);
       const from = await gateway().copy(record, row);
-      if (from === undefined) return { progress: 0, files: [] };
-      const list = await listFiles(from, infoHash);
+      if (from === undefined) return { progress: 0, fileCount: 0, files: [] };
+      const list = await listFiles(from, infoHash, query.offset);
       if (list.progress === 1 || !row.settings?.stopped) return list;
       return { ...list, error: 'The torrent is stopped. Resume it to copy its files.' };
     },

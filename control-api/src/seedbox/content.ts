@@ -17,6 +17,9 @@ export function offeredFiles({ info }: StoredContent): [index: number, file: Tor
   return [...info.files.entries()].filter(([, { isPadding, path }]) => !isPadding && !path.startsWith(parts));
 }
 
+/** The last verified piece, if the next file needs it too. Otherwise each of many small files would read all the others. */
+let sharedPiece: { readonly digest: Uint8Array; readonly bytes: Uint8Array } | undefined;
+
 /** Yields the bytes of the file with this index. Throws HostError if they are missing or have changed. */
 async function* readVerified(host: Host, { contentRoot, info }: StoredContent, index: number) {
   const { files, pieceLength } = info;
@@ -28,9 +31,11 @@ async function* readVerified(host: Host, { contentRoot, info }: StoredContent, i
       const piece = Math.floor(offset / pieceLength);
       const start = piece * pieceLength;
       const { algorithm, digest, length } = pieceHashAt(info, piece);
-      const bytes = await content.read(start, length);
-      if (!equalBytes(digestOfPiece(host.compute, algorithm, bytes), digest))
+      const isShared = offset > start && sharedPiece !== undefined && equalBytes(sharedPiece.digest, digest);
+      const bytes = isShared ? sharedPiece!.bytes : await content.read(start, length);
+      if (!isShared && !equalBytes(digestOfPiece(host.compute, algorithm, bytes), digest))
         throw new HostError('damaged', `${files[index]!.path} differs from the torrent`);
+      sharedPiece = start + length > end ? { digest, bytes } : undefined;
       yield bytes.subarray(offset - start, end - start);
       offset = start + pieceLength;
     }

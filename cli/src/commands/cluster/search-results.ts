@@ -8,7 +8,7 @@ import type { Output } from '../../basics/terminal/output.ts';
 export type FoundTorrent = Omit<SearchResult, 'seeds'> & { readonly seeds?: number };
 
 /** Each magnet link gets its own line, which makes it easy to copy. Prints nothing with --json. */
-export function printResults(output: Output, results: readonly FoundTorrent[]): void {
+export function printResults(output: Output, results: readonly FoundTorrent[], command = 'skep get'): void {
   if (output.json) return;
   for (const { name, lengthBytes, fileCount, seeds, magnet } of results) {
     const facts = [formatBytes(lengthBytes), countOf(fileCount, 'file')];
@@ -19,6 +19,6 @@ export function printResults(output: Output, results: readonly FoundTorrent[]): 
   output.note(
     results.length === 0
       ? 'No torrent matches. Try fewer words.'
-      : "To download a torrent: skep get 'MAGNET' -o DIR",
+      : `To download a torrent: ${command} 'MAGNET' -o DIR`,
   );
 }

@@ -1,8 +1,14 @@
+import { shellCommand } from '@skep/experiments/shell-command';
 import { type Command, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import {
+  type ClusterFlags,
+  clusterCommand,
+  connectToCluster,
+  isOwnApi,
+} from '../../operations/daemon/connect.ts';
 import type { DhtSearchFlags } from './search-dht.ts';
 import { printResults } from './search-results.ts';
 
@@ -45,11 +51,17 @@ export function searchCommand(perform: Perform): Command {
 
 async function searchCluster(context: Context, words: string[], flags: SearchFlags): Promise<void> {
   const { output } = context;
-  const { api, cluster } = await connectToCluster(context, flags);
+  const { api, url, cluster } = await connectToCluster(context, flags);
   const query = { q: words.join(' '), node: flags.node, page: flags.page };
   const answer = await api.search({ params: { cluster }, query });
   output.result(answer);
-  printResults(output, answer.results);
+  // The peers of another computer's cluster may have private addresses, as on AWS and Kubernetes.
+  printResults(output, answer.results, isOwnApi(context, url) ? 'skep get' : fetchCommandOf(flags));
   if (answer.isPartial) output.note(`${answer.answeredBy.slot} is new, so some results may be missing.`);
   if (answer.nextPage) output.note(`For older results, add --page ${printable(answer.nextPage)}`);
+}
+
+function fetchCommandOf({ api, tokenFile, cluster }: ClusterFlags): string {
+  const options = Object.entries({ '--api': api, '--token-file': tokenFile, '--cluster': cluster });
+  return shellCommand(['skep', 'fetch', ...options.flatMap(([name, value]) => (value ? [name, value] : []))]);
 }

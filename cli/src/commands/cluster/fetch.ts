@@ -1,0 +1,21 @@
+import type { Command } from 'commander';
+import { absolutePath, parseInteger } from '../../basics/arguments.ts';
+import type { Perform } from '../../basics/context.ts';
+import { type FetchFlags, fetchTorrent } from '../../operations/cluster/fetch.ts';
+import { clusterCommand } from '../../operations/daemon/connect.ts';
+
+export function fetchCommand(perform: Perform): Command {
+  return clusterCommand('fetch')
+    .description("Copy a cluster's torrent to this computer, through the control API")
+    .argument('<torrent>', 'name of the torrent, its infohash, or a magnet link in quotes')
+    .option('-o, --output <dir>', 'folder for the copy (default: the current folder)', absolutePath)
+    .option(
+      '--timeout <seconds>',
+      'fail if the copy makes no progress for this long',
+      parseInteger(1, 86_400),
+      120,
+    )
+    .action((torrent: string, flags: FetchFlags) =>
+      perform(flags, (context) => fetchTorrent(context, torrent, flags)),
+    );
+}
