@@ -209,6 +209,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     } else {
       if (baseImage !== undefined) throw new Error('A prebuilt image is not built again. Remove baseImage.');
       this.image = image;
+      this.functions.get('build').addEnvironment('SKEP_PREBUILT_IMAGE', image);
     }
     const repository = this.imageBuilder?.repository ?? repositoryOf(this, this.image);
     const build = this.imageBuilder && this.functions.get('build');
@@ -330,6 +331,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     const build = this.functions.get('build');
     const lifecycle = this.functions.get('lifecycle');
     build.addEnvironment('SKEP_PROJECT', builder.project.projectName);
+    build.addEnvironment('SKEP_SOURCE_HASH', builder.sourceHash);
     build.addEnvironment('SKEP_REPOSITORY', builder.repository.repositoryUri);
     builder.grantBuild(build);
     grantLogs(build, this.logGroup, 'build/*', ['logs:GetLogEvents']);

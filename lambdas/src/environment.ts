@@ -64,6 +64,8 @@ export const ReapEnvironment = z.object({ SKEP_CLUSTER: text.optional(), ...expi
 export const BuildEnvironment = z.object({
   /** Name of the CodeBuild project. */
   SKEP_PROJECT: text,
+  /** The hash of the stack's source. */
+  SKEP_SOURCE_HASH: text,
   /** URI of the ECR repository: `registry/name`. */
   SKEP_REPOSITORY: text.regex(/^[^/]+\/.+$/, 'must be a repository URI (registry/name)'),
 });

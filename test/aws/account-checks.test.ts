@@ -11,7 +11,7 @@ import { CreateSubnetCommand, CreateVpcCommand, EC2Client, RunInstancesCommand }
 import { PutParameterCommand, SSMClient } from '@aws-sdk/client-ssm';
 import { tagKeys } from '@skep/contract';
 import { runCli } from 'skep/testing';
-import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Emulator } from '../../tools/aws-local/account/emulator.ts';
 import { installFakeTunnel } from '../../tools/aws-local/account/tunnel-programs.ts';
 import { startMoto } from './moto.ts';
@@ -75,7 +75,8 @@ it('a new account fails before the confirmation, and learns what fits and how to
     expect(stderr).toMatch(
       new RegExp(`Run: aws service-quotas request-service-quota-increase .* ${request} `),
     );
-  expect(stderr).toMatch(/concurrent CodeBuild builds\n.*\n +Run: npx skep aws deploy .*--local-build/);
+  expect(stderr).toMatch(/concurrent CodeBuild builds\n.*--local-build/);
+  expect(stderr).not.toContain('Run: npx skep');
   expect(code).toBe(5);
 });
 
@@ -144,6 +145,78 @@ it('a zone that lacks an instance type fails before the confirmation', async () 
   expect((await deploy('{ instanceTypes: [c7g.huge] }')).stderr).toContain(
     'c7g.huge in us-east-1a and c7g.huge in us-east-1b.',
   );
+});
+
+describe('the advice for a ring of three nodes', () => {
+  const spec = join(state, 'ring.yaml');
+  /** The second region has no c7a.medium. */
+  const regions = ['eu-central-1', 'ca-central-1'];
+  const accounts = [
+    { vcpus: 5, builds: 0, plan: 'PAID', fits: true },
+    { vcpus: 5, builds: 15, plan: 'PAID', fits: true },
+    { vcpus: 32, builds: 0, plan: 'FREE', fits: true },
+    { vcpus: 5, builds: 0, plan: 'FREE', fits: false },
+    { vcpus: 1, builds: 15, plan: 'PAID', fits: false },
+  ] as const;
+  const [newAccount, , freeAccount] = accounts;
+  const rows = [
+    ...accounts.flatMap((account) =>
+      regions.flatMap((region) =>
+        ['arm64', 'x86_64'].map((name) => ({ ...account, region, option: `--context architecture=${name}` })),
+      ),
+    ),
+    { ...newAccount, region: regions[0]!, option: '--stack Ring' },
+    { ...newAccount, region: regions[0]!, option: '--instance-type c7g.medium' },
+    { ...newAccount, region: regions[1]!, option: '--instance-type c7a.medium' },
+    // In this region, no x86_64 type with one vCPU exists in both of the first two zones.
+    { ...newAccount, region: 'sa-east-1', option: '--context architecture=x86_64', fits: false },
+    {
+      ...newAccount,
+      region: 'sa-east-1',
+      option: '--context architecture=x86_64 --instance-type c7a.medium',
+      fits: false,
+    },
+    { ...freeAccount, region: regions[0]!, option: '--control-instance-type m7i.large' },
+  ];
+
+  beforeAll(async () => {
+    writeFileSync(spec, '{ name: lab, bootstrap: 3, peers: 0 }');
+    const parameter = {
+      Name: '/cdk-bootstrap/hnb659fds/version',
+      Type: 'String',
+      Value: '30',
+      Overwrite: true,
+    } as const;
+    for (const region of new Set(rows.map((row) => row.region)))
+      await new SSMClient({ ...clientOf(moto), region }).send(new PutParameterCommand(parameter));
+  });
+
+  it.each(rows)(
+    'works with $vcpus vCPUs, $builds builds and the plan $plan in $region, after $option',
+    async (row) => {
+      quotas = { 'L-1216C47A': row.vcpus, 'L-5ED1D25B': row.builds, 'L-9D07B6EF': row.builds, lambda: 10 };
+      plan = row.plan;
+      const given = [spec, '--ttl 4h', `--region ${row.region}`, '--context volumeGiB=40', row.option];
+      const { stderr } = await skep('aws', 'deploy', ...given.join(' ').split(' '));
+      const commands = stderr.match(/(?<=Run: ).*/g) ?? [];
+      const start = row.fits ? 'npx skep aws deploy ' : 'aws service-quotas request-service-quota-increase ';
+      expect(commands, stderr).toEqual([expect.stringContaining(start)]);
+      if (!row.fits) return;
+      for (const option of given.filter((each) => !each.includes('instance-type')))
+        expect(commands[0]).toContain(option);
+      const advised = await skep(...commands[0]!.split(' ').slice(2));
+      // The question comes after the checks and the synthesis.
+      expect(advised.stderr).toMatch(/ok +on-demand vCPUs.*ok +the instance types.*Use --yes/s);
+    },
+  );
+
+  it("shows the CDK app's own error before it builds", async () => {
+    quotas = {};
+    const options = ['--local-build', '--context', 'architecture=x86_64', '--instance-type', 'c7g.medium'];
+    const { stderr } = await skep('aws', 'deploy', spec, ...options);
+    expect(stderr).toContain('skep: c7g.medium is arm64, but the image is built for x86_64.');
+    expect(stderr).not.toContain('Building');
+  });
 });
 
 it('a study that exceeds the quota or the plan does not start', async () => {

@@ -1,4 +1,6 @@
 /** Test access to a deployed cluster through its control API, Lambda functions and containers. */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
 import { AutoScalingClient, DescribeAutoScalingGroupsCommand } from '@aws-sdk/client-auto-scaling';
 import { CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
 import { DynamoDBClient, ListTablesCommand } from '@aws-sdk/client-dynamodb';
@@ -181,6 +183,18 @@ export class DeployedCluster {
   async crashAgent(instance: Instance): Promise<void> {
     const crash = await this.#container(instance).exec({ Cmd: ['docker', 'rm', '--force', 'skep-agent'] });
     await crash.start({});
+  }
+
+  /** Runs a `skep` command in an instance's network, which this computer cannot reach. Resolves with its output. */
+  async runSkepOn(instance: Instance, args: readonly string[]): Promise<string> {
+    const { State } = await this.#container(instance).inspect();
+    const skep = [process.execPath, join(import.meta.dirname, '../../cli/bin/skep.js')];
+    const env = { ...process.env, SKEP_STATE: this.#user.state };
+    return new Promise((resolve) =>
+      execFile('nsenter', [`--target=${State.Pid}`, '--net', ...skep, ...args], { env }, (_, stdout) =>
+        resolve(stdout),
+      ),
+    );
   }
 
   #container({ instanceId }: Instance): Docker.Container {

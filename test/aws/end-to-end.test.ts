@@ -9,9 +9,7 @@ import { once } from 'node:events';
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BEING_VERIFIED, type NodeView, RunTestsAnswer, StandUpAnswer } from '@skep/contract';
-import { fromHex } from '@skep/host/bytes';
 import { createNodeHost } from '@skep/host/node';
-import { createDht } from '@skep/p2p-core/discovery/dht';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
@@ -352,21 +350,18 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
 
     async function lookUpThrough({ address }: NodeView): Promise<void> {
       const peers = (await cluster.nodes()).filter(({ role }) => role === 'peer');
-      const expected = new Set(peers.map((peer) => peer.address!.host));
-      const local = { host: user.account.gateway, port: 0 };
-      const dht = await createDht({ host }, { local, bootstrap: [address!], readOnly: true });
-      try {
-        const found = new Promise<void>((resolve) => {
-          const again = { wantedPeers: 1, firstDelayMs: 50, maxDelayMs: 500 };
-          const onPeers = (some: readonly { host: string }[]) => {
-            if (some.some((peer) => expected.has(peer.host))) resolve();
-          };
-          dht.findPeers(fromHex(infoHash)!, onPeers, undefined, again);
-        });
-        await found;
-      } finally {
-        dht.close();
-      }
+      const lookup = [
+        'torrent',
+        'dht',
+        'lookup',
+        infoHash,
+        '--dht-bootstrap',
+        `${address!.host}:${address!.port}`,
+      ];
+      await cluster.until('a peer in the DHT', async () => {
+        const found = await cluster.runSkepOn(cluster.instanceOf(peers[0]!)!, lookup);
+        return peers.some((peer) => found.includes(`${peer.address!.host}:`));
+      });
     }
   });
 

@@ -1,8 +1,13 @@
 /** Follows the README on an emulated new account (see README.md), and then only the commands that Skep prints. */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { DescribeRepositoriesCommand, ECRClient } from '@aws-sdk/client-ecr';
-import { runCli } from 'skep/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import type { NodeView } from '@skep/contract';
+import { runCli, startCli } from 'skep/testing';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { newAccount } from '../../tools/aws-local/account/front/limits.ts';
 import { runRedis } from '../cli/portable-examples.ts';
@@ -25,7 +30,7 @@ function deploy(args: string[]) {
 
 beforeAll(async () => {
   user = await emulatedUser();
-  Object.assign(limits(), newAccount);
+  Object.assign(limits(), newAccount, { missingTypes: ['c7a.medium'] });
   await user.bootstrap();
 }, STEP_MS);
 afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
@@ -72,6 +77,34 @@ describe('a new account', { timeout: STEP_MS }, () => {
     const { code, stderr } = await deploy(advised);
     expect(code, stderr).toBe(0);
     await runRedis((args) => skep(...args, '--runner', 'aws'), { builds: true });
+  });
+
+  it('has a build function that names the local image', async () => {
+    const { stdout, stderr } = await skep('aws', 'build');
+    expect(stdout, stderr).toMatch(/^The image is .*skep-groups.*@sha256:/);
+  });
+
+  it('finds a shared file, and copies it back with the advised command', async () => {
+    const [spec, file] = [join(user.state, 'lab.yaml'), join(user.state, 'honey.bin')];
+    writeFileSync(spec, '{ name: lab, bootstrap: 1, index: 1, peers: 1 }');
+    writeFileSync(file, randomBytes(2_000_000));
+    const tunnel = startCli(['aws', 'connect', '--json'], user.state, user.environment);
+    onTestFinished(async () => {
+      tunnel.child.kill('SIGINT');
+      await tunnel.finished;
+    });
+    const { api } = JSON.parse(await tunnel.line());
+    expect(await skep('up', spec, '--api', api)).toMatchObject({ code: 0 });
+    const { magnet } = JSON.parse((await skep('share', file, '--json')).stdout);
+    const search = async () => (await skep('torrent', 'search', 'honey')).stderr;
+    await expect.poll(search, { timeout: 120_000, interval: 2_000 }).toContain("skep fetch 'MAGNET' -o DIR");
+    expect(await skep('fetch', magnet, '-o', join(user.state, 'back'))).toMatchObject({ code: 0 });
+    expect(readFileSync(join(user.state, 'back/honey.bin')).equals(readFileSync(file))).toBe(true);
+
+    // As on AWS, this computer cannot reach the peer itself.
+    const nodes: NodeView[] = JSON.parse((await skep('nodes', '--json')).stdout);
+    const { address } = nodes.find(({ role }) => role === 'peer')!;
+    await expect(once(connect(address!), 'connect')).rejects.toThrow('ECONNREFUSED');
   });
 
   it('keeps nothing after a destroy', async () => {

@@ -15,7 +15,7 @@ async function newRegion(isPending: boolean) {
   // Dry runs need neither records nor guests.
   const instances = new Instances({} as never);
   Object.assign(instances.verification, { isPending, allowedLaunches: 0 });
-  const ec2 = new Ec2({ instances }, { account: '000000000000' });
+  const ec2 = new Ec2({ instances }, { account: '000000000000', region: 'eu-central-1' });
   const server = createServer(async (request, response) => {
     const { status, body } = (await ec2.answer(await text(request)))!;
     response.writeHead(status).end(body);

@@ -20,6 +20,7 @@ import {
 import { messageOf } from '@skep/contract/unknown-values';
 import { createNodeHost } from '@skep/host/node';
 import { AwsAccount } from 'skep/runners/aws/account';
+import { offeringsOf } from 'skep/runners/aws/account-checks';
 import { parseContext } from 'skep/runners/aws/app-context';
 import { runCdk, STACK_ID } from 'skep/runners/aws/cdk';
 import { deploymentDefaults } from 'skep/runners/aws/cost/deployment-size';
@@ -39,7 +40,7 @@ const USAGE = `Usage: npm run aws:acceptance -- [options]
   --region REGION, --profile NAME   select the account
   --stack NAME                      name of the new stack (default: SkepAcceptance- and a random suffix)
   --context KEY=VALUE               option for skep aws deploy; repeatable
-  --instance-type TYPE              default: c7g.medium, or c7a.medium for x86_64; both have one vCPU.
+  --instance-type TYPE              default: a type with one vCPU that the region offers.
                                     On AWS's Free plan: t4g.small, or t3.small for x86_64
   --local-build                     build all images with your Docker engine, for an account without CodeBuild
   --base-image IMAGE                image with Node 24 for the program that it builds (default: from ECR Public)
@@ -126,7 +127,10 @@ async function defaultInstanceType(): Promise<string> {
   });
   if (isFree) return deploymentDefaults.instanceTypes[architecture];
   // Four instances with one vCPU each fit the 5 vCPUs of a new account.
-  return smallestTypes[architecture];
+  const types = smallestTypes[architecture];
+  const { all, offered } = await offeringsOf(asked, types).catch(() => ({ all: [], offered: new Set() }));
+  const zones = all.slice(0, deploymentDefaults.zones);
+  return types.find((type) => zones.every((zone) => offered.has(`${type} in ${zone}`))) ?? types[0]!;
 }
 
 /** Runs a step, and returns whether it passed. */

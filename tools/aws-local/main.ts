@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { productImage } from '../../test/containers/image.ts';
+import { BASE_IMAGE, productImage } from '../../test/containers/image.ts';
 import { type EmulatedUser, emulatedUser } from './account/emulated-user.ts';
 import { type Limits, newAccount } from './account/front/limits.ts';
 import { bypassProxy, forgetRealAccounts, prepareShell } from './environment.ts';
@@ -38,6 +38,16 @@ To run your own scenario:
   npx skep run YOUR.yaml --runner aws
 
 For a tour, paste these steps one at a time. They are also in tools/aws-local/tour.sh.
+`;
+
+/** The tour needs CodeBuild and more vCPUs. */
+const WELCOME_TO_NEW_ACCOUNT = `
+The emulated account is ready. It costs nothing, and "exit" removes it.
+
+It has the limits of a new account. This command checks them, and prints a deployment that fits:
+  npx skep aws deploy tools/aws-local/cluster.yaml --ttl 4h
+
+Then follow docs/how-to/deploy-on-aws.md from "Deploy and connect".
 `;
 
 /** The reason of an abort is the name of a signal. */
@@ -86,12 +96,13 @@ async function main(args: readonly string[]): Promise<number> {
     bypassProxy(user.account.gateway);
     const environment = prepareShell(user, awsCli);
     environment[SESSION_VARIABLE] = directory;
+    if (flavor !== 'public') environment.SKEP_EMULATED_BASE_IMAGE = BASE_IMAGE;
     console.error('Running cdk bootstrap.');
     await user.bootstrap();
     interrupt.signal.throwIfAborted();
     if (command.length > 0) return await run(command, environment);
-    console.error(WELCOME);
-    console.error(readFileSync(join(import.meta.dirname, 'tour.sh'), 'utf8'));
+    const tour = readFileSync(join(import.meta.dirname, 'tour.sh'), 'utf8');
+    console.error(options.includes('--new-account') ? WELCOME_TO_NEW_ACCOUNT : `${WELCOME}\n${tour}`);
     // A start-up file could set real credentials again.
     return await run(['bash', '--norc'], environment);
   } finally {

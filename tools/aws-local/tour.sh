@@ -1,16 +1,19 @@
 # 1. Deploy three nodes, which expire in four hours.
 npx cdk deploy -c spec=tools/aws-local/cluster.yaml -c expiresAt="$(date -u -d '4 hours' +%FT%TZ)" \
-  --require-approval never --outputs-file ~/outputs.json
+  --require-approval never
 
 # 2. Invoke the Lambda functions.
-out() { node -p "require('$HOME/outputs.json').Skep.$1"; }
+out() {
+  aws cloudformation describe-stacks --stack-name Skep --output text \
+    --query "Stacks[0].Outputs[?OutputKey=='$1'].OutputValue"
+}
 invoke() {
   aws lambda invoke --function-name "$(out "$1")" --payload "$2" \
     --cli-binary-format raw-in-base64-out --cli-read-timeout 900 ~/answer.json >/dev/null && cat ~/answer.json && echo
 }
 invoke DeployFunction '{"action":"list"}'
 invoke RunTestsFunction '{"cluster":"lab"}'
-invoke BuildFunction "{\"sourceHash\":\"$(out SourceHash)\"}"
+invoke BuildFunction '{}'
 invoke ReapFunction '{}'
 
 # 3. Terminate the leader's instance, and wait for its replacement, which has generation 2.

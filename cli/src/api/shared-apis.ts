@@ -5,9 +5,10 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { identifyProcess } from '@skep/host/process-identity';
+import * as z from 'zod';
 import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
-import { writePrivately } from '../basics/private-files.ts';
+import { readRecord, writePrivately } from '../basics/private-files.ts';
 import { readRunningApi } from './records.ts';
 
 export type ApiOwner = 'connect' | 'demo';
@@ -30,7 +31,12 @@ function readSharedApi(stateDirectory: string, owner: ApiOwner): SharedApi | und
 }
 
 /** Registers this process's API. Throws `CliError` if another instance of the command has registered one. */
-export function shareApi(stateDirectory: string, owner: ApiOwner, { url, token }: SharedApi): void {
+export function shareApi(
+  stateDirectory: string,
+  owner: ApiOwner,
+  { url, token }: SharedApi,
+  awsOptions?: readonly string[],
+): void {
   const other = readSharedApi(stateDirectory, owner);
   if (other !== undefined) {
     throw new CliError(
@@ -41,8 +47,17 @@ export function shareApi(stateDirectory: string, owner: ApiOwner, { url, token }
   }
   mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });
   writePrivately(sharedTokenFile(stateDirectory, owner), token);
-  const record = { url, ...identifyProcess(process.pid) };
+  const record = { url, awsOptions, ...identifyProcess(process.pid) };
   writePrivately(recordFile(stateDirectory, owner), JSON.stringify(record));
+}
+
+/** The start of the AWS CLI's command for a session, with the region and the profile of `skep aws connect`. */
+export function startSessionCommand(stateDirectory: string, instance: string): string[] {
+  const record = readRecord(
+    recordFile(stateDirectory, 'connect'),
+    z.object({ awsOptions: z.array(z.string()) }),
+  );
+  return ['aws', 'ssm', 'start-session', '--target', instance, ...(record?.awsOptions ?? [])];
 }
 
 /** Removes the registration if it matches `url`. */

@@ -227,8 +227,11 @@ export type TeardownAnswer = z.infer<typeof TeardownAnswer>;
 
 /** Builds the image for a source unless it exists already. Retries if the last build failed. */
 export const BuildRequest = z.strictObject({
-  /** Hash of the source and the build's settings, also used as the image tag. */
-  sourceHash: z.string().regex(/^[0-9a-zA-Z_.-]{1,128}$/),
+  /** Hash of the source and the build's settings, also used as the image tag. @default that of the stack */
+  sourceHash: z
+    .string()
+    .regex(/^[0-9a-zA-Z_.-]{1,128}$/)
+    .optional(),
   /** How long to wait for a running build. */
   waitMs: z.int().min(0).max(840_000).default(0),
 });

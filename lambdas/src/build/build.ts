@@ -17,13 +17,7 @@ import {
   StopBuildCommand,
 } from '@aws-sdk/client-codebuild';
 import { DescribeImagesCommand, type ECRClient, ImageNotFoundException } from '@aws-sdk/client-ecr';
-import {
-  type BuildAnswer,
-  type BuildLogPage,
-  type BuildRequest,
-  buildVariables,
-  CODEBUILD_REFUSES,
-} from '@skep/contract';
+import { type BuildAnswer, type BuildLogPage, buildVariables, CODEBUILD_REFUSES } from '@skep/contract';
 import type { Clock, Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
@@ -67,7 +61,7 @@ export class ImageBuilds {
    * buildspec. With `rebuild`, a new image replaces an existing one.
    */
   async build(
-    { sourceHash, waitMs }: BuildRequest,
+    { sourceHash, waitMs }: { sourceHash: string; waitMs: number },
     { variables = {}, rebuild = false }: { variables?: Record<string, string>; rebuild?: boolean } = {},
   ): Promise<BuildAnswer> {
     const { clock } = this.#components;

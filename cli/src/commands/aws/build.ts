@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
-import { CliError, usageError } from '../../basics/failure.ts';
+import { CliError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { within } from '../../basics/timing.ts';
 import { BuildLog } from '../../runners/aws/build-log.ts';
@@ -33,9 +33,6 @@ async function build(context: Context, flags: BuildFlags): Promise<void> {
   const { host, output, interrupts } = context;
   const { account, stack } = await resolveDeployment(context, flags);
   const { BuildFunction, SourceHash } = await account.outputs(stack);
-  if (SourceHash === undefined) {
-    throw usageError(`${stack} uses a prebuilt image. To build one, deploy it without --context image.`);
-  }
   const ask = () => {
     const request: BuildRequest = { sourceHash: SourceHash, waitMs: 0 };
     return account.invoke(BuildFunction, request, { stack, answer: BuildAnswer, timeoutMs: INVOCATION_MS });
@@ -70,6 +67,7 @@ async function build(context: Context, flags: BuildFlags): Promise<void> {
       `The build failed: ${message ?? 'see the build log'}.`,
     );
   }
+  if (state === 'built' && message !== undefined) output.note(message);
   output.result({ stack, sourceHash: SourceHash, ...answer });
   output.line(
     state === 'built'

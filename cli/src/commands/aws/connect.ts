@@ -36,7 +36,7 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
   const { env, output, interrupts } = context;
   requireSessionManager(env.PATH ?? '');
   const deployment = await resolveDeployment(context, flags);
-  const { account, stack, region } = deployment;
+  const { account, stack, region, profile } = deployment;
   const outputs = await account.outputs(stack);
   const directory = stateDirectory(env);
   const remote = await RemoteApi.prepare(
@@ -46,7 +46,11 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
   try {
     const instanceId = await remote.open(flags.timeout * 1000);
     const { url, api, token } = remote;
-    shareApi(directory, 'connect', { url, token });
+    shareApi(directory, 'connect', { url, token }, [
+      '--region',
+      region,
+      ...(profile ? ['--profile', profile] : []),
+    ]);
     const [first] = await api.listClusters({});
     const page = await pageAddress({ api, url }, first?.name);
     output.result({

@@ -9,18 +9,19 @@ import { CliError, usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
 import { readSpec } from '../../operations/scenario/spec-file.ts';
-import { localBuildAdvice, requireAccount } from '../../runners/aws/account-checks.ts';
+import { adviseDeployment, requireAccount } from '../../runners/aws/account-advice.ts';
 import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
-import { findCdk } from '../../runners/aws/cdk.ts';
+import { findCdk, STACK_ID } from '../../runners/aws/cdk.ts';
 import type { Cost } from '../../runners/aws/cost/cost.ts';
 import { printCost } from '../../runners/aws/cost/cost-table.ts';
 import { deploymentDefaults, deploymentSize } from '../../runners/aws/cost/deployment-size.ts';
-import { deployCommandOf, withLocalBuild } from '../../runners/aws/deploy-options.ts';
+import { nativeArchitecture } from '../../runners/aws/deploy-options.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
 import { describePlan, firstPlan, type Plan, planUpdate } from '../../runners/aws/plan.ts';
-import { pushedDigest, pushToEcr } from '../../runners/aws/pushed-images.ts';
+import { pushedDigest, pushToEcr, repositoryOf } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
+import { changeStack } from '../../runners/aws/stack-change.ts';
 import { deployStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../runners/aws/stack-outputs.ts';
 import type { AppContext, StackFlags } from '../../runners/interface/flags.ts';
@@ -70,7 +71,10 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const { account, stack, region } = deployment;
   const options = { ...flags, spec: specPath };
   const { instanceType, controlInstanceType = instanceType, localBuild } = flags;
-  const { context: appContext = {} } = localBuild ? withLocalBuild(options) : options;
+  const appContext: AppContext = {
+    ...(localBuild && { architecture: nativeArchitecture }),
+    ...flags.context,
+  };
   if (localBuild && appContext.image !== undefined)
     throw usageError('--local-build builds the image. Remove it, or remove --context image.');
   if (instanceType !== undefined && spec.placement?.instanceTypes !== undefined)
@@ -88,29 +92,27 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const cost = printCost(output, deployed);
   const identity = await account.identity();
   output.note(`Signed in as ${identity.caller}`);
-  await requireAccount(context, deployment, {
-    stack,
-    size: deployed,
-    placement: spec.placement,
-    context: appContext,
-    options,
-  });
+  const needs = { stack, size: deployed, placement: spec.placement, context: appContext, options };
+  await requireAccount(context, deployment, needs);
   const declared = hasCluster ? (givenName ?? stack.toLowerCase()) : undefined;
   const existing = await account.stack(stack);
   const current = existing?.cluster;
   const replace = current === declared ? undefined : current;
   const own = defined({ spec: specPath, controlInstanceType, instanceTypes: instanceType, replace });
-  const contexts = imageContexts(context, deployment, { ...own, ...appContext }, localBuild);
-  const declaredSpec = hasCluster ? spec : undefined;
   const target = { deployment, account: identity.account };
-  const plan =
-    existing?.bucket === undefined
-      ? firstPlan(declaredSpec)
-      : await planUpdate(
-          context,
-          { ...target, context: { ...(await contexts.forPlan()), stack } },
-          declaredSpec,
-        );
+  const contexts = imageContexts(context, target, { ...own, ...appContext }, localBuild);
+  const declaredSpec = hasCluster ? spec : undefined;
+  const synthesize = async (values: AppContext) => {
+    const args = ['synth', STACK_ID, '--quiet'];
+    return (await changeStack(context, { ...target, args, context: { ...values, stack } }))!;
+  };
+  // A build takes minutes, so the CDK app checks the options first.
+  const checked = await synthesize(contexts.forCheck);
+  let plan = firstPlan(declaredSpec);
+  if (existing?.bucket !== undefined) {
+    const template = localBuild ? await synthesize(await contexts.forPlan()) : checked;
+    plan = await planUpdate(template, target, declaredSpec);
+  }
   for (const line of describePlan(plan)) output.note(line);
   if (replace !== undefined) {
     const wanted = declared === undefined ? 'no cluster' : `the cluster ${declared}`;
@@ -127,13 +129,15 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const startedMs = host.clock.now();
   const withImage = await contexts.forDeployment();
   const expiresAt = new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
-  const outputs = await deployStack(context, { ...target, expiresAt, context: withImage }).catch((error) => {
+  const change = { ...target, expiresAt, context: withImage, givenContext: flags.context };
+  const outputs = await deployStack(context, change).catch(async (error) => {
     if (!messageOf(error).includes(CODEBUILD_REFUSES)) throw error;
-    const advice = `${localBuildAdvice()} Run: ${deployCommandOf(withLocalBuild(options))}`;
+    const found = await adviseDeployment(context, account, needs, true);
+    const advice = found?.lines.join(' ') ?? '';
     throw new CliError(
       'quota',
       exitCodes.refused,
-      `CodeBuild has refused the build, so nothing was deployed. ${advice}`,
+      `CodeBuild has refused the build, so nothing was deployed. The account needs --local-build. ${advice}`,
     );
   });
   const tookMs = Math.round(host.clock.now() - startedMs);
@@ -144,21 +148,23 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
 const NEW_DIGEST = `sha256:${'0'.repeat(64)}`;
 
 /**
- * The CDK's context for the plan and for the deployment. With `localBuild`, both name an image that this computer builds as
- * infra/lib/buildspec.yml does. Only the deployment pushes it, because the user may still decline the plan.
+ * The CDK's context for a first check, for the plan and for the deployment. With `localBuild`, the last two name an image that this
+ * computer builds as infra/lib/buildspec.yml does. Only the deployment pushes it, because the user may still decline the plan.
  */
 function imageContexts(
   context: Context,
-  deployment: TargetDeployment,
+  { deployment, account }: { deployment: TargetDeployment; account: string },
   given: AppContext,
   localBuild = false,
 ) {
-  if (!localBuild) return { forPlan: async () => given, forDeployment: async () => given };
+  if (!localBuild) return { forCheck: given, forPlan: async () => given, forDeployment: async () => given };
   const { baseImage, ...rest } = given;
   const architecture = rest.architecture === 'x86_64' ? 'amd64' : 'arm64';
   const args = { CLIENTS: '1', VERSION: version, ...(baseImage && { BASE_IMAGE: baseImage }) };
   let built: string | undefined;
+  const repository = `${account}.dkr.ecr.${deployment.region}.amazonaws.com/${repositoryOf(deployment.stack)}`;
   return {
+    forCheck: { ...rest, image: `${repository}@${NEW_DIGEST}` },
     async forPlan() {
       built = await buildOwnImage(context, architecture, args);
       const { Image = '' } = await deployment.account.outputs(deployment.stack);
@@ -194,6 +200,6 @@ function report({ output }: Context, deployed: Report): void {
     output.line(`  Outdated:      ${OutdatedNodes}`);
     output.line(`  To update:     connect, and run skep nodes redeploy --outdated --cluster ${ClusterName}`);
   }
-  output.line(`  To use it:     skep aws connect --stack ${stack}`);
-  output.line(`  To remove it:  skep aws destroy --stack ${stack}`);
+  output.line(`  To use it:     skep aws connect --stack ${stack} --region ${region}`);
+  output.line(`  To remove it:  skep aws destroy --stack ${stack} --region ${region}`);
 }

@@ -2,9 +2,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { Command } from 'commander';
+import { startSessionCommand } from '../../api/shared-apis.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 import { findCluster, hasRunEnded } from '../../operations/daemon/find-cluster.ts';
 import { chosenRunner } from '../../runners/registry.ts';
 import { instanceOf, notAProgram, programTarget } from './program-node.ts';
@@ -38,7 +40,7 @@ async function exec(context: Context, slot: string, words: string[], name: strin
   const instance = instanceOf(cluster, slot);
   if (instance !== undefined) {
     context.output.note(`${slot} runs on AWS. Open a shell on its instance with this command:`);
-    context.output.line(`aws ssm start-session --target ${instance}`);
+    context.output.line(startSessionCommand(stateDirectory(context.env), instance).join(' '));
     // A script must not take this for the success of its command.
     return words.length === 0 ? exitCodes.ok : exitCodes.refused;
   }

@@ -5,10 +5,12 @@ import { messageOf } from '@skep/contract/unknown-values';
 import { shellCommand } from '@skep/experiments/shell-command';
 import { sleep } from '@skep/host/timing';
 import { Command, InvalidArgumentError } from 'commander';
+import { startSessionCommand } from '../../api/shared-apis.ts';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { type FoundCluster, findCluster, stillExists } from '../../operations/daemon/find-cluster.ts';
 import type { ForwardedPorts } from '../../runners/interface/runner.ts';
@@ -80,7 +82,7 @@ async function forward(context: Context, found: FoundCluster, slot: string, port
     return exitCodes.refused;
   };
   const instance = instanceOf(found.cluster, slot);
-  if (instance !== undefined) return printCommand(sessionManagerCommand(instance, ports));
+  if (instance !== undefined) return printCommand(sessionManagerCommand(context, instance, ports));
   if (runner === undefined) throw notAProgram(slot);
   const { clusters } = chosenRunner('up', { runner: runner.name });
   const first = await clusters.forward(programTarget(found.cluster, slot), runner, ports);
@@ -135,8 +137,12 @@ async function forward(context: Context, found: FoundCluster, slot: string, port
   }
 }
 
-function sessionManagerCommand(instance: string, { local, remote }: ForwardedPorts): string[] {
+function sessionManagerCommand(
+  { env }: Context,
+  instance: string,
+  { local, remote }: ForwardedPorts,
+): string[] {
   const parameters = `portNumber=${remote},localPortNumber=${local}`;
   const document = ['--document-name', 'AWS-StartPortForwardingSession'];
-  return ['aws', 'ssm', 'start-session', '--target', instance, ...document, '--parameters', parameters];
+  return [...startSessionCommand(stateDirectory(env), instance), ...document, '--parameters', parameters];
 }

@@ -4,23 +4,12 @@ import { type ClusterSpec, tagKeys } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
 import { countOf } from '@skep/contract/words';
 import * as z from 'zod';
-import type { Context } from '../../basics/context.ts';
-import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError } from '../../basics/failure.ts';
 import type { AppContext } from '../interface/flags.ts';
-import { checkAll, checkLines, type Finding, isReady } from '../interface/requirement.ts';
+import type { Finding } from '../interface/requirement.ts';
 import type { AwsAccount } from './account.ts';
 import { costSettings } from './app-context.ts';
 import type { DeploymentSize } from './cost/cost.ts';
-import { deploymentDefaults } from './cost/deployment-size.ts';
-import {
-  type DeployOptions,
-  deployCommandOf,
-  nativeArchitecture,
-  smallestTypes,
-  withLocalBuild,
-} from './deploy-options.ts';
-import type { TargetDeployment } from './deployment.ts';
+import type { DeployOptions } from './deploy-options.ts';
 import { checkFleet, checkLaunch, checkSpot } from './dry-runs.ts';
 import { freePlanTypes, isOnFreePlan } from './free-plan.ts';
 
@@ -33,6 +22,8 @@ export interface AccountNeeds {
   readonly context: AppContext;
   /** The options of the deployment. Advice repeats them in its command. */
   readonly options: DeployOptions;
+  /** A sentence that says what to do after an advised deployment, if the user has asked for something else. */
+  readonly nextStep?: string;
 }
 
 export interface AccountCheck {
@@ -67,7 +58,6 @@ const standardFamily = /^(?!dl|hpc|inf|mac|trn)[acdhimrtz]/;
 const MIN_CONCURRENT_FUNCTIONS = 10;
 /** Usable addresses in each subnet of a new VPC. Must match infra/lib/network.ts. */
 const addressesPerZone = { nodeSubnets: 1_019, peerSubnets: 4_091 };
-const CHECK_MS = 20_000;
 const SubnetList = z.array(z.object({ subnetId: z.string(), zone: z.string().optional() })).min(1);
 const OwnNetwork = z.object({
   nodeSubnets: SubnetList,
@@ -91,6 +81,18 @@ export const instanceChecks: readonly AccountCheck[] = [
   },
 ];
 
+/** The checks that other instance types can pass. */
+export const typeChecks: readonly AccountCheck[] = [
+  ...instanceChecks,
+  { name: 'the instance types in each zone', check: checkOfferings },
+];
+
+export const buildCheck: AccountCheck = {
+  name: 'concurrent CodeBuild builds',
+  applies: ({ context, options }) => context.image === undefined && !options.localBuild,
+  check: checkBuilds,
+};
+
 export const accountChecks: readonly AccountCheck[] = [
   { name: 'the CDK bootstrap', check: checkBootstrap },
   { name: 'a policy that allows instances in this region', check: checkLaunch },
@@ -105,14 +107,9 @@ export const accountChecks: readonly AccountCheck[] = [
     onlyFor: onlyForPrices,
     check: checkSpot,
   },
-  ...instanceChecks,
-  { name: 'the instance types in each zone', check: checkOfferings },
+  ...typeChecks,
   { name: 'concurrent Lambda functions', check: checkLambda },
-  {
-    name: 'concurrent CodeBuild builds',
-    applies: ({ context, options }) => context.image === undefined && !options.localBuild,
-    check: checkBuilds,
-  },
+  buildCheck,
   {
     name: 'free addresses for the ring and the index',
     check: (account, needs) => checkAddresses(account, needs, 'nodeSubnets'),
@@ -122,37 +119,6 @@ export const accountChecks: readonly AccountCheck[] = [
     check: (account, needs) => checkAddresses(account, needs, 'peerSubnets'),
   },
 ];
-
-/** Prints the checks. Rejects with `CliError` if one fails, but not if AWS refuses to answer it. */
-export async function requireAccount(
-  context: Context,
-  { account, region }: TargetDeployment,
-  needs: AccountNeeds,
-  wanted = accountChecks,
-): Promise<void> {
-  const requirements = wanted
-    .filter(({ applies }) => applies?.(needs) ?? true)
-    .map(({ name, onlyFor, check }) => ({
-      name,
-      onlyFor: onlyFor?.(needs),
-      mayBeUnknown: true,
-      check: () => check(account, needs),
-    }));
-  const checks = await checkAll(context, requirements, CHECK_MS);
-  for (const line of checkLines(checks)) context.output.note(line);
-  const lacking = checks.filter((each) => !isReady(each)).map(({ name }) => name);
-  if (lacking.length === 0) {
-    if (checks.some(({ state }) => state === 'unknown'))
-      context.output.note('Skep could not check what is marked "unknown", and goes on without it.');
-    return;
-  }
-  throw new CliError(
-    'account-not-ready',
-    exitCodes.refused,
-    `In ${region}, the account lacks ${new Intl.ListFormat('en').format(lacking)}. Nothing was started. Follow the advice above, then try again.`,
-    { details: { checks } },
-  );
-}
 
 /** Reads the parameter that the CDK reads, because the bootstrap stack can have any name. */
 async function checkBootstrap(account: AwsAccount): Promise<Finding> {
@@ -197,8 +163,7 @@ async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Mark
       .map(({ InstanceType = '' }) => InstanceType)
       .filter((type) => standardFamily.test(type));
   const isRun = needs.size.controlInstanceType === undefined;
-  const [foreign, kept] = [typesOfRunning(false), isRun ? typesOfRunning(true) : []];
-  const others = [...foreign, ...kept];
+  const others = [...typesOfRunning(false), ...(isRun ? typesOfRunning(true) : [])];
   const vcpus = await vcpusOf(account, [...wanted, ...others]);
   const sum = (types: readonly string[]) => types.reduce((total, type) => total + (vcpus.get(type) ?? 0), 0);
   const [needed, used] = [sum(wanted), sum(others)];
@@ -211,20 +176,7 @@ async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Mark
   if (fitting.length < wanted.length) {
     const hasControl = market === 'onDemand' && needs.size.controlInstanceType !== undefined;
     const fits = `Only ${fitting.length} would fit${hasControl ? ", counting the control API's" : ''}.`;
-    const request = await shortage(account, quotas[market], used + needed, `${note} ${fits}`);
-    const count = kept.length + wanted.length;
-    // A cluster's own list of types would win, and a declared cluster that runs cannot change its type.
-    const isFixed =
-      needs.placement?.instanceTypes !== undefined || (isRun && needs.context.cluster !== 'false');
-    const canShrink = count <= limit - sum(foreign) && !isFixed;
-    // The Free plan has no type with one vCPU.
-    if (!canShrink || (await isOnFreePlan(account).catch(() => false))) return request;
-    const instanceType = smallestTypes[costSettings(needs.context).architecture ?? 'arm64'];
-    return {
-      state: 'missing',
-      note: `${request.note} With ${instanceType}, which has one vCPU, all ${count} instances of the stack fit.`,
-      fix: deployCommandOf({ ...needs.options, instanceType, controlInstanceType: undefined }),
-    };
+    return shortage(account, quotas[market], used + needed, `${note} ${fits}`);
   }
   const unchecked = all.find((type) => !standardFamily.test(type));
   if (unchecked !== undefined)
@@ -274,7 +226,7 @@ async function checkOfferings(account: AwsAccount, needs: AccountNeeds): Promise
 }
 
 /** Returns the region's zones in CloudFormation's order, and the offerings as "TYPE in ZONE". */
-async function offeringsOf(account: AwsAccount, types: string[]) {
+export async function offeringsOf(account: AwsAccount, types: string[]) {
   const sdk = await import('@aws-sdk/client-ec2');
   const client = new sdk.EC2Client(account.settings);
   const Filters = [{ Name: 'instance-type', Values: types }];
@@ -305,22 +257,15 @@ async function checkLambda(account: AwsAccount): Promise<Finding> {
   return free >= MIN_CONCURRENT_FUNCTIONS ? { state: 'ok', note } : shortage(account, quotas.lambda, 0, note);
 }
 
-async function checkBuilds(account: AwsAccount, { context, options }: AccountNeeds): Promise<Finding> {
+async function checkBuilds(account: AwsAccount, { context }: AccountNeeds): Promise<Finding> {
   const quota = quotas[costSettings(context).architecture ?? 'arm64'];
   const limit = await limitOf(account, quota);
   const note = `The quota is ${limit}. Skep needs 1 to build its image.`;
   if (limit >= 1) return { state: 'ok', note };
   return {
     state: 'missing',
-    note: `${note} ${localBuildAdvice()}`,
-    fix: deployCommandOf(withLocalBuild(options)),
+    note: `${note} A deployment with --local-build uses your Docker engine instead.`,
   };
-}
-
-/** Explains the way without CodeBuild, in whole sentences. */
-export function localBuildAdvice(): string {
-  const types = `${deploymentDefaults.instanceTypes[nativeArchitecture]}, or ${smallestTypes[nativeArchitecture]} with one vCPU`;
-  return `With --local-build, your Docker engine builds instead. The instances must then be ${nativeArchitecture}, such as ${types}.`;
 }
 
 type Subnets = keyof typeof addressesPerZone;

@@ -61,6 +61,13 @@ describe('cdkError', () => {
       [],
       /^Error: expiresAt is invalid: x\. The CDK's output/,
     ],
+    [
+      'cdk',
+      1,
+      'c7a.medium is x86_64.\nnode infra/bin/skep.ts: Subprocess exited with error 1\n',
+      [],
+      /^c7a.medium is x86_64\. The CDK's/,
+    ],
     ['cdk', 1, '', [], /without an error message/],
   ] as const)('returns %s with exit status %i', (code, exitCode, stderr, failures, message) => {
     const error = errorOf(stderr, failures);

@@ -68,15 +68,17 @@ function nextSteps({ isRolledBack, failures, stack, region, logFile }: CdkFailur
   return `CloudFormation rolls back its changes, but keeps the logs: ${logs}. The rollback of a first deployment deletes its built image. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
 }
 
-/** Returns the last line that is not part of a stack trace. */
+/** Returns the last line that is neither part of a stack trace nor the CDK's remark that the app has failed. */
 function lastErrorLine(stderr: string): string {
   const lines = stderr
     .split('\n')
     .map((line) => line.replace(/^[\s‣❌]+/u, '').trim())
-    .filter((line) => line !== '' && !/^(at |Source Location|\.\.\.)/.test(line));
+    .filter((line) => line !== '' && !/^(at |Source Location|\.\.\.)/.test(line))
+    .filter((line) => !/Subprocess exited with error|^(Synthesis finished with|Found) errors/.test(line));
   return (lines.at(-1) ?? 'The CDK failed without an error message').replace(/\.$/, '');
 }
 
+/** Changes only a plain word, and not a name such as `c7a.medium`. */
 function capitalised(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase());
 }

@@ -19,8 +19,15 @@ export interface DeployOptions extends Partial<StackFlags> {
   readonly context?: AppContext;
 }
 
-/** The cheapest types with one vCPU. Each burstable type of today's generations has two. */
-export const smallestTypes = { arm64: 'c7g.medium', x86_64: 'c7a.medium' } as const;
+/** Types with one vCPU and at least 2 GiB, the best first. No type of x86_64 exists in all regions. */
+export const smallestTypes = {
+  arm64: ['c7g.medium', 'm7g.medium', 'c6g.medium'],
+  x86_64: ['c7a.medium', 't2.small', 'm7a.medium'],
+};
+
+/** The name of a Graviton type has a `g` after its generation, except for the first one. */
+export const architectureOf = (instanceType: string) =>
+  /^(a1\.|[a-z]+\d+g)/.test(instanceType) ? 'arm64' : 'x86_64';
 
 /** The value of the context key `architecture` for which this computer builds without emulation. */
 export const nativeArchitecture = localArchitecture === 'arm64' ? 'arm64' : 'x86_64';
@@ -45,21 +52,18 @@ export function deployCommandOf(options: DeployOptions): string {
   ]);
 }
 
-/** The same deployment without CodeBuild. An architecture that the user has chosen stays, also if it needs emulation. */
-export function withLocalBuild(options: DeployOptions): DeployOptions {
-  return { ...options, localBuild: true, context: { architecture: nativeArchitecture, ...options.context } };
-}
-
-/** The options of a deployed stack, as far as its outputs show them. An update names any other that it lacks. */
+/** The options of a deployed stack, as far as its outputs and the context of its last deployment show them. */
 export function optionsOfStack(
   { stack, region, profile }: TargetDeployment,
   outputs: StackOutputs,
+  { replace, unset, cluster, spot, image, ...remembered }: AppContext = {},
 ): DeployOptions {
   const { ClusterName, Architecture, Spot, Image = '', SourceHash } = outputs;
   const localBuild = Image.includes(`/${repositoryOf(stack)}@`);
   const context = {
+    ...remembered,
     ...(ClusterName === undefined && { cluster: 'false' }),
-    ...(Architecture === 'amd64' && { architecture: 'x86_64' }),
+    architecture: Architecture === 'amd64' ? 'x86_64' : 'arm64',
     ...(Spot !== 'false' && { spot: Spot }),
     ...(SourceHash === undefined && !localBuild && { image: Image }),
   };

@@ -11,12 +11,11 @@ import {
   sizesOf,
 } from '@skep/contract';
 import { countOf, shortList } from '@skep/contract/words';
-import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import type { AwsAccount } from './account.ts';
-import { STACK_ID, type Template } from './cdk.ts';
-import { changeStack, type StackChange } from './stack-change.ts';
+import type { Template } from './cdk.ts';
+import type { StackChange } from './stack-change.ts';
 
 export interface Plan {
   readonly controlApi: 'starts' | 'restarts' | 'keeps running';
@@ -46,12 +45,11 @@ export function firstPlan(spec: ClusterSpec | undefined): Plan {
 
 /** Compares the new template with the deployed stack and its nodes. Rejects with `CliError` if the stack would refuse it. */
 export async function planUpdate(
-  context: Context,
-  change: Omit<StackChange, 'args'>,
+  template: Template,
+  change: Pick<StackChange, 'account' | 'deployment'>,
   spec: ClusterSpec | undefined,
 ): Promise<Plan> {
   const { account, stack } = change.deployment;
-  const template = (await changeStack(context, { ...change, args: ['synth', STACK_ID, '--quiet'] }))!;
   const outputs = await account.outputs(stack);
   const request = { action: 'describe', cluster: outputs.ClusterName };
   const { cluster, baseRevision } = await account.invoke(outputs.DeployFunction, request, {

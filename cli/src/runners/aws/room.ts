@@ -2,11 +2,12 @@
 import { peersAdded, type ScenarioPlan } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { instanceChecks, requireAccount } from './account-checks.ts';
+import { requireAccount } from './account-advice.ts';
+import { instanceChecks } from './account-checks.ts';
 import { deploymentSize } from './cost/deployment-size.ts';
 import { optionsOfStack } from './deploy-options.ts';
 import type { TargetDeployment } from './deployment.ts';
-import { recallDeployment } from './deployments.ts';
+import { type Deployment, recallDeployment } from './deployments.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -28,10 +29,15 @@ export async function requireRoom(
   });
   // Only the largest runs of each list of instance types matter.
   runs.sort((a, b) => b.count - a.count);
-  const options = { ...optionsOfStack(deployment, outputs), ...remainingTime(context, deployment.stack) };
+  const known = recallDeployment(stateDirectory(context.env), deployment.stack);
+  const options = {
+    ...optionsOfStack(deployment, outputs, known?.context),
+    ...remainingTime(context, known),
+  };
   const needs = {
     stack: deployment.stack,
     options,
+    nextStep: 'Then repeat this command.',
     context: { ...options.context, spot: outputs.Spot, onDemandFallback: outputs.OnDemandFallback },
   };
   if (jobs > 1) context.output.note(`Checking the quota for ${jobs} runs at a time. Fewer --jobs need less.`);
@@ -48,8 +54,7 @@ export async function requireRoom(
 }
 
 /** A deployment without `--ttl` would get the default time, and so could cost more than the user has planned. */
-function remainingTime({ env, host }: Context, stack: string): { ttl?: number } {
-  const known = recallDeployment(stateDirectory(env), stack);
+function remainingTime({ host }: Context, known: Deployment | undefined): { ttl?: number } {
   if (known === undefined) return {};
   return { ttl: Math.max(1, Math.round((Date.parse(known.expiresAt) - host.clock.wallTime()) / HOUR_MS)) };
 }

@@ -22,6 +22,8 @@ export interface DeployOptions {
   readonly expiresAt: string;
   /** Extra context values for the CDK app. */
   readonly context: AppContext;
+  /** The values that the user has given with `--context`. */
+  readonly givenContext?: AppContext | undefined;
 }
 
 const POLL_MS = 5_000;
@@ -36,7 +38,13 @@ export async function deployStack(
   const outputsFile = join(directory, 'outputs.json');
   try {
     // Save the record first, so that later commands find the stack even if the deployment fails.
-    rememberDeployment(stateDirectory(context.env), { stack, region, profile, expiresAt });
+    rememberDeployment(stateDirectory(context.env), {
+      stack,
+      region,
+      profile,
+      expiresAt,
+      context: more.givenContext,
+    });
     await changeStack(context, {
       args: [
         ...['deploy', STACK_ID, '--require-approval', 'never', '--progress', 'events'],

@@ -18,6 +18,7 @@ import {
   CreateFleet,
   DeleteNetworkInterface,
   DescribeInstances,
+  DescribeInstanceTypeOfferings,
   DescribeInstanceTypes,
   DescribeNetworkInterfaces,
   GetConsoleOutput,
@@ -28,6 +29,7 @@ import {
 
 export interface Ec2Options {
   readonly account: string;
+  readonly region: string;
 }
 
 export interface HttpResponse {
@@ -52,7 +54,7 @@ export class Ec2 {
   readonly #account: string;
   readonly #actions: Readonly<Record<string, (parameters: Parameters) => Content | Promise<Content>>>;
 
-  constructor({ instances }: { instances: Instances }, { account }: Ec2Options) {
+  constructor({ instances }: { instances: Instances }, { account, region }: Ec2Options) {
     this.#instances = instances;
     this.#account = account;
     const fleets = new Fleets({ instances });
@@ -69,6 +71,13 @@ export class Ec2 {
           vCpuInfo: { defaultVCpus: vcpusOf(instanceType) },
         })),
       }),
+      DescribeInstanceTypeOfferings: (parameters) => {
+        const { Filter, LocationType: locationType } = read(DescribeInstanceTypeOfferings, parameters);
+        const offered = Filter[0].Value.filter((type) => !instances.limits.missingTypes.includes(type));
+        const inZone = (letter: string) =>
+          offered.map((instanceType) => ({ instanceType, locationType, location: region + letter }));
+        return { instanceTypeOfferingSet: ['a', 'b', 'c'].flatMap(inZone) };
+      },
       RunInstances: async (parameters) => {
         const isSpot = read(AnyLaunch, parameters).InstanceMarketOptions !== undefined;
         if (isSpot) this.#denyInProject('ec2:RunInstances');

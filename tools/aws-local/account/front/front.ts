@@ -96,7 +96,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   const builds = new Builds({ work: options.build, logs: new CloudWatchLogsClient(client) });
   const proxy = new MiniStackProxy(
     {
-      ec2: new Ec2({ instances }, { account }),
+      ec2: new Ec2({ instances }, { account, region }),
       builds,
       groups,
       permissions,

@@ -56,7 +56,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
       containerImage: async () => 'none',
     },
   });
-  const front = new Ec2({ instances }, { account: '0' });
+  const front = new Ec2({ instances }, { account: '0', region: 'eu-central-1' });
   const fullAtMs = new Map<string, number>();
   const { client: ec2, requests } = scriptedEc2(async (number) => {
     const request = requests[number - 1]!;

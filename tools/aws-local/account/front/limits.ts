@@ -10,6 +10,8 @@ export interface Limits {
   /** The service control policies of AWS's project accounts deny EC2 Fleet and Spot. */
   isProject: boolean;
   isOnFreePlan: boolean;
+  /** The instance types that the region does not offer. */
+  missingTypes: readonly string[];
   /** The speed of Session Manager's tunnel, in each direction. */
   tunnelBytesPerSecond: number;
 }
@@ -20,6 +22,7 @@ export const establishedAccount: Readonly<Limits> = {
   refusesBuilds: false,
   isProject: false,
   isOnFreePlan: false,
+  missingTypes: [],
   tunnelBytesPerSecond: Number.POSITIVE_INFINITY,
 };
 
@@ -30,11 +33,13 @@ export const newAccount: Readonly<Limits> = {
   refusesBuilds: true,
   isProject: true,
   isOnFreePlan: false,
+  missingTypes: [],
   tunnelBytesPerSecond: 700_000,
 };
 
-/** Burstable types have at least two vCPUs. In other families, a `medium` has one, and each larger size doubles that. */
+/** Burstable types have at least two vCPUs, except for a small t2. In other families, a `medium` has one, and each larger size doubles that. */
 export function vcpusOf(instanceType: string): number {
+  if (/^t2\.(nano|micro|small)$/.test(instanceType)) return 1;
   const [, family, factor, size] = /^(\w)[\w-]*\.(\d*)(\w+)$/.exec(instanceType) ?? [];
   const count = size === 'xlarge' ? 4 * Number(factor || 1) : size === 'large' ? 2 : 1;
   return family === 't' ? Math.max(2, count) : count;

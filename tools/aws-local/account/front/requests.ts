@@ -100,3 +100,8 @@ export const AnyLaunch = z.object({
   DryRun: z.stringbool().optional(),
   InstanceMarketOptions: z.unknown().optional(),
 });
+
+export const DescribeInstanceTypeOfferings = z.object({
+  LocationType: z.literal('availability-zone'),
+  Filter: z.tuple([z.object({ Name: z.literal('instance-type'), Value: z.array(z.string()) })]),
+});

@@ -183,6 +183,8 @@ describe('deploymentSize', () => {
 describe('the built-in price table', () => {
   it.each(Object.keys(priceTable.regions))('has every type in %s', (region) => {
     for (const type of knownInstanceTypes(priceTable)) {
+      // AWS has never offered this family in Stockholm.
+      if (region === 'eu-north-1' && type.startsWith('t2.')) continue;
       expect(instancePricePerHour(priceTable, region, type), type).toBeGreaterThan(0.002);
     }
   });
