@@ -93,7 +93,10 @@ function startRun(state: ClusterState, run: Omit<TestRow, 'state' | 'machines'>)
     return refuse('node-not-found', 'Programs have no built-in checks. Run a script of your own.');
   }
   if (machines.length === 0) {
-    return refuse('node-not-found', `No node of ${about.name} is serving. Wait for the nodes to start.`);
+    return refuse(
+      'node-not-found',
+      `No node of ${about.name} is serving. See why with \`skep nodes --cluster ${about.name}\`.`,
+    );
   }
   const row: TestRow = {
     ...run,

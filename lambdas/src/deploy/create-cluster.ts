@@ -82,11 +82,15 @@ async function awaitedSlots(store: Store, uid: string): Promise<Slots> {
   return slots.filter(({ slot, held, state }) => !held || (state === 'failed' && declared.has(slot)));
 }
 
+const STAYS =
+  'Unless CloudFormation rolls it back, the cluster stays until the teardown function deletes it.';
+
 async function checkRefusals(agreements: LaunchAgreements, uid: string, slots: Slots): Promise<void> {
   const reasons = new Set(slots.filter(({ state }) => state === 'failed').map(({ reason }) => reason));
   if (reasons.size === 0) return;
   for (const { row } of (await agreements.list(uid)).values()) {
-    if (row.state === 'refused' && reasons.has(row.message)) throw new Error(row.message);
+    if (row.state === 'refused' && reasons.has(row.message))
+      throw new Error(`${row.message.replace(/\.$/, '')}. ${STAYS}`);
   }
 }
 

@@ -51,7 +51,7 @@ function cancelCommand(perform: Perform): Command {
         context.output.result(view);
         context.output.line(
           view.state === 'cancelled'
-            ? `Cancelled ${view.id}. To fill the slot again, run \`skep nodes redeploy ${view.slot}\`.`
+            ? `Cancelled ${view.id}. To fill the slot again, run \`skep nodes redeploy ${view.slot} --cluster ${cluster}\`.`
             : `${view.id} is already ${view.state}.`,
         );
       }),

@@ -91,7 +91,10 @@ function describeCluster(
       ),
     ...nodes
       .filter((node) => node.held)
-      .map(({ slot }) => `  held    ${slot}: run \`skep nodes redeploy ${slot}\` to fill this slot`),
+      .flatMap(({ slot, state, reason }) => [
+        `  held    ${slot}: run \`skep nodes redeploy ${slot} --cluster ${name}\` to fill this slot`,
+        ...(state === 'failed' && reason ? [`          ${reason}`] : []),
+      ]),
   ];
 }
 
