@@ -22,7 +22,7 @@ workload:
   read: etcdctl get --prefix k/ --keys-only
   promises: [durable, linearizable]
   rate: 6
-  recovery: 10s
+recovery: 10s
 
 hunt:
   longest: 10s

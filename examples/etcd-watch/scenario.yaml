@@ -1,6 +1,7 @@
 name: etcd-watch
 question: Does a watch in etcd deliver each revision once, and in order?
-hunt: { nodes: store, recovery: 20s }
+hunt: { nodes: store }
+recovery: 20s
 
 cluster:
   groups:

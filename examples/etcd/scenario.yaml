@@ -24,7 +24,7 @@ workload:
   add: etcdctl --endpoints $SKEP_ADDRESS:2379 put k/$SKEP_VALUE 1
   read: etcdctl --endpoints $SKEP_ADDRESS:2379 get --prefix k/ --keys-only
   promises: [durable, linearizable]
-  recovery: 8s
+recovery: 8s
 
 timeline:
   - at: 3s

@@ -18,7 +18,7 @@ workload:
   add: curl -fsS -X POST localhost:8000/$SKEP_VALUE
   # A value counts as kept if a server has it in memory, or if the database has it.
   read: curl -fsS --fail-early -w '\n' server-1:8001 server-2:8001 database-1:5000
-  recovery: 12s
+recovery: 12s
 timeline:
   - { at: 2s, fault: { kind: crash, nodes: [ redis-1 ], for: 13s } }
 failFast: true

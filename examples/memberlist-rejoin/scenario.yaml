@@ -1,7 +1,8 @@
 name: memberlist-rejoin
 question: Do the members of a memberlist cluster find each other again after a fault?
 setup: CGO_ENABLED=0 GOOS=linux GOARCH=$SKEP_ARCH go build -o bin/member .
-hunt: { nodes: app, recovery: 20s }
+hunt: { nodes: app }
+recovery: 20s
 
 cluster:
   groups:

@@ -10,7 +10,8 @@ setup: |
     mv "$(find bin/$v -name nats-server)" bin/$v
     touch bin/$v/for-$SKEP_ARCH
   done
-hunt: { nodes: store, recovery: 20s }
+hunt: { nodes: store }
+recovery: 20s
 
 cluster:
   groups:

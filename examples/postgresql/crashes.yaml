@@ -15,7 +15,7 @@ workload:
   nodes: store
   add: psql -h $SKEP_DATA -c "insert into log values ('$SKEP_VALUE')"
   read: psql -h $SKEP_DATA -Atc 'select value from log'
-  recovery: 5s
+recovery: 5s
 
 timeline:
   - { at: 5s, every: 10s, until: 25s, fault: { kind: crash, nodes: store, for: 1s } }

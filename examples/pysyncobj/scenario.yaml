@@ -17,7 +17,7 @@ workload:
   nodes: store
   add: curl -fsS -X POST $SKEP_ADDRESS:8000/$SKEP_VALUE
   read: curl -fsS $SKEP_ADDRESS:8000
-  recovery: 10s
+recovery: 10s
 
 # One of the three is the leader when its partition begins.
 timeline:

@@ -22,8 +22,8 @@ workload:
   read: redis-cli -e smembers values
   # The study counts the losses, so they must not fail a run.
   promises: []
-  # The sentinels need about ten seconds to turn the old primary into a replica.
-  recovery: 15s
+# The sentinels need about ten seconds to turn the old primary into a replica.
+recovery: 15s
 
 vary:
   - { name: default }

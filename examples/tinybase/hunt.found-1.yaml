@@ -15,7 +15,7 @@ workload:
   rate: 6
   add: curl -fsS -X POST localhost:8000/$SKEP_VALUE
   read: curl -fsS localhost:8000
-  recovery: 15s
+recovery: 15s
 timeline:
   - { at: 2s, fault: { kind: reset, nodes: [ client-1 ], mayFail: true } }
   - { at: 6s, fault: { kind: reset, nodes: [ client-2 ], mayFail: true } }

@@ -14,4 +14,4 @@ workload:
   rate: 6
   add: curl -fsS -X POST localhost:8000/$SKEP_VALUE
   read: curl -fsS localhost:8000
-  recovery: 15s
+recovery: 15s

@@ -2,7 +2,7 @@
 
 export { toCsv } from './basics/csv.ts';
 export { type ContentPort, describeContent, type ExperimentContent } from './cluster/content.ts';
-export { wasExcusedByLoad } from './judge/excuses.ts';
+export { wasExcused } from './judge/excuses.ts';
 export { minimumDistributionMs } from './plan/bound.ts';
 export { inlineScripts } from './plan/inline-scripts.ts';
 export { inlineStrategies } from './plan/inline-strategies.ts';

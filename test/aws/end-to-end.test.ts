@@ -390,10 +390,15 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
     'hunt shows its limit, runs side by side, and leaves neither instances nor results',
     async () => {
       const file = join(user.state, 'idle.yaml');
-      const hunt = { nodes: 'app', recovery: '2s', longest: '2s', faults: ['pause'] };
+      const hunt = { nodes: 'app', longest: '2s', faults: ['pause'] };
       writeFileSync(
         file,
-        JSON.stringify({ name: 'idle', cluster: { groups: { app: { command: 'sleep 999' } } }, hunt }),
+        JSON.stringify({
+          name: 'idle',
+          cluster: { groups: { app: { command: 'sleep 999' } } },
+          hunt,
+          recovery: '2s',
+        }),
       );
       const place = ['--runner', 'aws', '--stack', STACK, '--out', join(user.state, 'hunts')];
       const { code, stdout, stderr } = await skep('hunt', file, ...place, '--runs', '3', '--jobs', '2');

@@ -15,7 +15,8 @@ const skep = (...args: string[]) => runCli([...args, '--out', at('runs')], at('s
 
 function swarm(name: string, expectation: string, faults = ''): string {
   const text = `name: ${name}
-hunt: { nodes: peer, recovery: 10s, longest: 8s${faults} }
+hunt: { nodes: peer, longest: 8s${faults} }
+recovery: 10s
 cluster: { bootstrap: 1, peers: 2 }
 expect: { metrics: [${expectation}] }`;
   writeFileSync(at(`${name}.yaml`), text);
@@ -123,7 +124,7 @@ it.concurrent('exits with 9 if the test fails without faults', async () => {
 it.concurrent('does not blame the test if its first run cannot be completed', async () => {
   const cluster = '{ groups: { app: { count: 2, command: exit 3 } } }';
   const expectation = '{ metrics: [{ metric: app.up, atLeast: 1 }] }';
-  const text = `{ name: gone, hunt: { nodes: app, recovery: 1s }, cluster: ${cluster}, expect: ${expectation} }`;
+  const text = `{ name: gone, hunt: { nodes: app }, recovery: 1s, cluster: ${cluster}, expect: ${expectation} }`;
   writeFileSync(at('gone.yaml'), text);
   const { code, stdout } = await skep('hunt', at('gone.yaml'));
   expect(code).toBe(9);

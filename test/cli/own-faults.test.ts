@@ -40,6 +40,12 @@ describe('a reset', () => {
   });
 });
 
+it('a fault on a port that no packet uses prevents a pass', async () => {
+  const fault = { kind: 'partition', nodes: 'app-1', ports: [7000], for: '1s' };
+  const { code, said } = await perform('run', idle, { timeline: [{ at: '100ms', fault }] });
+  expect([code, said]).toEqual([9, expect.stringContaining('no packet used port 7000')]);
+});
+
 describe('a custom fault', () => {
   /** Exits when the file `armed` appears, as a failpoint would. */
   const fragile = (afterwards = 'rm') => ({
@@ -89,6 +95,20 @@ describe('a custom fault', () => {
     const [fault] = JSON.parse(read('runs/*/run.json')).faults;
     expect(fault).toMatchObject({ name: 'mine', words: 'hit by mine', hasHappened: true });
     expect(fault.forMs).toBeGreaterThanOrEqual(2_000);
+  });
+
+  it('keeps a process in the background until it ends', async () => {
+    const isFree = 'flock --nonblock $SKEP_DATA/lock true';
+    const fault = custom({
+      start: 'flock $SKEP_DATA/lock sleep 999 &',
+      end: `! ${isFree}`,
+      for: '1s',
+      limit: '5s',
+    });
+    const { code, said } = await perform('run', idle, {
+      timeline: [fault, { at: 'end', within: '5s', script: isFree }],
+    });
+    expect(code, said).toBe(0);
   });
 
   it('excuses one exit, and restarts the program only after its start command', async () => {
@@ -156,7 +176,7 @@ describe('a hunt with a check and faults of its own', () => {
     perform(
       'hunt',
       idle,
-      { hunt: { nodes: 'app', recovery: '1s', longest: '1s', faults }, timeline: [{ at: 'end', script }] },
+      { recovery: '1s', hunt: { nodes: 'app', longest: '1s', faults }, timeline: [{ at: 'end', script }] },
       ...options,
     );
   const never = { name: 'never', start: 'echo refused; false' };
@@ -227,7 +247,8 @@ http.server.ThreadingHTTPServer(('', 8000), Handler).serve_forever()`);
         'run',
         { store: { ...store, count: 2, env, ready: { tcp: 8000 } } },
         {
-          workload: { nodes: 'store', ...commands, rate: 8, recovery: '3s', quietRecovery },
+          workload: { nodes: 'store', ...commands, rate: 8, quietRecovery },
+          recovery: '3s',
           timeline: [{ at: '500ms', fault: { kind: 'partition', nodes: 'store-1', for: '3s' } }],
           // A run that waited for its next sample would stop the adds too late.
           sampleInterval: '2s',

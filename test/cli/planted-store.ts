@@ -15,12 +15,13 @@ export interface StoreOptions {
   /** An image with Bash and Python. */
   readonly image?: string;
   readonly workload?: object;
+  readonly recovery?: string;
   readonly groups?: object;
   readonly timeline?: readonly object[];
 }
 
 export async function runStore(run: Run, options: StoreOptions = {}) {
-  const { bug = '', isSlow, image, workload, groups, timeline } = options;
+  const { bug = '', isSlow, image, workload, groups, timeline, recovery = '6s' } = options;
   const folder = mkdtempSync(join(tmpdir(), 'skep-store-'));
   const files = ['store.py', 'ask.sh'];
   const store = {
@@ -39,9 +40,9 @@ export async function runStore(run: Run, options: StoreOptions = {}) {
       add: 'bash ask.sh 127.0.0.1 $SKEP_VALUE',
       read: 'bash ask.sh 127.0.0.1',
       promises: ['durable', 'linearizable', 'ordered'],
-      recovery: '6s',
       ...workload,
     },
+    recovery,
     timeline: timeline ?? [{ at: '1s', fault: { kind: 'crash', nodes: 'store-1', for: '3s' } }],
   };
   try {
@@ -83,7 +84,7 @@ export async function expectLossToBeFound(run: Run, image?: string): Promise<voi
 
 /** A correct store that serves one request at a time has no room for load that the scenario did not ask for. */
 export async function expectSlowStoreNotToFail(run: Run): Promise<void> {
-  const workload = { promises: ['durable', 'ordered'], rate: 0.3, recovery: '8s' };
-  const { record, said } = await runStore(run, { isSlow: true, workload });
+  const workload = { promises: ['durable', 'ordered'], rate: 0.3 };
+  const { record, said } = await runStore(run, { isSlow: true, workload, recovery: '8s' });
   expect(['passed', record.starved?.length && 'inconclusive'], said).toContain(record.verdict);
 }

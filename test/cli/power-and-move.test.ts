@@ -119,9 +119,8 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
       nodes: 'store',
       add: 'redis-cli -e sadd values $SKEP_VALUE',
       read: 'redis-cli -e smembers values',
-      recovery: '3s',
     };
-    const result = await runWith({ command, ready: { tcp: 6379 } }, { workload });
+    const result = await runWith({ command, ready: { tcp: 6379 } }, { workload, recovery: '3s' });
     expect(result).toMatchObject({ code, said: expect.stringMatching(message) });
   });
 

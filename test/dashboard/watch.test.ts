@@ -147,9 +147,10 @@ describe('the link', { timeout: 240_000 }, () => {
   });
 
   it('shows the faults and the finding of a hunt', async () => {
-    const hunt = { nodes: 'app', faults: ['pause'], recovery: '1s', longest: '3s' };
+    const hunt = { nodes: 'app', faults: ['pause'], longest: '3s' };
     const { tab, closed, fail, interrupt } = await follow('hunt --jobs 1', {
       hunt,
+      recovery: '1s',
       for: undefined,
       timeline: undefined,
     });

@@ -24,7 +24,8 @@ export const SEPARATE_RUNS = JSON.stringify({
     shaping: 'kernel',
     groups: { store: { count: 2, command: ['node', '-e', server], ready: { tcp: 7000 } } },
   },
-  workload: { nodes: 'store', add: get('$SKEP_VALUE'), read: get(''), rate: 4, recovery: '5s' },
+  workload: { nodes: 'store', add: get('$SKEP_VALUE'), read: get(''), rate: 4 },
+  recovery: '5s',
   vary: [
     { name: 'cut', set: { timeline: [cut, check] } },
     { name: 'whole', set: { timeline: [check] } },

@@ -194,7 +194,7 @@ it('keeps results after a repeated cancel, and frees the id when it removes them
 });
 
 it('warns that a scenario with hunt gets no faults', async () => {
-  const scenario = `${SCENARIO}hunt: { nodes: peer, recovery: 10s }`;
+  const scenario = `${SCENARIO}hunt: { nodes: peer }\nrecovery: 10s`;
   const { id, study } = await api.createRun({ body: { scenario, runner: 'sim' } });
   const warnings = [expect.stringContaining('adds no faults')];
   expect(await ended(id)).toMatchObject({ verdict: 'passed', warnings, record: { warnings } });

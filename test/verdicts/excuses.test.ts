@@ -7,7 +7,7 @@ import { countsInStudy } from '../../experiments/src/statistics/values.ts';
 import { type ProgramScript, scriptedRun } from './scripted-run.ts';
 
 const always = { fromMs: 0, forMs: Infinity };
-const busy = { forMs: 2_000, waiting: 0.9, busyCores: 2, cores: 2, computer: 'one' };
+const busy = { forMs: 2_000, waiting: 0.9, running: 0.1, busyCores: 2, cores: 2, computer: 'one' };
 const starved: NodeLoad = { ...busy, ownCores: 0.1 };
 const spinning: NodeLoad = { ...busy, ownCores: 0.9 };
 
@@ -25,6 +25,16 @@ describe('slow programs', () => {
     ['that take the cores from each other', { ...always, is: spinning }, 'failed'],
     [
       'that do not have to wait on a busy computer',
+      { ...always, is: { ...starved, waiting: 0.1, running: 0.9 } },
+      'failed',
+    ],
+    [
+      'that mostly sleep, and wait as long as they miss',
+      { ...always, is: { ...starved, waiting: 0.4 } },
+      'inconclusive',
+    ],
+    [
+      'that mostly sleep, and wait less than they miss',
       { ...always, is: { ...starved, waiting: 0.1 } },
       'failed',
     ],

@@ -14,4 +14,4 @@ workload:
   nodes: store
   add: bash -c 'exec 3<>/dev/tcp/$SKEP_ADDRESS/7000 && echo $SKEP_VALUE >&3 && grep -q stored <&3'
   read: cat $SKEP_DATA/log
-  recovery: 5s
+recovery: 5s

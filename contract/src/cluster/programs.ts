@@ -203,6 +203,8 @@ export const RunProgram = z.object({
   faults: z.array(ProgramFault),
   /** Whether any node has a fault now. The time of `ready.within` does not run out meanwhile. */
   hasActiveFaults: z.boolean(),
+  /** See `WorkloadState`. It also applies to the groups without the workload. */
+  minDownMs: z.int().optional(),
   /** Set after a move: the address at which other nodes reach this one. */
   movedTo: Address.shape.host.optional(),
   /** Set in a cluster with `powerCuts`, once its first nodes are ready. A power cut spares what they have written so far. */
@@ -247,10 +249,17 @@ const NodeLoad = z
       .describe('The length of the period that the other fields cover. It ended just before the report.'),
     waiting: z
       .number()
-      .describe('The mean number of threads of the program and its workload that waited for a core.'),
-    ownCores: z.number().describe('The mean number of cores that the program used.'),
+      .describe(
+        'The mean number of threads that waited for a core, in the program and in all commands beside it.',
+      ),
+    running: z.number().describe('The mean number of those threads that ran.'),
+    ownCores: z.number().describe('The same without the workload.'),
     busyCores: z.number().describe('The same for all work on the computer.'),
-    cores: z.number().describe('The number of cores on which the node may run.'),
+    cores: z
+      .number()
+      .describe(
+        'The number of cores on which the node may run, or the CPU quota around Skep while that throttles.',
+      ),
     computer: z.string().max(40).describe('The same for all nodes that share a kernel.'),
   })
   .meta({ id: 'NodeLoad' });

@@ -32,6 +32,11 @@ export const WorkloadState = z
     keepsOrder: z.boolean().describe('Whether the history keeps the order of the values in each read.'),
     timeoutMs: z.int().min(1).describe('A node kills a command after this time.'),
     retryMs: z.int().min(0).describe('How long a node tries to get an add acknowledged in `final-adds`.'),
+    minDownMs: z
+      .int()
+      .min(0)
+      .optional()
+      .describe('From now on, a fault that ends a program keeps it down for at least this long.'),
     addsForMs: z.int().min(0).optional().describe('After this time, a node adds nothing until `final-adds`.'),
     phase: z
       .enum(['first-adds', 'faults', 'recovery', 'quiet-reads', 'final-adds', 'final-reads', 'done'])

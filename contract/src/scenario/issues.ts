@@ -64,6 +64,8 @@ function unknownField(key: string): string {
   if (key === 'seeds') {
     return 'There is no field seeds. Write seeders for the peers that start with a file, or repeats for several random seeds.';
   }
+  if (key === 'recovery')
+    return 'There is no field recovery here. It belongs at the top level of the scenario.';
   const { name } = fileField(key);
   return name === key
     ? `There is no field ${key} here.`

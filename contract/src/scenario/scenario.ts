@@ -129,11 +129,6 @@ export const HuntSettings = z.strictObject({
     .describe(
       'The nodes that get faults: a group, a role, a node or a list of these. By default, those of `workload` or `messages`.',
     ),
-  recoveryMs: TimeMs.min(1_000)
-    .optional()
-    .describe(
-      'Time from when the nodes are back until the expectations about the end are judged. By default, that of `workload` or `messages`.',
-    ),
   faults: z
     .array(
       z.union([z.enum(huntFaultKinds), CustomFaultSettings], {
@@ -238,7 +233,8 @@ export const ScenarioForm = z.strictObject({
     .describe('If true, the run ends at the first violation of an invariant, or of `always` or `never`.'),
   forMs: TimeMs.default(0).describe('Min duration of the run, even if all expectations are met earlier.'),
   recoveryMs: TimeMs.optional().describe(
-    'For programs: how long the run goes on after the timeline and its faults, from when all programs are ready.',
+    'How long the run goes on after the timeline and its faults, from when all programs are ready. The final reads of a ' +
+      'workload may take as long again. By default, 20s with `workload`, and 10s for the check of `messages`.',
   ),
   waitFor: z
     .array(z.string().max(30), { error: 'Write a list of groups, such as [client].' })

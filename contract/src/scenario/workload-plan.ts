@@ -1,7 +1,6 @@
 /** The field `workload` of a scenario. */
 import * as z from 'zod';
 import { workloadFields } from '../cluster/workload.ts';
-import { TimeMs } from './conditions.ts';
 
 export const WorkloadPlan = z.strictObject({
   ...workloadFields,
@@ -13,14 +12,11 @@ export const WorkloadPlan = z.strictObject({
     .describe(
       'The checks besides `recovers`, `converges` and `integrity`. Every list but the empty one includes `durable`.',
     ),
-  recoveryMs: TimeMs.min(2_000)
-    .default(20_000)
-    .describe('How long the adds go on after the last fault. The final reads may take as long again.'),
   quietRecovery: z
     .boolean()
     .optional()
     .describe(
-      'If true, the adds stop when the last fault ends. The nodes must then converge without new writes.',
+      'If true, the adds stop just before the last fault ends. The nodes must then converge without new writes.',
     ),
 });
 export type WorkloadPlan = z.infer<typeof WorkloadPlan>;

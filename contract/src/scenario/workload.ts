@@ -9,6 +9,16 @@ import type { ScenarioPlan } from './scenario.ts';
 export const IDLE_COMMAND = 'sleep 999999999';
 /** Each operation starts a process and adds to the journal, so one node cannot do more. */
 const MAX_RATE_PER_NODE = 50;
+const WORKLOAD_RECOVERY_MS = 20_000;
+const MIN_WORKLOAD_RECOVERY_MS = 2_000;
+
+/** The length of a run's recovery in milliseconds. Undefined if it lasts until the cluster is at rest. */
+export function recoveryOf({
+  recoveryMs,
+  workload,
+}: Pick<ScenarioPlan, 'recoveryMs' | 'workload'>): number | undefined {
+  return recoveryMs ?? (workload && WORKLOAD_RECOVERY_MS);
+}
 
 /** Gives the workload's group a program if it has none. The input is not checked yet. */
 export function withIdleClients(scenario: unknown): unknown {
@@ -35,19 +45,26 @@ export function hasSeparateClients({ workload, cluster }: ScenarioPlan): boolean
 
 export function workloadProblems(plan: ScenarioPlan): Contradiction[] {
   const { workload, messages, cluster, hunt, limitMs } = plan;
-  const ofHunt = broken(
+  const ofHunt = broken([
+    !!hunt && hunt.nodes === undefined && !messages && (!workload || hasSeparateClients(plan)),
+    '',
+    'name the nodes that get faults, as in hunt: { nodes: GROUP }',
+  ]);
+  const recoveryMs = recoveryOf(plan);
+  const ofRecovery = broken(
     [
-      !!hunt && hunt.nodes === undefined && !messages && (!workload || hasSeparateClients(plan)),
-      '',
-      'name the nodes that get faults, as in hunt: { nodes: GROUP }',
+      !!hunt && recoveryMs === undefined && !messages,
+      'recovery',
+      'a hunt needs the time to recover: add a line such as recovery: 20s',
     ],
+    [!!workload && recoveryMs! < MIN_WORKLOAD_RECOVERY_MS, 'recovery', 'a workload needs at least 2s'],
     [
-      !!hunt && hunt.recoveryMs === undefined && !workload && !messages,
-      '',
-      'add the time to recover, as in recovery: 20s',
+      !!workload && 2 * recoveryMs! >= limitMs,
+      'recovery',
+      'the run may need twice this time: increase limit',
     ],
   );
-  if (workload === undefined) return below(['hunt'], ofHunt);
+  if (workload === undefined) return [...below(['hunt'], ofHunt), ...ofRecovery];
   const groups = programGroups(cluster);
   const count = groups.find(({ name }) => name === workload.nodes)?.count ?? 0;
   const choices = groups.map(({ name }) => name).join(', ') || 'a group of cluster.groups';
@@ -58,7 +75,6 @@ export function workloadProblems(plan: ScenarioPlan): Contradiction[] {
       'rate',
       `a node can do ${MAX_RATE_PER_NODE} adds per second: lower this, or use more nodes`,
     ],
-    [2 * workload.recoveryMs >= limitMs, 'recovery', 'the run may need twice this time: increase limit'],
   );
-  return [...below(['hunt'], ofHunt), ...below(['workload'], found)];
+  return [...below(['hunt'], ofHunt), ...ofRecovery, ...below(['workload'], found)];
 }

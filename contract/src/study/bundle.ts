@@ -145,7 +145,7 @@ export const FaultRecord = z.strictObject({
   lateMs: z.number().optional(),
   /** The name of a custom fault. */
   name: z.string().optional(),
-  /** Only for a reset or a custom fault: whether one of its nodes has confirmed it, and else why not. */
+  /** Only for a reset, a custom fault or a fault on ports: whether a node has confirmed it, and else why not. */
   hasHappened: z.boolean().optional(),
   problem: z.string().optional(),
   cutsPower: z.literal(true).optional(),
@@ -223,8 +223,8 @@ export const ExpectationOutcome = z.strictObject({
   ...reasonFields,
   /** Set for a failure that no slowness can cause, such as wrong data or a crash. */
   holdsUnderLoad: z.literal(true).optional(),
-  /** Set if the check saw a failure that does not count: the nodes were starved, or Skep was late. */
-  excuse: z.enum(['starved', 'late']).optional(),
+  /** Set if the check saw a failure that does not count: the nodes were starved, or Skep was overloaded or late. */
+  excuse: z.enum(['starved', 'overloaded', 'late']).optional(),
   /** When the expectation was first broken, and on which node, if that is known. */
   violation: z.strictObject({ atMs: RunTimeMs, slot: SlotName.optional() }).optional(),
   /** Set for an expectation with `from: lastFault`. `tookMs` is absent if the metric did not recover. */
@@ -324,8 +324,10 @@ export const RunRecord = z
     observations: ObservationSummary.optional(),
     /** Only for local processes and containers. */
     load: RunLoad.optional(),
-    /** The times in which other work starved at least one program. */
-    starved: z.array(z.strictObject({ fromMs: RunTimeMs, untilMs: RunTimeMs })).optional(),
+    /** The times in which other work starved a node. With `delayMs`, its program mostly slept, and lost at most that time at once. */
+    starved: z
+      .array(z.strictObject({ fromMs: RunTimeMs, untilMs: RunTimeMs, delayMs: z.number().optional() }))
+      .optional(),
     /** With `nfqueue`: how much later than planned the delayed packets of the timeline were delivered. */
     lateness: z.strictObject({ packets: z.number(), medianMs: z.number(), p99Ms: z.number() }).optional(),
     /** The nodes with the event `delay-overflowed`. Absent if there are none. */

@@ -32,6 +32,16 @@ export class InconclusiveRun extends Error {
   override readonly name = 'InconclusiveRun';
 }
 
+/** An action of the timeline could not be completed. Until `sinceMs`, the run was as planned. */
+export class FailedAction extends InconclusiveRun {
+  readonly sinceMs: number;
+
+  constructor(message: string, sinceMs: number, options?: ErrorOptions) {
+    super(message, options);
+    this.sinceMs = sinceMs;
+  }
+}
+
 /** A program has failed before the timeline began. */
 export class FailedStart extends InconclusiveRun {
   readonly facts: RunRecord['failedStart'];

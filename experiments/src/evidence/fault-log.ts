@@ -18,6 +18,13 @@ import {
   type NodeView,
 } from '@skep/contract';
 
+/** A fault that the scenario asks for, but that had no effect. */
+export interface MissedFault {
+  readonly atMs: number;
+  /** Whole sentences. */
+  readonly reason: string;
+}
+
 export class LoggedFault {
   readonly fault: Fault;
   /** The fault's kind, or the action that it belongs to, such as `upgrade`. */
@@ -31,9 +38,13 @@ export class LoggedFault {
   /** How long it lasts on each of its nodes. That is the planned time, until something shows another one. */
   readonly #lengthsMs: Map<string, number>;
   readonly #startsMs = new Map<string, number>();
+  /** The nodes on which its real end is known. */
+  readonly #ended = new Set<string>();
   /** For a reset or a custom fault: the nodes that have reported each step, with the problem if the step failed. */
   readonly started = new Map<string, string | undefined>();
   readonly finished = new Map<string, string | undefined>();
+  /** For a fault on ports: whether a node has seen a packet to which it applied. Undefined while that is open. */
+  hasMatched: boolean | undefined;
 
   constructor(fault: Fault, kind: FaultRecord['kind'], atMs: number, nodes: readonly NodeView[]) {
     this.fault = fault;
@@ -59,6 +70,14 @@ export class LoggedFault {
     return this.atMs + faultDurationMs({ kind: this.fault.kind, forMs: this.forMs });
   }
 
+  /** Like `endMs`, but also right before the end. A program gets the whole duration of a fault that took effect late. */
+  get expectedEndMs(): number {
+    const ends = this.fault.nodes.map(
+      (slot) => this.endOn(slot) + (this.#ended.has(slot) ? 0 : this.startOn(slot) - this.atMs),
+    );
+    return Math.max(...ends);
+  }
+
   /** When it took effect on one of its nodes. That is `atMs`, unless the node's program has reported a later time. */
   startOn(slot: string): number {
     return this.#startsMs.get(slot) ?? this.atMs;
@@ -76,17 +95,20 @@ export class LoggedFault {
 
   /** Ends it on this node, unless it has ended there before. */
   shorten(slot: string, endMs: number): void {
+    this.#ended.add(slot);
     if (this.hits(slot) && endMs < this.endOn(slot))
       this.#lengthsMs.set(slot, Math.max(0, Math.round(endMs - this.atMs)));
   }
 
-  /** Whether one of its nodes has confirmed a reset or a custom fault. */
+  /** Whether one of its nodes has confirmed a reset, a custom fault or a fault on ports. */
   get hasHappened(): boolean {
-    return this.started.values().some((problem) => problem === undefined);
+    return this.hasMatched ?? this.started.values().some((problem) => problem === undefined);
   }
 
-  /** Says on which node a reset or a custom fault did not happen, and why. */
+  /** Says why a reset, a custom fault or a fault on ports did not happen. */
   get problem(): string | undefined {
+    if (this.hasMatched === false && 'ports' in this.fault)
+      return `The ${this.kind} fault had no effect, because no packet used port ${this.fault.ports!.join(' or ')}. Check the ports, or let it last longer.`;
     // The first node resets a connection for both ends, so the other one may find none.
     if (this.kind === 'reset' && this.hasHappened) return undefined;
     const missed = new Map(this.started.entries().filter(([, problem]) => problem !== undefined));
@@ -98,18 +120,29 @@ export class LoggedFault {
   /** A custom fault lasts until its commands have ended, also if it has no duration. */
   finish(slot: string, atMs: number, problem: string | undefined): void {
     this.finished.set(slot, problem);
+    this.#ended.add(slot);
     if (this.kind === 'custom') this.#lengthsMs.set(slot, Math.max(0, atMs - Math.floor(this.atMs)));
+  }
+
+  /** Records that its nodes stay down for at least this long. */
+  holdFor(minMs: number): void {
+    for (const [slot, lengthMs] of this.#lengthsMs) this.#lengthsMs.set(slot, Math.max(lengthMs, minMs));
   }
 
   /** Records that it lasted at least until `endMs` on this node. A fault without a duration keeps having none. */
   extend(slot: string, endMs: number): void {
-    if (faultDurationMs(this.fault) > 0 && endMs > this.endOn(slot))
+    this.#ended.add(slot);
+    if (
+      (faultDurationMs(this.fault) > 0 || (this.kind === 'restart' && this.forMs > 0)) &&
+      endMs > this.endOn(slot)
+    )
       this.#lengthsMs.set(slot, endMs - Math.floor(this.atMs));
   }
 }
 
 export class FaultLog {
   readonly #faults: LoggedFault[] = [];
+  readonly #missed: MissedFault[] = [];
   /** When the control API accepted each fault, by its id. */
   readonly #acceptedMs = new Map<string, number>();
   /** When each node applied a network fault, by the fault's id and the slot. */
@@ -120,11 +153,20 @@ export class FaultLog {
     return this.#faults;
   }
 
-  /** Says why a run must not pass, if none of its faults has happened. */
-  get withoutEffect(): string | undefined {
-    const isMissed = (each: LoggedFault) => each.problem !== undefined && !each.hasHappened;
-    const needed = this.#faults.find(({ fault }) => 'mayFail' in fault && fault.mayFail === true);
-    return needed && this.#faults.every(isMissed) ? needed.problem : undefined;
+  /** Records a fault that found no target, or that its nodes never applied. */
+  noteMissed(atMs: number, reason: string): void {
+    this.#missed.push({ atMs, reason });
+  }
+
+  /** The faults whose lack keeps the run from passing, the earliest first. */
+  get missed(): MissedFault[] {
+    const hasAnyHappened = this.#faults.some((each) => each.problem === undefined || each.hasHappened);
+    const reported = this.#faults.flatMap(({ fault, atMs, problem }) => {
+      const mayFail = 'mayFail' in fault && fault.mayFail;
+      if (problem === undefined || mayFail === 'always' || (mayFail && hasAnyHappened)) return [];
+      return { atMs, reason: mayFail ? `No fault has happened. ${problem}` : problem };
+    });
+    return [...this.#missed, ...reported].sort((one, other) => one.atMs - other.atMs);
   }
 
   /** When the last fault ends. Undefined if there was no fault. */
@@ -161,19 +203,39 @@ export class FaultLog {
       const cancelled = this.#faults.find(({ id }) => id === data.fault);
       for (const node of cancelled?.fault.nodes ?? []) cancelled!.shorten(node, atMs);
     }
-    if (kind === 'fault-started' || kind === 'fault-finished') {
-      // The node's event can overtake the answer that has the fault's id.
-      const logged =
-        this.#faults.find(({ id }) => id === data.fault) ??
-        this.#faults.find((each) => each.id === undefined && each.hits(slot) && isFallible(each.fault));
-      if (kind === 'fault-started') logged?.started.set(slot, data.problem);
-      else logged?.finish(slot, atMs, data.problem);
-    }
+    if (kind === 'power-cut' && data.wasEmpty)
+      this.noteMissed(
+        atMs,
+        `SKEP_DATA was empty on ${slot} at the power cut, so the cut could lose nothing. Keep the program's data there.`,
+      );
+    if (kind === 'fault-started' || kind === 'fault-finished' || kind === 'fault-matched')
+      this.#takeResult({ kind, data, slot }, atMs);
     if (kind === 'program-stopped' || kind === 'program-paused' || kind === 'program-exited-by-fault')
       this.lastProcessFault(slot, atMs)?.takeEffect(slot, atMs);
     // A program comes back late if its fault took effect late.
     if (kind === 'program-started' || kind === 'program-resumed')
       this.lastProcessFault(slot, atMs)?.extend(slot, atMs);
+  }
+
+  #takeResult(
+    {
+      kind,
+      data,
+      slot,
+    }: { kind: string; data: { fault: string; problem?: string | undefined }; slot: string },
+    atMs: number,
+  ): void {
+    // The node's event can overtake the answer that has the fault's id.
+    const logged =
+      this.#faults.find(({ id }) => id === data.fault) ??
+      this.#faults.find((each) => each.id === undefined && each.hits(slot) && isFallible(each.fault));
+    if (logged === undefined) return;
+    if (kind === 'fault-matched') logged.hasMatched = true;
+    else if (kind === 'fault-finished') logged.finish(slot, atMs, data.problem);
+    else {
+      logged.started.set(slot, data.problem);
+      if (!interrupts(logged.fault)) logged.takeEffect(slot, atMs);
+    }
   }
 
   /** Call this with each view of the cluster. */
@@ -213,7 +275,7 @@ export class FaultLog {
       const lateMs = Math.round(Math.min(...fault.nodes.map((slot) => logged.startOn(slot))) - atMs);
       if (isImmediate(fault) && lateMs > MAX_LATE_MS) record.lateMs = lateMs;
       if (fault.kind === 'custom') record.name = fault.name;
-      if (isFallible(fault)) record.hasHappened = logged.hasHappened;
+      if (isFallible(fault) || logged.hasMatched !== undefined) record.hasHappened = logged.hasHappened;
       if (logged.problem !== undefined) record.problem = logged.problem;
       if (logged.problem !== undefined && !logged.hasHappened) record.words += ' (did not happen)';
       if (cutsPower(fault)) record.cutsPower = true;

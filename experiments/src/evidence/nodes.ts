@@ -9,6 +9,7 @@ import type {
   NodeSummary,
   OwnValue,
   ParsedMetric,
+  ProgramState,
 } from '@skep/contract';
 
 /** A fault shows in the reports within this time. */
@@ -29,6 +30,8 @@ export interface NodeState {
 export interface Reading extends NodeState, Pick<NodeHistory, 'printedAtMs' | 'metricsAtMs'> {
   /** Numbers the starts of its program or its machine. */
   readonly start: number;
+  /** Set while its program is not ready yet. */
+  readonly isStarting?: boolean;
   /** The time of its latest report, or the time at which it left. */
   readonly atMs: number;
 }
@@ -55,6 +58,8 @@ export type SlotFilter = (slot: string) => boolean;
 export interface Sample {
   readonly atMs: number;
   readonly nodes: NodeEvidence;
+  /** Set once the workload has ended its regular adds. */
+  readonly addsEndedMs?: number | undefined;
   /** The nodes that a condition selects. A metric of the whole cluster has exactly one reading. */
   readingsOf(metric: ParsedMetric, of: Condition['of']): Reading[];
   select(of: Condition['of']): SlotFilter;
@@ -62,6 +67,17 @@ export interface Sample {
   readonly crossings: readonly (ValueChange & { readonly name: string })[];
 }
 
+export const programLives = {
+  starting: 'running',
+  ready: 'running',
+  exited: 'finished',
+  paused: 'down',
+  restarting: 'down',
+  stopped: 'down',
+  failed: 'down',
+} as const satisfies Record<ProgramState, NodeState['life']>;
+
+/** Whether a node owes evidence. Figures, workloads and checks all skip the other nodes, and name them. */
 export const isPresent = ({ life }: Pick<NodeState, 'life'>) => life === 'running' || life === 'finished';
 
 const lives = {

@@ -79,7 +79,8 @@ describe('observations', () => {
     ['app.hops.p50@7s-9s', { ...noValue, gap: expect.stringContaining('lacks some rows') }],
     ['app.hops.p50@10s-13s', { ...noValue, gap: expect.stringContaining('only until 12 s') }],
     ['app.hops.p50@13s-end', { ...noValue, gap: expect.stringContaining('only until 12 s') }],
-    ['app.hops.count@10s-end', { ...noValue, gap: undefined, lacking: ['app-1', 'app-2'] }],
+    ['app.hops.count@10s-end', { value: 0, gap: undefined, lacking: [] }],
+    ['app.hops.p50@10s-end', { ...noValue, gap: undefined, lacking: ['app-1', 'app-2'] }],
     ['app.hopz.count@1s-3s', { ...noValue, gap: undefined }],
     // The histogram has the missing row. No percentile is above the largest observation.
     ['app.hops.p99.9', { value: 9, gap: undefined, values: [{ observations: 20 }] }],

@@ -37,6 +37,8 @@ export interface FigureEvidence {
   readonly workload?: Pick<WorkloadEvidence, 'status'> | undefined;
   /** The figures of the sources `run` and `workload`, which have one value for the whole run. */
   totals?(): RunRecord['metrics'];
+  /** Whether the scenario has `missing: ignore` for a metric. */
+  ignoresMissing?(metric: ParsedMetric): boolean;
 }
 
 /** The slots of a figure's nodes. All lists are empty unless it is a metric of a group. */
@@ -68,14 +70,19 @@ export interface FigureOptions {
   readonly moment?: { readonly atMs: number; readonly nodes: readonly NodeState[] } | undefined;
   /** See `measureValues`. */
   readonly keepsLeft?: boolean;
+  /** Whether a name that no node has observed has a count of zero. Such a name may also be misspelled. */
+  readonly trustsName?: boolean;
 }
 
 const noNodes: NodeCoverage = { withValue: [], lacking: [], skipped: [], silent: [], ended: [] };
 const slotsOf = (nodes: readonly NodeState[]) => nodes.map(({ slot }) => slot);
 
+export const isObservedName = ({ group, name }: ParsedMetric, { observations }: FigureEvidence): boolean =>
+  observations?.names.has(`${group}.${name}`) === true;
+
 /** A `.mean` is that of observations if a node of its group has observed its name. */
-export function withRealSource(metric: ParsedMetric, { observations }: FigureEvidence): ParsedMetric {
-  const isObserved = metric.statistic === 'mean' && observations?.names.has(`${metric.group}.${metric.name}`);
+export function withRealSource(metric: ParsedMetric, evidence: FigureEvidence): ParsedMetric {
+  const isObserved = metric.statistic === 'mean' && isObservedName(metric, evidence);
   return isObserved ? { ...metric, source: 'observations' } : metric;
 }
 
@@ -87,7 +94,7 @@ export function figureOf(
 ): Figure {
   const metric = withRealSource(written, evidence);
   const { endMs, histories } = evidence.nodes;
-  const { selection = () => true, moment, keepsLeft } = options;
+  const { selection = () => true, moment, keepsLeft, trustsName } = options;
   const atMs = moment?.atMs ?? Math.min(endMs, metric.window?.untilMs ?? Infinity);
   const own = histories.filter(({ slot, group }) => group === metric.group && selection(slot));
   // The histories may have reports from after the latest sample. Their last values belong to their last state.
@@ -106,7 +113,10 @@ export function figureOf(
   const series = evidence.observations
     ?.series()
     .filter(({ node, name }) => name === metric.name && slots.has(node));
-  const measurement = measureObservations(metric, series ?? [], reportedUntilMs(own, evidence.nodes));
+  const current = new Set(slotsOf(states.filter(isPresent))).difference(new Set(old.map(({ slot }) => slot)));
+  const printing = own.filter(({ slot, printedAtMs }) => current.has(slot) && printedAtMs !== undefined);
+  const zeros = trustsName || isObservedName(metric, evidence) ? printing.map(({ slot }) => slot) : [];
+  const measurement = measureObservations(metric, series ?? [], reportedUntilMs(own, evidence.nodes), zeros);
   const coverage = windowCoverage(measurement, own, evidence.nodes, {
     fromMs: metric.window?.fromMs ?? 0,
     untilMs: atMs,

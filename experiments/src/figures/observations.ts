@@ -82,11 +82,12 @@ function findGap(window: TimeWindow, all: readonly Series[], knownUntilMs: numbe
   return lost && `observations.csv lacks some rows ${describeWindow(lost)}`;
 }
 
-/** `all` has the series of the metric's name, for the nodes to measure. */
+/** `all` has the series of the metric's name, for the nodes to measure. `printing` has those whose output is current. */
 export function measureObservations(
   metric: ParsedMetric,
   all: readonly Series[],
   knownUntilMs: number,
+  printing: readonly string[] = [],
 ): Measurement {
   const { window, statistic, percent } = metric;
   const gap = window && findGap(window, all, knownUntilMs);
@@ -98,7 +99,9 @@ export function measureObservations(
   });
   const used = window === undefined ? all : all.map(inWindow).filter(({ rows }) => rows.length > 0);
   const contributors = new Set(used.map(({ node }) => node));
-  if (used.length === 0) return { values: [], contributors };
+  // A node that prints other things does not hang, so its count is really zero.
+  if (statistic === 'count') for (const slot of printing) contributors.add(slot);
+  if (contributors.size === 0) return { values: [], contributors };
   const { count, sum, at } = distributionOf(used);
   if (statistic === 'count') return { values: [{ value: count }], contributors };
   const value = percent === undefined ? sum / count : at(percent);

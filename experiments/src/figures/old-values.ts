@@ -10,6 +10,7 @@ import {
   runsProgram,
 } from '@skep/contract';
 import {
+  FAULT_DELAY_MS,
   isPresent,
   type NodeEvidence,
   type NodeState,
@@ -53,6 +54,21 @@ export function lastPrintMs(
   return (life === 'finished' ? metricsAtMs : printedAtMs) ?? Infinity;
 }
 
+/**
+ * The time until which a program must have printed, if it has finished and a fault still acts at `atMs`. Otherwise a client that
+ * gives up in a partition would leave only its good values.
+ */
+function owedDuringFault({ source, window }: ParsedMetric, { faults }: NodeEvidence, atMs: number): number {
+  const acting = faults.filter((fault) => fault.atMs < atMs && atMs <= fault.atMs + fault.forMs);
+  if (acting.length === 0) return -Infinity;
+  if (source === 'observations' && window?.untilMs === atMs) return atMs;
+  return Math.min(atMs, Math.max(...acting.map((fault) => fault.atMs)) + FAULT_DELAY_MS);
+}
+
+/** A later restart does not make up for the time in which the program had given up. */
+const finishedAtMs = ({ states }: NodeHistory, atMs: number) =>
+  states.findLast(({ state, fromMs }) => state === 'finished' && fromMs <= atMs)?.fromMs ?? Infinity;
+
 /** Applies the rule as if the run ended at `atMs`. `states` are the nodes of the metric at that time. */
 export function findOldValues(
   metric: ParsedMetric,
@@ -66,6 +82,8 @@ export function findOldValues(
   const decidedAtMs = Math.max(atMs, faultEndMs + evidence.maxAgeMs);
   const laterFaults = evidence.faults.filter((fault) => fault.atMs >= atMs);
   const nextFaultMs = Math.min(...laterFaults.map((fault) => fault.atMs));
+  const owedMs = owedDuringFault(metric, evidence, atMs);
+  const isUnseen = (node: NodeHistory) => runsProgram(node.slot) && wasSilent(node, atMs, decidedAtMs);
 
   function ageOf(then: NodeState, node: NodeHistory): OldValue | undefined {
     const latest = stateAt(node, Infinity, evidence)!;
@@ -77,10 +95,14 @@ export function findOldValues(
       faultEndMs: printedAtMs < faultEndMs ? faultEndMs : undefined,
       hasFinished: latest.life === 'finished' && lastMs < faultEndMs,
     });
-    const unseen = runsProgram(node.slot) && wasSilent(node, atMs, decidedAtMs) ? found('unseen') : undefined;
+    const unseen = isUnseen(node) ? found('unseen') : undefined;
     if (lastMs === Infinity || !isPresent(then)) return unseen;
     if (latest.life === 'finished' && lastMs < faultEndMs) return found('old');
-    if (then.life === 'finished') return undefined;
+    const finalMs = Math.min(lastMs, finishedAtMs(node, atMs));
+    if (then.life === 'finished')
+      return finalMs < Math.max(faultEndMs, owedMs)
+        ? { ...found('old', finalMs), hasFinished: true }
+        : undefined;
     // The latest report is a little older than the end of the run. That must not count against the program.
     const seenAtMs = Math.min(atMs, node.states.at(-1)!.untilMs);
     const quiet = node.quietTimes.find(({ fromMs, untilMs }) => fromMs <= seenAtMs && seenAtMs <= untilMs);

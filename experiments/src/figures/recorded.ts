@@ -14,7 +14,7 @@ import {
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { nameInGroup } from '../evidence/observations.ts';
-import { type Figure, type FigureEvidence, figureOf, namesIn } from './figure.ts';
+import { type Figure, type FigureEvidence, figureOf, isObservedName, namesIn } from './figure.ts';
 import { percentilesOf } from './observations.ts';
 
 /** The figures that a run records even if its scenario does not name them. */
@@ -53,7 +53,10 @@ export function distributionsOf({ observations }: FigureEvidence): RunRecord['di
  */
 function tableFigure(metric: ParsedMetric, evidence: FigureEvidence): Figure {
   const { statistic = 'median' } = metric;
-  return figureOf({ ...metric, statistic }, evidence, { keepsLeft: statistic !== 'distinct' });
+  return figureOf({ ...metric, statistic }, evidence, {
+    keepsLeft: statistic !== 'distinct',
+    trustsName: evidence.ignoresMissing?.(metric) === true,
+  });
 }
 
 /** A current value has no events, so a window could only show its value at the end of the run. */
@@ -94,6 +97,18 @@ export function withFigures<Part extends Pick<RunRecord, 'metrics' | 'coverage'>
     if (lack !== undefined && !hasWrongWindow(figure.metric)) coverage[name] = lack;
   }
   return { ...record, metrics, ...(Object.keys(coverage).length > 0 && { coverage }) };
+}
+
+/** One warning for each count that is zero only because no node has ever observed its name. */
+export function unknownNameWarnings(metrics: readonly ParsedMetric[], evidence: FigureEvidence): string[] {
+  const unknown = metrics.filter(
+    (metric) =>
+      metric.statistic === 'count' && !isObservedName(metric, evidence) && evidence.ignoresMissing?.(metric),
+  );
+  const warnings = unknown.map(
+    ({ group, name }) => `No node of ${group} has observed ${name}, so its count is 0. Check the name.`,
+  );
+  return [...new Set(warnings)];
 }
 
 /** A clause that says why `withFigures` leaves this figure out. Undefined if it has a value. */

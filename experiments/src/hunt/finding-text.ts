@@ -265,7 +265,7 @@ function stepsOf({ run }: Finding, { plan }: Targets): string {
     ...run.timeline.map((each) => `At ${seconds(each.atMs)}, ${stepFor(each)}`),
     run.timeline.length === 0
       ? `Let the nodes run for ${seconds(run.forMs!)}, without any fault.`
-      : `Wait until the nodes are ready again, and give them ${seconds(plan.hunt.recoveryMs)} to recover.`,
+      : `Wait until the nodes are ready again, and give them ${seconds(plan.recoveryMs)} to recover.`,
     ...plan.timeline.filter(isCheck).map(checkInWords),
   ];
   const list = steps.map((step, index) => `${index + 1}. ${step}`).join('\n');

@@ -27,7 +27,8 @@ import { isSearch, type Trial, type TrialResult } from './trials.ts';
 const studyOf = (text: string) => planStudy(text, { seed: '1', runner: 'process', version: '' });
 const programs = (hunt = '', more = '', count = 3) => `# My test
 name: store
-hunt: { nodes: store, recovery: 20s${hunt} }
+hunt: { nodes: store${hunt} }
+recovery: 20s
 cluster:
   groups:
     store: { count: ${count}, command: ./store }
@@ -39,7 +40,8 @@ expect:
     - { metric: store.isLeader.sum, atLeast: 1, within: 5s, from: lastFault }
 ${more}`;
 const SWARM = `name: swarm
-hunt: { nodes: [bootstrap, peer], recovery: 20s, loseDisks: 2 }
+hunt: { nodes: [bootstrap, peer], loseDisks: 2 }
+recovery: 20s
 cluster: { bootstrap: 3, peers: 4 }
 content: [{ name: file, bytes: 1 MiB }]
 expect: { downloads: { within: 1m }, healed: { within: 1m } }`;
@@ -223,9 +225,10 @@ describe('the scenario of a run', () => {
   it('takes its nodes and its recovery from a workload, unless that runs on separate clients', () => {
     const text = (nodes: string) => `name: store
 cluster: { groups: { store: { count: 3, command: ./store }, client: {} } }
-workload: { nodes: ${nodes}, add: ./add, read: ./read, recovery: 7s }`;
+workload: { nodes: ${nodes}, add: ./add, read: ./read }
+recovery: 7s`;
     const ofStore = studyOf(text('store').replace(', client: {}', ''));
-    expect(ofStore.hunt!.plan.hunt).toMatchObject({ nodes: 'store', recoveryMs: 7_000 });
+    expect(ofStore.hunt!.plan).toMatchObject({ hunt: { nodes: 'store' }, recoveryMs: 7_000 });
     expect(studyOf(text('client')).hunt).toBeUndefined();
     expect(() => studyOf(`${text('client')}\nhunt: { longest: 5s }`)).toThrow(
       'Name the nodes that get faults',

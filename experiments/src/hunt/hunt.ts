@@ -1,6 +1,6 @@
 /** Searches for faults that break a scenario, shrinks them and confirms the result. It performs no I/O itself. */
 
-import { wasExcusedByLoad } from '../judge/excuses.ts';
+import { wasExcused } from '../judge/excuses.ts';
 import { type HuntPlan, Targets } from '../plan/hunt/targets.ts';
 import { baselineTimeline, timelineOf } from '../plan/hunt/timelines.ts';
 import { byRole, earlyForm, formsWithoutLuck, type Step, stepsFrom } from './shrink.ts';
@@ -19,8 +19,8 @@ export interface Alarm {
 interface Doubt extends Alarm {
   /** The number of times that its timeline has run alone without this symptom. */
   runsAlone: number;
-  /** The number of its runs alone that had the symptom, but were starved too. */
-  starvedAlone: number;
+  /** The number of its runs alone that had the symptom, but were disturbed too. */
+  excusedAlone: number;
 }
 
 export interface Finding extends Alarm {
@@ -232,7 +232,7 @@ export class Hunt {
     this.#port.onAlarm(alarm, isInDoubt);
     this.#waiting.push(alarm);
     if (isInDoubt) {
-      this.doubts.push({ ...alarm, runsAlone: 0, starvedAlone: 0 });
+      this.doubts.push({ ...alarm, runsAlone: 0, excusedAlone: 0 });
       return;
     }
     this.doubts = this.doubts.filter(({ symptom }) => symptom.key !== alarm.symptom.key);
@@ -253,11 +253,11 @@ export class Hunt {
   }
 
   /**
-   * A failure that slowness can cause counts only in a run that was not starved. A hunt can afford more doubt than one run, so
+   * A failure that slowness can cause counts only in a run that was not disturbed. A hunt can afford more doubt than one run, so
    * it also repeats such a failure if its own other runs may have slowed the programs down.
    */
   #isInDoubt(run: TrialResult, { outcome }: Symptom): boolean {
-    if (outcome.excuse === 'starved') return true;
+    if (outcome.excuse !== undefined) return true;
     if (outcome.holdsUnderLoad || !run.record.wasShared || run.phase === 'alone') return false;
     return this.#options.hidesLoad === true || run.wasOverloaded === true;
   }
@@ -282,7 +282,7 @@ export class Hunt {
     const same = this.doubts.filter((each) => each.symptom.key === symptom.key);
     for (const doubt of new Set([same.find((each) => each.run === run)!, same[0]!])) {
       const take = (result: TrialResult) => {
-        if (wasExcusedByLoad(result.record)) doubt.starvedAlone += 1;
+        if (wasExcused(result.record)) doubt.excusedAlone += 1;
         else doubt.runsAlone += 1;
         return hasFailed(result);
       };

@@ -1,7 +1,7 @@
 /** Tells the failures of a hunt's runs apart, and puts faults and failures into words. */
 import { type ExpectationOutcome, faultWords, prefixOf, type RunRecord } from '@skep/contract';
 import { firstLineOf } from '@skep/contract/words';
-import { wasExcusedByLoad } from '../judge/excuses.ts';
+import { wasExcused } from '../judge/excuses.ts';
 import { describeFinding, invariantOutcome } from '../judge/reasons.ts';
 import {
   allNodes,
@@ -54,13 +54,13 @@ function describe(outcome: ExpectationOutcome): Pick<Symptom, 'key' | 'text'> {
   return { key: `${expectation} ${expected} ${reason.kind}`, text };
 }
 
-/** The failures of a run, the earliest first. They include those that starvation has excused. */
+/** The failures of a run, the earliest first. They include those that a disturbance has excused. */
 export function symptomsOf(record: RunRecord, targets: Targets): Symptom[] {
   const { verdict, expectations, violations } = record;
-  if (verdict !== 'failed' && !wasExcusedByLoad(record)) return [];
+  if (verdict !== 'failed' && !wasExcused(record)) return [];
   const failed = expectations.filter(
     ({ expectation, outcome, excuse }) =>
-      (outcome === 'failed' || excuse === 'starved') && expectation !== 'invariants',
+      (outcome === 'failed' || excuse !== undefined) && expectation !== 'invariants',
   );
   return [...violations.map(invariantOutcome), ...failed]
     .map((outcome) => {

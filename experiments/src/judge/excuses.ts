@@ -1,71 +1,85 @@
 /**
- * A run fails only if the program is to blame. This file finds the failures that the computer can have caused. See
- * "A busy computer" in docs/reference/verdicts.md.
+ * A run fails only if the program is to blame. This file finds the failures that a disturbance can explain. See
+ * "Was the run disturbed?" in docs/reference/verdicts.md.
  */
-import { type ExpectationOutcome, formatMetric, type RunRecord, type TimeWindow } from '@skep/contract';
+import type { ExpectationOutcome, RunRecord } from '@skep/contract';
 import { firstLineOf } from '@skep/contract/words';
+import { describeSpan, joinTimes, type Slowdown } from '../evidence/disturbances.ts';
+import type { Assessment, Miss } from './assessment.ts';
+
+export type Excuse = NonNullable<ExpectationOutcome['excuse']>;
+
+/** The times in which other work starved a node, and those in which the control API was overloaded. */
+export type Slowdowns = Readonly<Record<'starved' | 'overloaded', readonly Slowdown[]>>;
+
+/**
+ * Studies and hunts treat all of these alike, through `wasExcused`. A study keeps the run's figures, because it may be the
+ * worst run. A hunt repeats its timeline alone.
+ */
+const disturbances: Record<Excuse, { readonly cause: string; readonly advice: string }> = {
+  starved: { cause: 'Other work starved the nodes', advice: 'Repeat the run on an idle computer.' },
+  overloaded: {
+    cause: 'The control API was overloaded',
+    advice: 'Use fewer nodes, or a faster computer for it.',
+  },
+  late: { cause: 'Skep was late', advice: 'Repeat the run on an idle computer.' },
+};
+
+/** Whether the run saw a failure that a disturbance has excused. */
+export const wasExcused = ({ expectations }: RunRecord): boolean =>
+  expectations.some(({ excuse }) => excuse !== undefined);
 
 /** A shorter period would let one short stall excuse a failure. */
 const MIN_PERIOD_MS = 10_000;
-export const MIN_STARVED_SHARE = 1 / 3;
+const MIN_SHARE = 1 / 3;
 
-/** Whether the nodes were starved for a large part of some period that ends at `atMs`. */
-export function wasStarvedBefore(starved: readonly TimeWindow[], atMs: number): boolean {
-  return starved.some((first) => {
-    const sinceMs = Math.max(0, Math.min(first.fromMs, atMs - MIN_PERIOD_MS));
-    const overlapsMs = starved.map(
+/** The disturbance that is enough to explain a failure, if there is one. Load never excuses wrong data or a crash. */
+export function excuseOf(
+  { holdsUnderLoad, miss }: Pick<Assessment, 'holdsUnderLoad'> & { miss: Miss },
+  { starved, overloaded }: Slowdowns,
+): Excuse | undefined {
+  if (miss.isOfLateAction) return 'late';
+  if (holdsUnderLoad) return undefined;
+  if (explains(starved, miss)) return 'starved';
+  // Late reports leave the program no work that it must catch up on.
+  return explains(overloaded, { atMs: miss.atMs, allowedMs: 0 }) ? 'overloaded' : undefined;
+}
+
+function explains(slowdowns: readonly Slowdown[], { atMs, byMs, allowedMs = Infinity, tail }: Miss): boolean {
+  const strongEnough = slowdowns.filter(({ delayMs = Infinity }) => delayMs >= (byMs ?? Infinity));
+  const times = joinTimes(strongEnough).filter(({ fromMs }) => fromMs < atMs);
+  if (times.length === 0 || atMs - times.at(-1)!.untilMs >= Math.max(allowedMs, MIN_PERIOD_MS)) return false;
+  const covers = (share: number, sinceMs: number) => {
+    const overlapsMs = times.map(
       ({ fromMs, untilMs }) => Math.min(untilMs, atMs) - Math.max(fromMs, sinceMs),
     );
-    const starvedMs = overlapsMs.reduce((sum, ms) => sum + Math.max(0, ms), 0);
-    return starvedMs > 0 && starvedMs >= MIN_STARVED_SHARE * (atMs - sinceMs);
-  });
-}
-
-/**
- * Makes a failure inconclusive if slowness can cause it, and the nodes were starved before `failedAtMs`. There is no excuse if
- * the program has had the whole `allowedMs` since the starvation ended.
- */
-export function excuseStarvation(
-  outcome: ExpectationOutcome,
-  starved: readonly TimeWindow[],
-  failedAtMs: number,
-  allowedMs = Infinity,
-): ExpectationOutcome {
-  if (outcome.outcome !== 'failed' || outcome.holdsUnderLoad || !wasStarvedBefore(starved, failedAtMs))
-    return outcome;
-  const endedAtMs = starved.findLast(({ fromMs }) => fromMs < failedAtMs)!.untilMs;
-  if (failedAtMs - endedAtMs >= Math.max(allowedMs, MIN_PERIOD_MS)) return outcome;
-  return { ...outcome, outcome: 'not-judged', excuse: 'starved' };
-}
-
-/** Late reports and late faults can cause the same failures as slow nodes, so the same rule applies. */
-export function excuseOverload(
-  outcome: ExpectationOutcome,
-  overloaded: readonly TimeWindow[],
-  failedAtMs: number,
-): ExpectationOutcome {
-  const excused = excuseStarvation(outcome, overloaded, failedAtMs);
-  return excused === outcome ? outcome : { ...excused, excuse: 'late' };
-}
-
-/** For example "between 2 s and 30 s". The list must not be empty. */
-export function describeSpan(starved: readonly TimeWindow[]): string {
-  const [from, until] = [starved[0]!.fromMs, starved.at(-1)!.untilMs].map((ms) => formatMetric(ms, 'ms'));
-  return `between ${from} and ${until}`;
+    const coveredMs = overlapsMs.reduce((sum, ms) => sum + Math.max(0, ms), 0);
+    return coveredMs > (byMs ?? 0) && coveredMs >= share * (atMs - sinceMs);
+  };
+  if (tail !== undefined && covers(tail.share, tail.fromMs)) return true;
+  return times.some(({ fromMs }) => covers(MIN_SHARE, Math.max(0, Math.min(fromMs, atMs - MIN_PERIOD_MS))));
 }
 
 /** The `problem` of a run with an excused failure. It names what the run has seen. Undefined for any other run. */
 export function describeExcuse(
   outcomes: readonly ExpectationOutcome[],
-  starved: readonly TimeWindow[] = [],
+  slowdowns: Slowdowns,
 ): string | undefined {
-  const excused = outcomes.find(({ excuse }) => excuse !== undefined);
-  if (excused === undefined) return undefined;
-  const seen = `${excused.expectation} failed: ${firstLineOf(excused.detail).replace(/\.$/, '')}.`;
-  if (excused.excuse === 'late') return `Skep was late, so this does not count. ${seen}`;
-  return `Other work starved the nodes ${describeSpan(starved)}, so this does not count. ${seen} Repeat the run on an idle computer.`;
+  const { excuse, expectation, detail = '' } = outcomes.find((each) => each.excuse !== undefined) ?? {};
+  if (excuse === undefined) return undefined;
+  const { cause, advice } = disturbances[excuse];
+  const when = excuse === 'late' ? '' : ` ${describeSpan(slowdowns[excuse])}`;
+  return `${cause}${when}, so this does not count. ${expectation} failed: ${firstLineOf(detail).replace(/\.$/, '')}. ${advice}`;
 }
 
-/** Whether the run saw a failure that starvation has excused. */
-export const wasExcusedByLoad = ({ expectations }: RunRecord): boolean =>
-  expectations.some(({ excuse }) => excuse === 'starved');
+/**
+ * A line for a run that could not go on while its nodes were starved, or else an empty text. Before the timeline, `load` is the
+ * share of the time in which a node was starved.
+ */
+export function describeStarvation(load: number | (Slowdowns & { readonly nowMs: number })): string {
+  const isAtStart = typeof load === 'number';
+  const wasStarved = isAtStart ? load > MIN_SHARE : explains(load.starved, { atMs: load.nowMs });
+  if (!wasStarved) return '';
+  const { cause, advice } = disturbances.starved;
+  return `${cause} ${isAtStart ? 'during their start' : describeSpan(load.starved)}, which can cause the problem below. ${advice}\n`;
+}

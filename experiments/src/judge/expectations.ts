@@ -42,7 +42,8 @@ export const judgeExpectations: Judge = (evidence) =>
     // A node may still print in time, so the age of its values is no violation until the judge says so.
     const isViolated = isConstant && soFar.violation !== undefined && soFar.reason?.kind !== 'old-value';
     const isCertain = soFar.outcome === 'failed' || isViolated;
-    return { ...assessment, isCertain, endsRun: isCertain && isConstant && evidence.plan.failFast === true };
+    const endsRun = isCertain && isConstant && evidence.plan.failFast === true && !soFar.miss?.isOfLateAction;
+    return { ...assessment, isCertain, endsRun };
   });
 
 const groupsFinish: Expectation = {
@@ -53,6 +54,7 @@ const groupsFinish: Expectation = {
       : {
           outcome: 'undecided',
           detail: `${unfinished.join(', ')} did not finish (read the log, or increase limit)`,
+          miss: { mayNeedFault: true },
         },
 };
 

@@ -8,13 +8,15 @@ import type {
   RunnerName,
   RunRecord,
   ScenarioPlan,
-  TimeWindow,
+  SelfTestRun,
 } from '@skep/contract';
+import type { MissedFault } from '../evidence/fault-log.ts';
 import type { DeliveryEvidence } from '../evidence/ledger.ts';
 import type { Sample } from '../evidence/nodes.ts';
 import type { ProgramEvidence } from '../evidence/programs.ts';
 import type { WorkloadEvidence } from '../evidence/workload/evidence.ts';
 import type { Assessment } from './assessment.ts';
+import type { Slowdowns } from './excuses.ts';
 import type { MetricHistory } from './metrics/history.ts';
 import type { MetricEvidence } from './metrics/metrics.ts';
 
@@ -30,14 +32,20 @@ interface Downloads {
   summary(): DownloadSummary;
 }
 
+/** A script or a check that has ended. */
+export interface ScriptResult {
+  readonly title: string;
+  readonly test: SelfTestRun;
+  readonly atMs: number;
+  /** Only for a check. `skipped` has the chosen nodes that were down. */
+  readonly check?: { readonly tries: number; readonly withinMs: number; readonly skipped: readonly string[] };
+}
+
 /** How far the timeline has come. */
 export interface TimelineEvidence {
-  /** The outcomes of the scripts and the checks that have ended. */
-  readonly scripts: readonly Assessment[];
+  readonly scripts: readonly ScriptResult[];
   /** The titles of the checks that have not ended. */
   readonly openChecks: readonly string[];
-  /** Set if no fault has happened: the reason for one of them. */
-  readonly withoutEffect: string | undefined;
   /** The conditions that have not held yet. */
   readonly awaited: readonly Condition[];
   /** Whether an action has yet to begin or to end. */
@@ -45,11 +53,9 @@ export interface TimelineEvidence {
 }
 
 /** The state of a run at its latest sample. */
-export interface RunEvidence extends MetricEvidence, Pick<Sample, 'readingsOf'> {
+export interface RunEvidence extends MetricEvidence, Slowdowns, Pick<Sample, 'readingsOf'> {
   readonly plan: ScenarioPlan;
   readonly runner: RunnerName;
-  /** Absent while the run goes on. It is `early` after a failure that ends it, or after a problem of the platform. */
-  readonly ending?: 'complete' | 'early' | undefined;
   /** One for each entry of `expect.metrics`. */
   readonly histories: readonly MetricHistory[];
   readonly messages?: DeliveryEvidence | undefined;
@@ -62,10 +68,11 @@ export interface RunEvidence extends MetricEvidence, Pick<Sample, 'readingsOf'> 
   readonly healing: MetricEvidence['healing'] & { healedAfterMs(nowMs: number): number | undefined };
   /** The reason why the cluster is unhealthy, or undefined if it is healthy. */
   readonly unhealthyReason: string | undefined;
-  /** See `RunRecord.starved`. */
-  readonly starved: readonly TimeWindow[];
-  /** The times in which the control API was overloaded. */
-  readonly overloaded?: readonly TimeWindow[];
+  readonly missedFaults: readonly MissedFault[];
+  /** Set if a node has lacked a machine for some time: the reason. */
+  readonly shortage?: string | undefined;
+  /** The assessments of the expectations, once their evidence has closed. */
+  readonly closed?: readonly Assessment[] | undefined;
   readonly violations: Readonly<RunRecord['violations']>;
 }
 

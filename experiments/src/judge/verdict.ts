@@ -1,57 +1,114 @@
-/** Asks all judges, and turns their assessments into the verdict of a run. */
-import type { ExpectationOutcome, Verdict } from '@skep/contract';
+/** Asks all judges, and turns their assessments into the verdict of a run. No other code decides or changes it. */
+import type { ExpectationOutcome, RunRecord, Verdict } from '@skep/contract';
+import type { RunProblem } from '../evidence/problem.ts';
 import type { Assessment } from './assessment.ts';
-import { excuseOverload, excuseStarvation } from './excuses.ts';
+import { describeExcuse, describeStarvation, excuseOf } from './excuses.ts';
 import { judgeExpectations } from './expectations.ts';
+import { judgeFaults, neededFault } from './faults.ts';
 import type { Judge, RunEvidence } from './judge.ts';
 import { judgeMessages } from './messages.ts';
 import { judgePrograms } from './programs.ts';
+import { judgeScripts } from './scripts.ts';
 import { judgeTimeline } from './timeline.ts';
 import { judgeWorkload } from './workload/findings.ts';
 
-/** In the order in which a run's record lists the outcomes. */
-const judges: readonly Judge[] = [
-  judgeWorkload,
-  judgeMessages,
-  judgeExpectations,
-  judgeTimeline,
-  judgePrograms,
+/** Their evidence closes before the checks begin. A run's record lists the outcomes in the order of these two lists. */
+const judgesOfExpectations: readonly Judge[] = [judgeWorkload, judgeMessages, judgeExpectations];
+const judgesOfWholeRun: readonly Judge[] = [judgeScripts, judgeFaults, judgeTimeline, judgePrograms];
+
+const ask = (judges: readonly Judge[], evidence: RunEvidence) => judges.flatMap((judge) => judge(evidence));
+
+export const assess: Judge = (evidence) => [
+  ...(evidence.closed ?? ask(judgesOfExpectations, evidence)),
+  ...ask(judgesOfWholeRun, evidence),
 ];
 
-export const assess: Judge = (evidence) => judges.flatMap((judge) => judge(evidence));
+const missOf = ({ miss, violation }: Assessment, nowMs: number) => ({
+  atMs: violation?.atMs ?? nowMs,
+  ...miss,
+});
+
+/** The value of `RunEvidence.closed`. Nothing that happens later changes these assessments. */
+export const closeExpectations: Judge = (evidence) =>
+  ask(judgesOfExpectations, evidence).map((assessment) => ({
+    ...assessment,
+    isCertain: assessment.isCertain === true || evidence.ending === 'complete',
+    miss: missOf(assessment, evidence.nowMs),
+  }));
+
+/** Everything that is known about a run when it has ended. */
+export interface EndedRun {
+  /** Absent if the timeline never began. */
+  readonly evidence: RunEvidence | undefined;
+  /** The reasons why the run could not be performed as its scenario says, the most important first. */
+  readonly problems: readonly RunProblem[];
+  readonly failedStart: RunRecord['failedStart'];
+  /** The share of the time before the timeline in which a node was starved. */
+  readonly starvedAtStart: number;
+  readonly violations: Readonly<RunRecord['violations']>;
+}
+
+/** The verdict of a run, and its reasons. */
+export function judgeRun(run: EndedRun): Pick<RunRecord, 'verdict' | 'problem' | 'expectations'> {
+  const { evidence, problems, violations } = run;
+  const judged = evidence ? assess(evidence).map((assessment) => finalOutcome(assessment, evidence)) : [];
+  const expectations = judged.map(({ outcome }) => outcome);
+  const failuresMs = judged.filter(({ outcome }) => outcome.outcome === 'failed').map(({ atMs }) => atMs);
+  // A problem cannot explain a failure from before it.
+  const obstacle = problems.find(({ sinceMs = -Infinity }) => sinceMs <= Math.min(...failuresMs));
+  // A failure says nothing about the program if some of its nodes had no machine.
+  const shortage = failuresMs.length > 0 ? evidence!.shortage : undefined;
+  const message = obstacle?.message ?? shortage;
+  const verdict = message === undefined ? verdictOf(expectations) : 'inconclusive';
+  const explain = () =>
+    message === undefined ? whyUndecided(expectations, evidence!) : loadBehind(run) + message;
+  return {
+    // A violated invariant is a finding, even if it also broke the run.
+    verdict: violations.length > 0 ? 'failed' : verdict,
+    ...(verdict === 'inconclusive' && { problem: explain() }),
+    expectations,
+  };
+}
+
+/** Applies the two reasons for which a failure may not count. */
+function finalOutcome(
+  assessment: Assessment,
+  evidence: RunEvidence,
+): { outcome: ExpectationOutcome; atMs: number } {
+  const outcome = outcomeOf(assessment, evidence.ending);
+  const miss = missOf(assessment, evidence.nowMs);
+  const { atMs } = miss;
+  if (outcome.outcome !== 'failed') return { outcome, atMs };
+  if (neededFault(miss, evidence)) {
+    const detail = `${outcome.detail} (it may have needed the fault that did not happen)`;
+    return { outcome: { ...outcome, outcome: 'not-judged', detail }, atMs };
+  }
+  const excuse = excuseOf({ ...outcome, miss }, evidence);
+  return { outcome: excuse ? { ...outcome, outcome: 'not-judged', excuse } : outcome, atMs };
+}
+
+function whyUndecided(outcomes: readonly ExpectationOutcome[], evidence: RunEvidence): string {
+  const [missed] = judgeFaults(evidence);
+  const ofFault = missed && describeStarvation(evidence) + missed.detail;
+  return (
+    describeExcuse(outcomes, evidence) ?? ofFault ?? 'An expectation could not be judged. See its detail.'
+  );
+}
+
+function loadBehind({ evidence, failedStart, starvedAtStart }: EndedRun): string {
+  const isCrash = failedStart !== undefined && failedStart.cause !== 'not-ready';
+  return isCrash ? '' : describeStarvation(evidence ?? starvedAtStart);
+}
 
 /** The final form of an assessment. If the run ended early, only a certain one keeps its outcome. */
 export function outcomeOf(
   assessment: Assessment,
   ending: RunEvidence['ending'] = 'complete',
 ): ExpectationOutcome {
-  const {
-    expectation,
-    outcome,
-    isCertain,
-    endsRun: _,
-    failedAtMs: __,
-    allowedMs: ___,
-    ...facts
-  } = assessment;
+  const { expectation, outcome, isCertain, endsRun, miss, ...facts } = assessment;
   if (ending === 'early' && !isCertain)
     return { expectation, outcome: 'not-judged', detail: 'undecided, because the run was not completed' };
   return { expectation, outcome: outcome === 'undecided' ? 'failed' : outcome, ...facts };
-}
-
-/** The outcomes of a run that has ended. */
-export function outcomesOf(evidence: RunEvidence): ExpectationOutcome[] {
-  const { ending, starved, overloaded = [], nowMs } = evidence;
-  return assess(evidence).map((assessment) => {
-    const { failedAtMs = assessment.violation?.atMs ?? nowMs } = assessment;
-    const outcome = excuseStarvation(
-      outcomeOf(assessment, ending),
-      starved,
-      failedAtMs,
-      assessment.allowedMs,
-    );
-    return excuseOverload(outcome, overloaded, failedAtMs);
-  });
 }
 
 export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {

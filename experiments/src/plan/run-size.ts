@@ -5,6 +5,7 @@ import {
   isTorrentPeer,
   peerNames,
   peersAdded,
+  recoveryOf,
   type ScenarioPlan,
   withPlannedPeers,
 } from '@skep/contract';
@@ -47,7 +48,7 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
     return untilMs + (churn?.forMs ?? 0) + (join || addContent ? downloadMs : 0);
   });
   const lastEndMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs));
-  const busyMs = lastEndMs + (plan.workload?.recoveryMs ?? 0) + SETTLE_MS;
+  const busyMs = lastEndMs + (recoveryOf(plan) ?? 0) + SETTLE_MS;
   const durationMs = Math.round(Math.min(plan.limitMs, Math.max(plan.forMs, busyMs)));
   const { report, perNode, perSample, perTorrentSample } = bundleBytes;
   const sampleBytes = nodes * perSample + peers * content.length * perTorrentSample;

@@ -24,6 +24,7 @@ import {
 } from '@skep/contract';
 import { isProgramBusy } from '../basics/selectors.ts';
 import type { FaultLog } from '../evidence/fault-log.ts';
+import type { RunProblem } from '../evidence/problem.ts';
 
 /** Max time for a machine to start or to be killed. */
 export const MACHINE_TIMEOUT_MS = 300_000;
@@ -43,6 +44,7 @@ interface Watched {
 interface Effect {
   readonly slot: string;
   readonly kind: string;
+  readonly atMs: number;
   readonly deadlineMs: number;
   /** If a report after this time does not show the fault, no later one will. */
   readonly lastChanceMs?: number;
@@ -85,7 +87,7 @@ export class Audit {
   #observedAtMs = 0;
   #reportDelayMs = 0;
   #effects: Effect[] = [];
-  #nodeDoubt: string | undefined;
+  #nodeDoubt: RunProblem | undefined;
   #problem: string | undefined;
   #cause: string | undefined;
 
@@ -111,10 +113,10 @@ export class Audit {
   }
 
   /** A problem that may still go away. The run waits for that, and is inconclusive if it reaches its limit first. */
-  get doubt(): string | undefined {
+  get doubt(): RunProblem | undefined {
     if (this.#problem !== undefined) return undefined;
     const [effect] = this.#effects;
-    return effect === undefined ? this.#nodeDoubt : noEffect(effect);
+    return effect === undefined ? this.#nodeDoubt : { message: noEffect(effect), sinceMs: effect.atMs };
   }
 
   /** Flags the events of the journal that show a problem. */
@@ -130,10 +132,6 @@ export class Audit {
     if (kind === 'node-dead' && data.isEvicted)
       this.flagCause(`${slot} was taken away: ${data.evidence}. Repeat the run.`);
     if (kind === 'fault-delayed') this.flagCause(`A fault was late: ${data.reason}. Repeat the run.`);
-    if (kind === 'power-cut' && data.wasEmpty)
-      this.flagCause(
-        `SKEP_DATA was empty on ${slot} at the power cut, so the cut could lose nothing. Keep the program's data there.`,
-      );
   }
 
   expectDeparture(slot: string): void {
@@ -141,14 +139,15 @@ export class Audit {
     this.#slots.delete(slot);
   }
 
-  /** `nodes` is the state just before the injection. A fault without a target is a problem. */
+  /** `nodes` is the state just before the injection. A fault without a target counts as missed. */
   expectFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
     if (
       faultKinds[fault.kind].needsRunningNode &&
       !nodes.some((node) => fault.nodes.includes(node.slot) && isUp(node))
     ) {
       const target = nodesHitIn('program', fault.nodes).length > 0 ? 'program' : 'machine';
-      this.flag(
+      this.#faults.noteMissed(
+        nowMs,
         `The ${fault.kind} fault found no running ${target} in ${fault.nodes.join(', ')}. Change its time or nodes.`,
       );
     }
@@ -156,7 +155,8 @@ export class Audit {
     for (const node of nodes) {
       const isSeen = this.#signOf(fault, node);
       const deadlineMs = nowMs + (forMs || MACHINE_TIMEOUT_MS);
-      if (isSeen !== undefined) this.#effects.push({ slot: node.slot, kind: fault.kind, deadlineMs, isSeen });
+      if (isSeen !== undefined)
+        this.#effects.push({ slot: node.slot, kind: fault.kind, atMs: nowMs, deadlineMs, isSeen });
     }
   }
 
@@ -167,7 +167,7 @@ export class Audit {
     if (isProgramFault(fault)) {
       const isSeen = ({ program }: NodeView) => program?.appliedFaults.includes(id) === true;
       for (const slot of nodesHitIn('program', fault.nodes))
-        this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
+        this.#effects.push({ slot, kind: fault.kind, atMs: nowMs, deadlineMs, isSeen });
       return;
     }
     for (const before of nodes.filter(isRunning)) {
@@ -181,7 +181,7 @@ export class Audit {
         (this.isSilent(node) && !this.isSilent(before));
       // An agent that hears of a fault after its end does not apply it.
       const lastChanceMs = forMs > 0 ? nowMs + forMs + this.#silenceMs(before) + SLACK_MS : deadlineMs;
-      this.#effects.push({ slot, kind: fault.kind, deadlineMs, lastChanceMs, isSeen });
+      this.#effects.push({ slot, kind: fault.kind, atMs: nowMs, deadlineMs, lastChanceMs, isSeen });
     }
   }
 
@@ -207,7 +207,11 @@ export class Audit {
       ({ slot, deadlineMs, lastChanceMs = Infinity }) =>
         nowMs > deadlineMs || (this.#slots.get(slot)?.heardAtMs ?? 0) > lastChanceMs,
     );
-    if (late !== undefined) this.flag(noEffect(late));
+    if (late === undefined) return;
+    // Without a restart, a node may stay down, and the program would get the blame for that.
+    if (late.kind === 'restart') this.flag(noEffect(late));
+    this.#faults.noteMissed(late.atMs, noEffect(late));
+    this.#effects = this.#effects.filter(({ atMs, kind }) => atMs !== late.atMs || kind !== late.kind);
   }
 
   #checkNode(node: NodeView, excuses: readonly Excuse[], nowMs: number): void {
@@ -217,7 +221,10 @@ export class Audit {
     if (state === 'serving' && heardAgoMs !== undefined) watched.heardAtMs = nowMs - heardAgoMs;
     // A program that cannot start after a fault must fail the run, so the run waits for that start.
     if (isProgramBusy(node))
-      this.#nodeDoubt = `The program of ${slot} is still ${node.program!.state}. Increase limit.`;
+      this.#nodeDoubt ??= {
+        message: `The program of ${slot} is still ${node.program!.state}. Increase limit.`,
+        sinceMs: this.#faults.lastProcessFault(slot)?.atMs,
+      };
     const isLost = state === 'dead' || generation !== watched.generation;
     const isExcused = this.#updateExcuse(node, watched, excuses);
     // Faults hit only the processes of a program, so they never explain the loss of its machine.
@@ -226,15 +233,17 @@ export class Audit {
     if (isExcused) return;
     if (isLost) this.flag(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
     if (watched.heardAtMs === undefined) {
-      this.#nodeDoubt = `${slot} never reported that it serves. Check its log.`;
-      if (nowMs - watched.sinceMs > MACHINE_TIMEOUT_MS) this.flag(this.#nodeDoubt);
+      this.#nodeDoubt = { message: `${slot} never reported that it serves. Check its log.` };
+      if (nowMs - watched.sinceMs > MACHINE_TIMEOUT_MS) this.flag(this.#nodeDoubt.message);
     } else if (nowMs - watched.heardAtMs > this.#silenceMs(node) + this.#reportDelayMs) {
-      this.#nodeDoubt = unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`);
+      this.#nodeDoubt = {
+        message: unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`),
+      };
       const patienceMs =
         Math.max(this.#plan.cluster.graceMs, this.#silenceMs(node)) + this.#reportDelayMs + SLACK_MS;
       // Packet loss can delay reports for any length of time. The run then waits for the next one.
       const isLossy = (this.#plan.network?.lossRate ?? 0) > 0;
-      if (nowMs - watched.heardAtMs > patienceMs && !isLossy) this.flag(this.#nodeDoubt);
+      if (nowMs - watched.heardAtMs > patienceMs && !isLossy) this.flag(this.#nodeDoubt.message);
     }
   }
 

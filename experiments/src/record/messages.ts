@@ -6,6 +6,7 @@ import {
   type MessagesPlan,
   prefixOf,
   type RunRecord,
+  recoveryOf,
   regionIn,
   runsProgram,
 } from '@skep/contract';
@@ -64,7 +65,8 @@ export class MessageRecorder implements Recorder {
   }
 
   /** Throws `InconclusiveRun` as soon as the lines contradict each other, or some are missing. */
-  sample(_: Sample, isTimelineDone: boolean): void {
+  sample(_: Sample, recoverySinceMs: number): void {
+    this.#calmSinceMs = recoverySinceMs;
     const { view, audit } = this.#monitor;
     if (this.#ledger.problem !== undefined) throw new InconclusiveRun(this.#ledger.problem);
     const present = view.nodes
@@ -82,19 +84,17 @@ export class MessageRecorder implements Recorder {
       throw new InconclusiveRun(
         `The lines of ${slowest} about its messages are a minute late. Send fewer messages, or use shorter ids.`,
       );
-    this.#planEnd(isTimelineDone);
+    this.#planEnd();
   }
 
-  /** Notes when the run became calm, until when it wants to measure, and when the senders ended. */
-  #planEnd(isTimelineDone: boolean): void {
+  /** Notes until when the run wants to measure, and when the senders ended. */
+  #planEnd(): void {
     const monitor = this.#monitor;
-    const { forMs, recoveryMs = 0, waitFor = [] } = monitor.plan;
+    const { forMs, waitFor = [] } = monitor.plan;
     const nowMs = monitor.now();
-    const recoveringMs = monitor.recoveringMs(isTimelineDone);
-    if (recoveringMs >= 0) this.#calmSinceMs = Math.min(this.#calmSinceMs, nowMs);
     const isWaiting = waitFor.some((group) => monitor.nodeValues.unfinished(group).length > 0);
     const plannedMs = Math.max(forMs, nowMs, endOfWindows(monitor.plan, 'messages'));
-    if (recoveringMs >= recoveryMs && !isWaiting)
+    if (nowMs >= this.#calmSinceMs + (recoveryOf(monitor.plan) ?? 0) && !isWaiting)
       this.#plannedEndMs = Math.min(this.#plannedEndMs, plannedMs);
     const { senders } = this.#ledger;
     const groups = new Set(senders.keys().map(prefixOf));
@@ -192,7 +192,7 @@ export class MessageRecorder implements Recorder {
     const { lastChangeMs, clockErrorMs } = this.#ledger;
     const changedMs = lastChangeMs > clockErrorMs ? lastChangeMs : -Infinity;
     const disturbedMs = Math.max(faults.lastEndMs ?? -Infinity, changedMs);
-    return Math.max(this.#plan.warmUpMs, disturbedMs + (plan.recoveryMs ?? DEFAULT_MESSAGE_RECOVERY_MS));
+    return Math.max(this.#plan.warmUpMs, disturbedMs + (recoveryOf(plan) ?? DEFAULT_MESSAGE_RECOVERY_MS));
   }
 
   /** True once each message up to the planned end has had its time. */

@@ -101,8 +101,8 @@ export class Monitor {
   readonly #events: StoryEvent[] = [];
   #view: ClusterView;
   readonly #polls = new SerialQueue();
+  readonly #eventReads = new SerialQueue();
   #sampledAtMs = 0;
-  #recoveringSinceMs: number | undefined;
   #indexedSinceMs: number | undefined;
 
   /** `view` shows the cluster that has just become ready. The run's times count from now. */
@@ -184,6 +184,10 @@ export class Monitor {
 
   /** Passes on the journal's new events. Returns false if the control API did not answer. */
   readEvents(): Promise<boolean> {
+    return this.#eventReads.run(() => this.#readEvents());
+  }
+
+  #readEvents(): Promise<boolean> {
     return this.#parts.subject.readEvents((entry) => {
       for (const listener of this.listeners) listener(entry);
       if (!isForPeople(entry)) return;
@@ -270,12 +274,12 @@ export class Monitor {
     return measure(condition, this);
   }
 
-  /** True if all nodes that can report have done so since `atMs`. */
-  hasReportsSince(atMs: number): boolean {
-    const ageMs = this.#sampledAtMs - atMs;
-    return this.#view.nodes.every(
-      (node) => node.state !== 'serving' || this.audit.isSilent(node) || node.heardAgoMs! < ageMs,
+  /** At the latest sample, all nodes that can report had done so after this time. */
+  get reportedUntilMs(): number {
+    const reporting = this.#view.nodes.filter(
+      (node) => node.state === 'serving' && !this.audit.isSilent(node),
     );
+    return this.#sampledAtMs - Math.max(0, ...reporting.map(({ heardAgoMs }) => heardAgoMs!));
   }
 
   /** Time from the end of the last fault until every index node knew every file. Undefined until then. */
@@ -292,17 +296,9 @@ export class Monitor {
     return own.length > 0 && own.every(({ finished }) => finished !== undefined);
   }
 
-  /**
-   * How long the programs have been ready since the timeline and its faults were over, or -Infinity. Call this after
-   * each sample.
-   */
-  recoveringMs(isTimelineDone: boolean): number {
-    const nowMs = this.now();
-    const areFaultsOver = isTimelineDone && nowMs >= (this.healing.lastEndMs ?? 0);
-    // A program shows a short fault only in a later report, so wait until the audit has seen each fault.
-    if (areFaultsOver && this.audit.doubt === undefined && !this.#view.nodes.some(isProgramBusy))
-      this.#recoveringSinceMs ??= nowMs;
-    return nowMs - (this.#recoveringSinceMs ?? Infinity);
+  /** A program shows a short fault only in a later report, so this also waits until the audit has seen each fault. */
+  get areNodesBack(): boolean {
+    return this.audit.doubt === undefined && !this.#view.nodes.some(isProgramBusy);
   }
 
   /** True if the cluster has healed from all faults, and no peer that can still finish is downloading. */

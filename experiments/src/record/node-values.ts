@@ -11,18 +11,8 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import type { FaultLog } from '../evidence/fault-log.ts';
-import type { Reading, ValueChange } from '../evidence/nodes.ts';
+import { isPresent, programLives, type Reading, type ValueChange } from '../evidence/nodes.ts';
 import type { Audit } from './audit.ts';
-
-const programLives = {
-  starting: 'running',
-  ready: 'running',
-  exited: 'finished',
-  paused: 'down',
-  restarting: 'down',
-  stopped: 'down',
-  failed: 'down',
-} as const;
 
 /** A value counts as current for this many report intervals, if that is longer than `MIN_VALUE_AGE_MS`. */
 const CURRENT_REPORTS = 3;
@@ -79,6 +69,7 @@ export class NodeValues {
         start,
         atMs,
         isSilent: life === 'running' && isOverdue,
+        isStarting: isProgram(settings) && (program?.state ?? 'starting') === 'starting',
         // The control API forgets the last report of a machine that has ended.
         values: lastMetricsOf(node) ?? (before?.start === start ? before.values : {}),
         ...printTimes(program, atMs),
@@ -123,6 +114,12 @@ export class NodeValues {
   /** The latest reading of each node in a group. */
   of(group: string | undefined): Reading[] {
     return [...this.#readings.values()].filter((reading) => reading.group === group);
+  }
+
+  /** The nodes that owe no evidence now, each with the reason. */
+  absent(): Map<string, 'is down' | 'has left'> {
+    const absent = [...this.#readings.values()].filter((reading) => !isPresent(reading));
+    return new Map(absent.map(({ slot, life }) => [slot, life === 'left' ? 'has left' : 'is down']));
   }
 
   /** The histories of all nodes. `endMs` is the time of the latest sample. */

@@ -1,6 +1,6 @@
-import type { ClusterView, ExpectationOutcome } from '@skep/contract';
+import type { ClusterView } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { excuseOverload } from '../judge/excuses.ts';
+import { excuseOf } from '../judge/excuses.ts';
 import { OverloadWatch } from './overload.ts';
 
 it('warns of an overload, and excuses only the failures that it can have caused', () => {
@@ -12,12 +12,12 @@ it('warns of an overload, and excuses only the failures that it can have caused'
   expect(watch.warning).toMatch(
     /overloaded between 10.* s and 16.* s, so samples and faults came up to 6 s late/,
   );
-  const failed: ExpectationOutcome = { expectation: 'app.heard', outcome: 'failed', detail: '' };
-  expect(excuseOverload(failed, watch.times, 17_000)).toMatchObject({
-    outcome: 'not-judged',
-    excuse: 'late',
-  });
-  expect(excuseOverload(failed, watch.times, 9_000).outcome).toBe('failed');
-  expect(excuseOverload(failed, watch.times, 60_000).outcome).toBe('failed');
-  expect(excuseOverload({ ...failed, holdsUnderLoad: true }, watch.times, 17_000).outcome).toBe('failed');
+  const excuseAt = (atMs: number, holdsUnderLoad?: true) =>
+    excuseOf({ miss: { atMs }, holdsUnderLoad }, { starved: [], overloaded: watch.times });
+  expect(excuseAt(17_000)).toBe('overloaded');
+  expect([excuseAt(9_000), excuseAt(27_000), excuseAt(17_000, true)]).toEqual([
+    undefined,
+    undefined,
+    undefined,
+  ]);
 });

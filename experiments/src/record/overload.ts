@@ -1,10 +1,10 @@
 /** Notes when the control API was overloaded, and so has made the reports and the commands of the peers late. */
 import type { ClusterView, TimeWindow } from '@skep/contract';
-import { describeSpan } from '../judge/excuses.ts';
+import { describeSpan, joinTimes } from '../evidence/disturbances.ts';
 
 export class OverloadWatch {
   /** In order. */
-  readonly times: TimeWindow[] = [];
+  times: TimeWindow[] = [];
   #longestMs = 0;
 
   /** Call this with each view of the cluster. */
@@ -12,10 +12,7 @@ export class OverloadWatch {
     if (reportDelayMs === undefined) return;
     this.#longestMs = Math.max(this.#longestMs, reportDelayMs);
     const fromMs = Math.max(0, Math.round(nowMs - reportDelayMs));
-    const last = this.times.at(-1);
-    const joins = last !== undefined && fromMs <= last.untilMs;
-    if (joins) this.times.pop();
-    this.times.push({ fromMs: joins ? last.fromMs : fromMs, untilMs: Math.round(nowMs) });
+    this.times = joinTimes([...this.times, { fromMs, untilMs: Math.round(nowMs) }]);
   }
 
   /** A whole sentence, or undefined if there was no overload. */

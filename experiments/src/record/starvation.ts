@@ -2,41 +2,50 @@
  * Notes when other work has starved the programs of a run. A node is starved if its threads wait for a core, and work outside
  * the run's programs has taken the cores. So programs that only compete with each other have no such excuse.
  */
-import type { NodeView, TimeWindow } from '@skep/contract';
+import type { NodeLoad, NodeView } from '@skep/contract';
+import { joinTimes, type Slowdown } from '../evidence/disturbances.ts';
 
-/** The mean number of a node's threads that wait for a core. With one thread, this is half of the time. */
-const MIN_WAITING = 0.5;
+/** From this mean number of waiting threads on, work can pile up. With one thread, this is half of the time. */
+const PILING_UP = 0.5;
+/** The kernel counts processor time in steps of 10 ms, so a shorter wait cannot be compared with it. */
+const MIN_WAIT_MS = 20;
 /** The share of the cores that other work takes. */
 const MIN_OTHER_SHARE = 0.5;
 
-/** The nodes that were starved just before their latest reports. */
-export function starvedNodes(nodes: readonly NodeView[]): NodeView[] {
-  const measured = nodes.filter(({ program }) => program?.load !== undefined);
-  return [...Map.groupBy(measured, ({ program }) => program!.load!.computer).values()].flatMap((together) => {
-    const ownCores = together.reduce((sum, { program }) => sum + program!.load!.ownCores, 0);
-    return together.filter(({ program }) => {
-      const { waiting, busyCores, cores } = program!.load!;
-      return waiting >= MIN_WAITING && busyCores - ownCores >= MIN_OTHER_SHARE * cores;
-    });
+/** The nodes on whose computers other work has taken the cores, just before their latest reports. */
+function crowdedNodes(nodes: readonly NodeView[]): (NodeLoad & { heardAgoMs: number })[] {
+  const loads = nodes.flatMap(({ program, heardAgoMs = 0 }) =>
+    program?.load ? { ...program.load, heardAgoMs } : [],
+  );
+  return [...Map.groupBy(loads, ({ computer }) => computer).values()].flatMap((together) => {
+    const ownCores = together.reduce((sum, load) => sum + load.ownCores, 0);
+    return together.filter(({ busyCores, cores }) => busyCores - ownCores >= MIN_OTHER_SHARE * cores);
   });
 }
 
+/** Whether a node was so starved that its work can have piled up. */
+export const hasStarvedNode = (nodes: readonly NodeView[]): boolean =>
+  crowdedNodes(nodes).some(({ waiting }) => waiting >= PILING_UP);
+
 export class StarvationWatch {
-  /** The times in which at least one node was starved, in order. */
-  times: TimeWindow[] = [];
+  #withBacklog: Slowdown[] = [];
+  #withDelay: Slowdown[] = [];
+
+  /** See `RunRecord.starved`. */
+  get times(): Slowdown[] {
+    return [...this.#withBacklog, ...this.#withDelay];
+  }
 
   /** Call this with each view of the cluster. */
   update(nodes: readonly NodeView[], nowMs: number): void {
-    for (const { program, heardAgoMs = 0 } of starvedNodes(nodes)) {
-      const reportedMs = Math.round(nowMs - heardAgoMs);
-      const time = { fromMs: Math.max(0, reportedMs - program!.load!.forMs), untilMs: reportedMs };
-      if (time.untilMs <= 0) continue;
-      const overlaps = (other: TimeWindow) => other.fromMs <= time.untilMs && time.fromMs <= other.untilMs;
-      const joined = [time, ...this.times.filter(overlaps)];
-      const fromMs = Math.min(...joined.map((each) => each.fromMs));
-      const untilMs = Math.max(...joined.map((each) => each.untilMs));
-      const others = this.times.filter((other) => !overlaps(other));
-      this.times = [...others, { fromMs, untilMs }].sort((one, other) => one.fromMs - other.fromMs);
+    for (const { waiting, running, forMs, heardAgoMs } of crowdedNodes(nodes)) {
+      const untilMs = Math.round(nowMs - heardAgoMs);
+      if (untilMs <= 0) continue;
+      const time = { fromMs: Math.max(0, untilMs - forMs), untilMs };
+      const delayMs = Math.round(waiting * forMs);
+      if (waiting >= PILING_UP) this.#withBacklog = joinTimes([...this.#withBacklog, time]);
+      else if (waiting >= running && delayMs >= MIN_WAIT_MS)
+        this.#withDelay = joinTimes([...this.#withDelay, { ...time, delayMs }]);
     }
   }
 }

@@ -21,8 +21,8 @@ const endings = {
 type Ending = keyof typeof endings;
 
 const checks = ['store.lost', 'linearizable', 'script', 'assertions'];
-/** These checks end a run by themselves, before the run notices a failed action. */
-const fatalChecks = ['script', 'assertions'];
+/** The stale read is older than the failed action. The other two end the run before it notices that action. */
+const earlierChecks = ['linearizable', 'script', 'assertions'];
 
 function planFor(ending: Ending) {
   const badAction = { at: `${TROUBLE_MS - START_MS}ms`, fault: { kind: 'crash', nodes: slot } };
@@ -34,8 +34,8 @@ function planFor(ending: Ending) {
       add: 'add $SKEP_VALUE',
       read: 'read',
       promises: ['durable', 'linearizable'],
-      recovery: '2s',
     },
+    recovery: '2s',
     timeline: [
       { at: '1s', script: { command: 'test' } },
       ...(ending === 'has a failed action' ? [badAction] : []),
@@ -150,7 +150,7 @@ describe.each(Object.keys(endings) as Ending[])('a run that %s', (ending) => {
       .filter(({ outcome }) => outcome === 'failed')
       .map(({ expectation }) => expectation);
     expect(failed, record.problem).toEqual(ending === 'has a crash' ? [check, 'programs'] : [check]);
-    const endsFirst = ending === 'has a failed action' && fatalChecks.includes(check);
+    const endsFirst = ending === 'has a failed action' && earlierChecks.includes(check);
     expect(record.verdict).toBe(endsFirst ? 'failed' : endings[ending]);
   });
 });

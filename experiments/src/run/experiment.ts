@@ -12,7 +12,6 @@ import {
   buildName,
   type ClusterView,
   codeUsersOf,
-  type ExpectationOutcome,
   edgeRecord,
   type Fault,
   filesOf,
@@ -42,17 +41,20 @@ import { sleep } from '@skep/host/timing';
 import { drawBySeed, lacksLeader } from '../basics/selectors.ts';
 import { type ContentPort, seedersOf } from '../cluster/content.ts';
 import { LogFollower } from '../cluster/logs.ts';
-import { FailedStart, InconclusiveRun, Subject } from '../cluster/subject.ts';
-import { describeExcuse, describeSpan, MIN_STARVED_SHARE, wasStarvedBefore } from '../judge/excuses.ts';
+import { FailedAction, FailedStart, InconclusiveRun, Subject } from '../cluster/subject.ts';
+import type { RunProblem } from '../evidence/problem.ts';
+import type { RunEvidence } from '../judge/judge.ts';
 import { watchesOf } from '../judge/metrics/crossings.ts';
-import { assess, outcomesOf, recoveryTimeOf, verdictOf } from '../judge/verdict.ts';
+import { assess, judgeRun, recoveryTimeOf } from '../judge/verdict.ts';
 import { MACHINE_TIMEOUT_MS, type Shortage, shapingProblem, shortageIn } from '../record/audit.ts';
 import { causeOfFailure } from '../record/cause.ts';
 import { DetailRecorder, type ReadDetail } from '../record/details.ts';
 import { noMeasurements } from '../record/measurements.ts';
 import { type Collector, Monitor } from '../record/monitor.ts';
-import { starvedNodes } from '../record/starvation.ts';
+import { hasStarvedNode } from '../record/starvation.ts';
+import { type Phase, RunPhases } from './phases.ts';
 import { joined, Recording } from './recording.ts';
+import type { RunParts } from './timeline/action-context.ts';
 import { Timeline } from './timeline/timeline.ts';
 import { WorkloadRun } from './workload.ts';
 
@@ -126,7 +128,7 @@ const logReading = { minSeconds: 10, maxSeconds: 40, perSecond: 6 };
 /** EC2 launches two instances per second, and a launch that fails takes five minutes. */
 export const SLOW_CLUSTER_MS = 1_200_000;
 
-/** Rejects only if the signal aborts. Any other error produces the verdict `inconclusive`. */
+/** Rejects only if the signal aborts. Any other error becomes a problem of the run. */
 export async function runExperiment(
   plan: ScenarioPlan,
   components: ExperimentComponents,
@@ -154,7 +156,11 @@ class Experiment {
   /** The number of views before the timeline, and of those in which a node was starved. */
   readonly #startLoad = { views: 0, starved: 0 };
   #cause: string | undefined;
-  #outcomes: ExpectationOutcome[] = [];
+  readonly #phases: RunPhases;
+  #nextSampleMs = 0;
+  #evidence: RunEvidence | undefined;
+  readonly #problems: RunProblem[] = [];
+  #failedStart: RunRecord['failedStart'];
   /** The fields of the record that the timeline has produced. */
   #measured: Partial<RunRecord> = {};
 
@@ -163,6 +169,7 @@ class Experiment {
     this.#plan = plan;
     this.#parts = components;
     this.#options = options;
+    this.#phases = new RunPhases(plan);
     this.#subject = this.#newSubject();
     const parts = { subject: this.#newSubject(), clock, sleep: (ms: number) => this.#sleep(ms) };
     this.#workload = plan.workload && new WorkloadRun(plan, plan.workload, parts);
@@ -189,53 +196,51 @@ class Experiment {
       if (runnerAbilities[this.#options.runner]?.runsImages) this.#images = await this.#subject.images();
       await this.#workload?.prepare(view, () => this.#viewAtStart());
       await this.#proceed(await this.#prepareContent(view));
-      const verdict = verdictOf(this.#outcomes);
+      const { verdict } = this.#judge();
       const hasPassed = verdict === 'passed';
       if (!hasPassed || this.#hasUserCode) await this.#saveLogEnds();
       if (this.#options.onVerdict && verdict !== 'inconclusive') {
         await this.#workload?.stop();
         await this.#options.onVerdict(verdict);
       }
-      if (hasPassed || !this.#options.keeps)
+      // After a problem, the runner deletes the cluster.
+      if (this.#problems.length === 0 && (hasPassed || !this.#options.keeps))
         await this.#subject.remove(this.#options.slowMachines ? SLOW_CLUSTER_MS : undefined);
-      return this.#record(undefined);
+      return this.#record();
     } catch (error) {
       // The runner deletes the cluster.
       const { signal, onShortage } = this.#options;
       const refusal = error instanceof InconclusiveRun && error.cause;
       if (refusal instanceof ApiError && refusal.problem?.code === 'no-free-address')
         onShortage?.({ reason: refusal.message, isFinal: true });
-      const starvation = this.#describeStarvation(error);
+      this.#problems.unshift(signal.aborted ? { message: 'The run was interrupted.' } : problemOf(error));
+      if (error instanceof FailedStart) this.#failedStart = error.facts;
       if (!signal.aborted || this.#hasUserCode) await this.#saveLogEnds();
-      if (signal.aborted) this.#parts.listener.onInterrupt?.(this.#record('The run was interrupted.'));
+      if (signal.aborted) this.#parts.listener.onInterrupt?.(this.#record());
       signal.throwIfAborted();
-      const isExpected = error instanceof InconclusiveRun || error instanceof SelectorError;
-      const problem = isExpected ? error.message : `Unexpected error during the run: ${messageOf(error)}`;
-      const record = this.#record(starvation + problem);
-      return error instanceof FailedStart ? { ...record, failedStart: error.facts } : record;
+      return this.#record();
     } finally {
       // A cluster that stays for debugging must not go on changing its data.
       if (this.#options.keeps && !this.#options.signal.aborted) await this.#workload?.stop();
     }
   }
 
-  /** The first line of the problem, if the run could not go on while the nodes were starved. Otherwise an empty text. */
-  #describeStarvation(error: unknown): string {
-    const sentence = (when: string) =>
-      `Other work starved the nodes ${when}, which can cause the problem below. Repeat the run on an idle computer.\n`;
-    const { durationMs, starved = [] } = this.#measured;
-    if (durationMs !== undefined)
-      return wasStarvedBefore(starved, durationMs) ? sentence(describeSpan(starved)) : '';
-    const isCrash = error instanceof FailedStart && error.facts!.cause !== 'not-ready';
-    const wasStarved = this.#startLoad.starved > MIN_STARVED_SHARE * this.#startLoad.views;
-    return wasStarved && !isCrash ? sentence('during their start') : '';
+  #judge() {
+    const { views, starved } = this.#startLoad;
+    return judgeRun({
+      evidence: this.#evidence,
+      problems: this.#problems,
+      failedStart: this.#failedStart,
+      starvedAtStart: starved / Math.max(1, views),
+      violations: this.#violations(),
+    });
   }
 
   /** Reads the cluster before its timeline begins. */
   async #viewAtStart(): Promise<ClusterView> {
     const view = await this.#subject.view();
     this.#startLoad.views += 1;
-    if (starvedNodes(view.nodes).length > 0) this.#startLoad.starved += 1;
+    if (hasStarvedNode(view.nodes)) this.#startLoad.starved += 1;
     return view;
   }
 
@@ -364,9 +369,9 @@ class Experiment {
       // A program has already stopped here. Any other peer still runs, so a wait would delay its departure.
       return kindOf(slot).faultTarget === 'machine' ? this.#saveLogs(nodes) : this.#saveLogEnds(nodes);
     };
-    const onFault = async (fault: Fault) => {
-      this.#parts.onFault?.(fault);
-      await this.#workload?.expectFault();
+    const onFault: RunParts['onFault'] = async (logged, run) => {
+      this.#parts.onFault?.(logged.fault);
+      await this.#workload?.expectFault(logged, run);
     };
     const timeline = new Timeline({ plan, subject, monitor, content, draw, onFault, saveLog }, clock);
     const ended = new AbortController();
@@ -378,6 +383,7 @@ class Experiment {
     const recording = new Recording({
       monitor,
       timeline,
+      phases: this.#phases,
       workload,
       runner,
       violations: () => this.#violations(),
@@ -390,82 +396,96 @@ class Experiment {
       monitor.emit({ kind: 'cluster-serving', data: { nodes: view.nodes.length } });
       // A simulated run has neither programs nor a live page.
       if (runner !== 'sim') await subject.startTimeline(monitor.zeroWallMs);
+      this.#phases.step(0, { kind: 'nodes-ready' });
       timeline.start();
-      const reached = await this.#watch(monitor, timeline, recording);
-      await recording.finish();
-      const doubt = reached === 'complete' ? monitor.audit.doubt : undefined;
-      const problem = monitor.audit.problem ?? doubt ?? recording.problem;
-      if (problem !== undefined) throw new InconclusiveRun(problem);
-      ending = reached;
+      ending = await this.#watch(monitor, timeline, recording);
     } catch (error) {
       // An interrupt comes between two samples, and a rule may have been broken since the last one.
       if (this.#options.signal.aborted) await recording.sample().catch(() => undefined);
+      else this.#noteProblem(monitor.audit.problem);
       throw error;
     } finally {
-      const evidence = recording.evidence(ending);
-      this.#outcomes = outcomesOf(evidence);
-      if (ending === 'complete') this.#cause = causeOfFailure(monitor, this.#outcomes);
-      this.#measured = recording.save(evidence, listener);
       ended.abort();
-      await timeline.stop();
-      await following;
+      try {
+        recording.close(ending, listener);
+        this.#evidence = recording.evidence(ending);
+        this.#measured = recording.record();
+      } finally {
+        await timeline.stop();
+        await following;
+      }
       this.#measured = joined(this.#measured, timeline.record());
     }
-    // A failure says nothing about the subject if some of its nodes had no machine.
-    const { shortage } = monitor.audit;
-    if (shortage !== undefined && verdictOf(this.#outcomes) === 'failed')
-      throw new InconclusiveRun(shortage.reason);
+    if (ending === 'complete') this.#cause = causeOfFailure(monitor, this.#judge().expectations);
     this.#reportProgress('ending', monitor.now(), monitor);
+  }
+
+  #noteProblem(message: string | undefined, sinceMs?: number): void {
+    if (message !== undefined) this.#problems.push({ message, sinceMs });
   }
 
   #violations(): Violation[] {
     return [...(this.#parts.violations?.() ?? [])];
   }
 
-  /** Takes samples until all assessments are decided, the time limit is reached, or a failure ends the run. */
+  /** Leads the run through its phases. Resolves with `early` if a failure or a problem has cut them short. */
   async #watch(monitor: Monitor, timeline: Timeline, recording: Recording): Promise<'complete' | 'early'> {
-    const { expect, measure, forMs, limitMs, sampleIntervalMs } = this.#plan;
-    // The report needs the final values of these metrics, even if no expectation of this run does.
-    const needsFinalValues = (measure ?? this.#plan.recoveryMs ?? expect.variants) !== undefined;
-    const mustSettle = needsFinalValues || timeline.hasOpenChecks;
-    let decidedAtMs = Infinity;
-    for (let dueMs = 0; ; ) {
-      await this.#sleep(dueMs - monitor.now());
+    const { audit } = monitor;
+    const isComplete = await this.#sampleUntil(['checks', 'done'], monitor, timeline, recording);
+    await recording.finish();
+    this.#noteProblem(audit.problem);
+    if (isComplete) this.#noteProblem(audit.doubt?.message, audit.doubt?.sinceMs);
+    this.#noteProblem(recording.problem);
+    if (!isComplete || this.#problems.length > 0) return 'early';
+    if (this.#phases.phase === 'done') return 'complete';
+
+    // A check may change what the expectations measure, for example by a write that repairs a replica.
+    recording.close('complete', this.#parts.listener);
+    const checksSinceMs = recording.sampled.nowMs + 1;
+    timeline.beginChecks();
+    const areChecksComplete = await this.#sampleUntil(['done'], monitor, timeline, recording);
+    this.#noteProblem(audit.problem, checksSinceMs);
+    return areChecksComplete ? 'complete' : 'early';
+  }
+
+  /** Takes samples until one of these phases begins. Resolves with false if a failure ends the run first. */
+  async #sampleUntil(
+    phases: readonly Phase[],
+    monitor: Monitor,
+    timeline: Timeline,
+    recording: Recording,
+  ): Promise<boolean> {
+    const { limitMs, sampleIntervalMs } = this.#plan;
+    while (!phases.includes(this.#phases.phase)) {
+      await this.#sleep(this.#nextSampleMs - monitor.now());
       if (!(await recording.sample())) {
-        dueMs = monitor.now() + POLL_INTERVAL_MS;
+        this.#nextSampleMs = monitor.now() + POLL_INTERVAL_MS;
         continue;
       }
       this.#reportShortage(monitor.audit.shortage);
       const { nowMs, timelineDone } = recording.sampled;
       const evidence = recording.evidence();
       const assessments = assess(evidence);
-      if (assessments.some(({ endsRun }) => endsRun)) return 'early';
+      if (assessments.some(({ endsRun }) => endsRun)) return false;
       // Skip the samples that were missed during a slow poll.
-      dueMs = Math.min(limitMs, Math.max(dueMs + sampleIntervalMs, nowMs));
-      await this.#workload?.advance(timelineDone);
+      this.#nextSampleMs = Math.min(limitMs, Math.max(this.#nextSampleMs + sampleIntervalMs, nowMs));
+      await this.#workload?.follow(this.#phases.phase);
       timeline.advance(evidence);
       this.#reportProgress('running', nowMs, monitor);
-
-      const mayEnd = nowMs >= forMs && timelineDone && (evidence.isSettled || !mustSettle);
-      const isDecided = assessments.every(({ outcome }) => outcome !== 'undecided');
-      const isReady = mayEnd && isDecided && !recording.isWorking && monitor.audit.doubt === undefined;
-      // The checks come last, because they may change what the other expectations measure.
-      if (isReady && nowMs < limitMs) timeline.beginChecks();
-      const isDone = isReady && evidence.timeline.openChecks.length === 0;
-      decidedAtMs = isDone ? Math.min(decidedAtMs, nowMs) : Infinity;
-      // Wait for one more report from each node, or the totals would lack the last uploads.
-      if (nowMs >= limitMs || (isDone && monitor.hasReportsSince(decidedAtMs))) return 'complete';
+      const isRecorded = timelineDone && !recording.isWorking && monitor.audit.doubt === undefined;
+      this.#phases.step(nowMs, {
+        kind: 'judged',
+        isDecided: isRecorded && assessments.every(({ outcome }) => outcome !== 'undecided'),
+        hasOpenChecks: evidence.timeline.openChecks.length > 0,
+        reportedUntilMs: monitor.reportedUntilMs,
+      });
     }
+    return true;
   }
 
-  #record(platformProblem: string | undefined): RunRecord {
+  #record(): RunRecord {
     const { seed, runner, version } = this.#options;
-    const violations = this.#violations();
-    const judged = platformProblem === undefined ? verdictOf(this.#outcomes) : 'inconclusive';
-    const problem =
-      platformProblem ??
-      describeExcuse(this.#outcomes, this.#measured.starved) ??
-      'An expectation could not be judged. See its detail.';
+    const judged = this.#judge();
     const { warnings: found = [], ...measured } = this.#measured;
     const warnings = [...found];
     if (this.#builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));
@@ -485,18 +505,16 @@ class Experiment {
       ...(files.length > 0 && { files: Object.fromEntries(files) }),
       ...(builds.length > 0 && { builds: Object.fromEntries(builds) }),
       versions: { skep: version },
-      // A violated invariant is a finding, even if it also broke the run.
-      verdict: violations.length > 0 ? 'failed' : judged,
-      ...(judged === 'inconclusive' ? { problem } : {}),
+      ...judged,
       ...(this.#cause === undefined ? {} : { cause: this.#cause }),
-      expectations: this.#outcomes,
+      ...(this.#failedStart && { failedStart: this.#failedStart }),
       ...(warnings.length > 0 && { warnings }),
       ...(this.#startupMs === undefined ? {} : { startupMs: this.#startupMs }),
       ...noMeasurements(),
       ...measured,
-      metrics: { ...measured.metrics, ...recoveryTimeOf(this.#outcomes) },
+      metrics: { ...measured.metrics, ...recoveryTimeOf(judged.expectations) },
       ...(Object.keys(labels).length > 0 && { labels }),
-      violations,
+      violations: this.#violations(),
       ...(network?.topology && { edges }),
     };
   }
@@ -521,6 +539,12 @@ class Experiment {
     // Round up, because a tiny floating-point remainder may not advance the clock.
     return sleep(this.#parts.clock, Math.max(1, Math.ceil(ms)), this.#options.signal);
   }
+}
+
+function problemOf(error: unknown): RunProblem {
+  if (error instanceof FailedAction) return { message: error.message, sinceMs: error.sinceMs };
+  const isExpected = error instanceof InconclusiveRun || error instanceof SelectorError;
+  return { message: isExpected ? error.message : `Unexpected error during the run: ${messageOf(error)}` };
 }
 
 function notServing(view: ClusterView): string | undefined {

@@ -49,7 +49,6 @@ function play({
     listeners,
     zeroWallMs: 0,
     now: () => now * 1_000,
-    recoveringMs: () => (now - (faultEndSeconds ?? 0)) * 1_000,
     plan: { forMs: forSeconds * 1_000, recoveryMs: 5_000, limitMs: limitSeconds * 1_000, expect: {} },
     view: { nodes, spec: {} },
     audit: { departed: new Set() },
@@ -80,7 +79,7 @@ function play({
     }
     for (const slot of reporting)
       emit(slot, 'entry-log', { text: '', clockErrorMs: 0, untilMs: now * 1_000 });
-    run.sample({} as Sample, true);
+    run.sample({} as Sample, now >= (faultEndSeconds ?? 0) ? (faultEndSeconds ?? 0) * 1_000 : Infinity);
   }
   const problem = run.problem();
   if (problem !== undefined) throw new Error(problem);

@@ -10,24 +10,33 @@ import {
   recordedName,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { defaultMetrics, distributionsOf, whyNoValue, withFigures } from '../figures/recorded.ts';
+import {
+  defaultMetrics,
+  distributionsOf,
+  unknownNameWarnings,
+  whyNoValue,
+  withFigures,
+} from '../figures/recorded.ts';
 import { stallWarnings } from '../figures/stalls.ts';
 import { workloadFigures } from '../figures/workload.ts';
 import type { RunEvidence } from '../judge/judge.ts';
 import { MetricHistory } from '../judge/metrics/history.ts';
-import { namedMetrics, worstNodeMetrics } from '../plan/named-metrics.ts';
+import { closeExpectations } from '../judge/verdict.ts';
+import { ignoresMissing, namedMetrics, worstNodeMetrics } from '../plan/named-metrics.ts';
 import { measurementsOf, runMetricsOf } from '../record/measurements.ts';
 import { MessageRecorder } from '../record/messages.ts';
 import type { Collector, Monitor } from '../record/monitor.ts';
 import { ObservationRecorder } from '../record/observations.ts';
 import type { Recorder } from '../record/recorder.ts';
 import { sampleOf } from '../record/sampled-metrics.ts';
+import type { RunPhases } from './phases.ts';
 import type { Timeline } from './timeline/timeline.ts';
 import type { WorkloadRun } from './workload.ts';
 
 interface RecordingParts {
   readonly monitor: Monitor;
   readonly timeline: Timeline;
+  readonly phases: RunPhases;
   readonly workload: WorkloadRun | undefined;
   readonly runner: RunnerName;
   violations(): RunRecord['violations'];
@@ -48,6 +57,8 @@ export class Recording {
   readonly #observations: ObservationRecorder | undefined;
   readonly #histories: MetricHistory[];
   readonly #recorders: Recorder[];
+  /** The assessments and the figures from the moment at which the evidence for expectations closed. */
+  #closed: { readonly assessments: RunEvidence['closed']; readonly record: Partial<RunRecord> } | undefined;
 
   /** Create it before the monitor reads its first events. */
   constructor(parts: RecordingParts) {
@@ -61,17 +72,37 @@ export class Recording {
     this.#recorders = all.filter((recorder) => recorder !== undefined);
   }
 
-  /** Takes a sample, and gives it to all recorders. Returns false if the control API did not answer. */
+  /** Takes a sample, and gives it to the phases and the recorders. Returns false if the control API did not answer. */
   async sample(): Promise<boolean> {
-    const { monitor, timeline } = this.#parts;
+    const { monitor, timeline, phases, workload } = this.#parts;
     // Only a sample that began after the last action can show its result.
     const timelineDone = timeline.isDone;
     const nowMs = await monitor.sample();
     if (nowMs === undefined) return false;
     this.sampled = { nowMs, timelineDone };
-    const sample = sampleOf(monitor, nowMs);
-    await Promise.all(this.#recorders.map(async (recorder) => recorder.sample(sample, timelineDone)));
+    if (this.isClosed) return true;
+    phases.step(nowMs, {
+      kind: 'sampled',
+      isTimelineDone: timelineDone,
+      lastFaultEndMs: monitor.faults.lastEndMs,
+      areNodesBack: monitor.areNodesBack,
+      isAtRest: monitor.isAtRest,
+      awaitsPrograms: this.#unfinished.length > 0,
+    });
+    const sample = { ...sampleOf(monitor, nowMs), addsEndedMs: workload?.recoveredAtMs };
+    await Promise.all(
+      this.#recorders.map(async (recorder) => recorder.sample(sample, phases.recoverySinceMs)),
+    );
     return true;
+  }
+
+  get isClosed(): boolean {
+    return this.#closed !== undefined;
+  }
+
+  get #unfinished(): string[] {
+    const { plan, nodeValues } = this.#parts.monitor;
+    return (plan.waitFor ?? []).flatMap((group) => nodeValues.unfinished(group));
   }
 
   get isWorking(): boolean {
@@ -88,16 +119,12 @@ export class Recording {
 
   /** The state of the run at its latest sample. */
   evidence(ending?: RunEvidence['ending']): RunEvidence {
-    const { monitor, timeline, runner, violations } = this.#parts;
+    const { monitor, timeline, phases, runner, violations } = this.#parts;
     const { nowMs, timelineDone } = this.sampled;
     const { plan, downloads, healing, view } = monitor;
     const { nodes, readingsOf, select } = sampleOf(monitor, nowMs);
     const isOver = nowMs >= plan.limitMs;
-    const unfinished = (plan.waitFor ?? []).flatMap((group) => monitor.nodeValues.unfinished(group));
-    const isAtRest =
-      plan.recoveryMs === undefined
-        ? monitor.isAtRest
-        : monitor.recoveringMs(timelineDone) >= plan.recoveryMs;
+    const hasRecovered = phases.phase !== 'faults' && phases.phase !== 'recovery';
     const workload = this.#parts.workload?.evidence;
     return {
       plan,
@@ -105,7 +132,7 @@ export class Recording {
       ending,
       nowMs,
       timelineDone: timelineDone || isOver,
-      isSettled: isOver || (timelineDone && isAtRest && unfinished.length === 0 && !this.isWorking),
+      isSettled: isOver || (hasRecovered && !this.isWorking),
       nodes,
       readingsOf,
       select,
@@ -116,7 +143,11 @@ export class Recording {
       programs: hasPrograms(plan.cluster) ? monitor.programs : undefined,
       timeline: timeline.evidence,
       actions: () => timeline.actions.records(),
-      unfinished,
+      unfinished: this.#unfinished,
+      missedFaults: monitor.faults.missed,
+      shortage: monitor.audit.shortage?.reason,
+      closed: this.#closed?.assessments,
+      ignoresMissing: (metric) => ignoresMissing(plan, metric),
       downloads,
       healing,
       unhealthyReason: healing.unhealthyReason(view),
@@ -127,9 +158,30 @@ export class Recording {
     };
   }
 
-  /** Passes on the tables of the run, and returns its measurements and its figures. */
-  save(evidence: RunEvidence, collector: Collector): Partial<RunRecord> {
-    const { plan, audit, programs, overload } = this.#parts.monitor;
+  /** Closes the evidence for expectations and figures, and passes on its tables. Only the first call has an effect. */
+  close(ending: 'complete' | 'early', collector: Collector): void {
+    if (this.isClosed) return;
+    const evidence = this.evidence(ending);
+    this.#closed = {
+      assessments: closeExpectations(evidence),
+      record: this.#saveFigures(evidence, collector),
+    };
+  }
+
+  /** The measurements and the figures of a run that has ended. Call `close` first. */
+  record(): Partial<RunRecord> {
+    const { monitor } = this.#parts;
+    const ignoredOutput = [...monitor.audit.ignoredOutput].map(([message, slot]) => `${slot}: ${message}`);
+    const warnings = [
+      ...ignoredOutput,
+      ...monitor.programs.warnings(),
+      monitor.overload.warning ?? [],
+    ].flat();
+    return joined(measurementsOf(monitor), this.#closed!.record, { warnings });
+  }
+
+  #saveFigures(evidence: RunEvidence, collector: Collector): Partial<RunRecord> {
+    const { plan } = evidence;
     const { faults: _, ...nodes } = evidence.nodes;
     const named = [...namedMetrics(plan), ...worstNodeMetrics(plan).map(parseMetric)];
     // The totals already have the other named figures.
@@ -147,21 +199,17 @@ export class Recording {
         const reason = whyNoValue(metric, evidence);
         return reason === undefined ? [] : `${recordedName(metric)} has no value: ${reason}.`;
       });
-    const stalls = stallWarnings(
-      [...named, ...(plan.expect.metrics ?? []).map(metricOfExpectation)],
-      evidence,
-    );
-    const ignoredOutput = [...audit.ignoredOutput].map(([message, slot]) => `${slot}: ${message}`);
+    const used = [...named, ...(plan.expect.metrics ?? []).map(metricOfExpectation)];
     return joined(
-      measurementsOf(this.#parts.monitor),
       figures,
       defined({
         nodes: nodes.histories.length === 0 ? undefined : structuredClone(nodes),
         distributions: distributionsOf(evidence),
       }),
       ...this.#recorders.map((recorder) => recorder.save?.(collector) ?? {}),
-      { warnings: [...ignoredOutput, ...programs.warnings(), ...emptyWindows, ...stalls] },
-      { warnings: overload.warning === undefined ? [] : [overload.warning] },
+      {
+        warnings: [...emptyWindows, ...stallWarnings(used, evidence), ...unknownNameWarnings(used, evidence)],
+      },
     );
   }
 }

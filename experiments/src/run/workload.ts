@@ -1,10 +1,9 @@
 /**
- * Leads a workload through a run, and collects its history from the journal. The phases are:
- * 1. Before the timeline, each node tries to add a value, and all must read one that was acknowledged.
- * 2. The nodes add and read during the timeline, and for the time of `recovery` after it. In a quiet recovery, they
- *    only read after the last fault, and must agree at its end.
- * 3. Each node tries to add one more value.
- * 4. They end their adds, and read until the final checks hold or the time of `recovery` has passed again.
+ * Lets a workload follow the phases of its run (phases.ts), and collects its history from the journal.
+ * - In the start, each node tries to add a value, and all must read one that was acknowledged.
+ * - During the faults and the recovery, the nodes add and read. In a quiet recovery, they only read.
+ * - The final reads have up to three steps. After a quiet recovery, the nodes must first agree. Then each tries to add one
+ *   more value. Then they read until the final checks hold, or until the time of `recovery` has passed again.
  */
 
 import {
@@ -14,6 +13,7 @@ import {
   hasSeparateClients,
   prefixOf,
   type RunRecord,
+  recoveryOf,
   type ScenarioPlan,
   type WorkloadPlan,
   type WorkloadState,
@@ -21,6 +21,7 @@ import {
 import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
 import type { Clock } from '@skep/host';
 import { FailedStart, InconclusiveRun, type Subject } from '../cluster/subject.ts';
+import type { LoggedFault } from '../evidence/fault-log.ts';
 import { acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from '../evidence/workload/checks.ts';
 import { slotsOf, unstopped, usualMs, type WorkloadEvidence } from '../evidence/workload/evidence.ts';
 import { lossesOf } from '../figures/workload.ts';
@@ -28,6 +29,9 @@ import { areAddsSettled, hasConvergedQuietly, isSettled, startProblem } from '..
 import { workloadWarnings } from '../judge/workload/warnings.ts';
 import type { Collector, Monitor } from '../record/monitor.ts';
 import type { Recorder } from '../record/recorder.ts';
+import type { Phase } from './phases.ts';
+import { type EndOfAdds, findEndOfAdds, restartsPrograms, timeForAdds } from './quiet-recovery.ts';
+import type { ActionContext } from './timeline/action-context.ts';
 
 const START_MS = 60_000;
 const POLL_MS = 250;
@@ -46,8 +50,6 @@ const USUAL_TIMES = 5;
 const OPEN_READS_MS = 5_000;
 /** An operation may stay open for this much longer than the longest fault, because a late answer can be the wrong one. */
 const PATIENCE_MS = 30_000;
-/** The adds of a quiet recovery stop this long before the last fault ends, because the nodes hear of it a little late. */
-const QUIET_MARGIN_MS = 500;
 /** Extra time for the last entries of the nodes to arrive. */
 const DELIVERY_MS = 30_000;
 
@@ -75,6 +77,10 @@ export class WorkloadRun implements Recorder {
   #initial: readonly string[] = [];
   #recoveredAtMs = Infinity;
   #retryMs = 0;
+  #minDownMs: number | undefined;
+  /** The actions that have yet to send their last fault. With a churn, nobody knows that number. */
+  #faultsLeft: number;
+  readonly #recoveryMs: number;
   #quiet: WorkloadEvidence['quiet'];
   #monitor: Monitor | undefined;
   /** Since when the nodes only read. */
@@ -88,6 +94,12 @@ export class WorkloadRun implements Recorder {
     this.#scenario = scenario;
     this.#plan = plan;
     this.#parts = parts;
+    this.#recoveryMs = recoveryOf({ ...scenario, workload: plan })!;
+    const counts = scenario.timeline
+      .filter(({ fault, upgrade }) => fault ?? upgrade)
+      .map((entry) => countActions(entry));
+    const hasChurn = scenario.timeline.some(({ churn }) => churn?.returnAfterMs !== undefined);
+    this.#faultsLeft = hasChurn ? Infinity : counts.reduce((sum, count) => sum + count, 0);
   }
 
   /**
@@ -129,20 +141,15 @@ export class WorkloadRun implements Recorder {
     if (this.#final === undefined) await this.#collect();
   }
 
-  /** Begins the next phase if it is due. Call this after each sample. Throws `InconclusiveRun` if the history has a gap. */
-  async advance(isTimelineDone: boolean): Promise<void> {
-    if (this.#final !== undefined) return;
-    const monitor = this.#monitor!;
-    const { recoveryMs } = this.#plan;
-    const nowMs = monitor.now();
-    const areFaultsOver = isTimelineDone && nowMs >= (monitor.healing.lastEndMs ?? 0);
-    if (this.#phase === 'faults' && areFaultsOver) {
-      this.#planQuiet(nowMs);
+  /** Call this after each sample, with the phase of the run. Throws `InconclusiveRun` if the history has a gap. */
+  async follow(phase: Phase): Promise<void> {
+    if (this.#final !== undefined || phase === 'faults') return;
+    const nowMs = this.#monitor!.now();
+    if (this.#phase === 'faults') {
+      this.#planQuiet({ fromMs: nowMs, isBeforeLift: false });
       await this.#enter('recovery');
     }
-    if (this.#phase === 'recovery') {
-      const { forMs, recoveryMs: ofScenario = 0 } = this.#scenario;
-      if (monitor.recoveringMs(isTimelineDone) < Math.max(recoveryMs, ofScenario) || nowMs < forMs) return;
+    if (this.#phase === 'recovery' && phase === 'final-reads') {
       if (this.#quiet === undefined) await this.#beginFinalAdds(nowMs);
       else {
         this.#quiet = { ...this.#quiet, readsFromMs: nowMs };
@@ -161,23 +168,28 @@ export class WorkloadRun implements Recorder {
     if (this.#phase === 'final-reads') await this.#finishIfDue(nowMs);
   }
 
-  /**
-   * Call this just before each fault is sent. The next sample could come too late for a quiet recovery, so the nodes learn
-   * in advance when the last fault ends.
-   */
-  async expectFault(): Promise<void> {
-    const { timeline } = this.#scenario;
-    // Nobody knows in advance which of their faults is the last one.
-    if (!this.#plan.quietRecovery || timeline.some(({ churn, upgrade }) => churn ?? upgrade)) return;
-    const { faults } = this.#monitor!;
-    const planned = timeline.reduce((sum, entry) => sum + (entry.fault ? countActions(entry) : 0), 0);
-    if (faults.all.length < planned) return;
-    this.#planQuiet(faults.lastEndMs! - QUIET_MARGIN_MS);
-    await this.#enter(this.#phase);
+  /** See `RunParts.onFault`. For a quiet recovery, this stops the adds shortly before Skep lifts the last fault. */
+  async expectFault(logged: LoggedFault, run: ActionContext): Promise<void> {
+    this.#faultsLeft -= 1;
+    if (!this.#plan.quietRecovery || this.#faultsLeft !== 0) return;
+    if (restartsPrograms(logged)) {
+      this.#minDownMs = timeForAdds(this.#plan.rate, this.#initial.length);
+      logged.holdFor(this.#minDownMs);
+      await this.#enter(this.#phase);
+    }
+    run.background(async () => {
+      this.#planQuiet(await findEndOfAdds(run));
+      await this.#enter(this.#phase);
+    });
   }
 
-  #planQuiet(fromMs: number): void {
-    if (this.#plan.quietRecovery) this.#quiet ??= { fromMs, readsFromMs: Infinity, history: [] };
+  #planQuiet(end: EndOfAdds): void {
+    if (this.#plan.quietRecovery) this.#quiet ??= { ...end, readsFromMs: Infinity, history: [] };
+  }
+
+  /** When the regular adds ended. Infinity until then. */
+  get recoveredAtMs(): number {
+    return this.#recoveredAtMs;
   }
 
   async #beginFinalAdds(nowMs: number): Promise<void> {
@@ -247,7 +259,7 @@ export class WorkloadRun implements Recorder {
       throw gapIn(incomplete);
     }
     this.#completeSinceMs = Math.min(this.#completeSinceMs, nowMs);
-    const dueMs = this.#completeSinceMs + this.#plan.recoveryMs + this.#allowanceMs('read');
+    const dueMs = this.#completeSinceMs + this.#recoveryMs + this.#allowanceMs('read');
     if (nowMs < dueMs && !isSettled(evidence)) return;
     this.#final = { ...evidence, history: [...evidence.history], status: 'complete' };
     await this.#enter('done');
@@ -255,10 +267,8 @@ export class WorkloadRun implements Recorder {
 
   get evidence(): WorkloadEvidence {
     if (this.#final !== undefined) return this.#final;
-    const { view, audit, faults } = this.#monitor!;
-    const absent = new Map<string, 'is down' | 'has left'>();
-    for (const { slot, program } of view.nodes) if (program?.state === 'stopped') absent.set(slot, 'is down');
-    for (const slot of audit.departed) absent.set(slot, 'has left');
+    const { view, nodeValues, faults } = this.#monitor!;
+    const absent = nodeValues.absent();
     const all = new Set([...view.nodes.map(({ slot }) => slot), ...absent.keys()]);
     const own = [...all].filter((slot) => prefixOf(slot) === this.#plan.nodes);
     return {
@@ -266,6 +276,7 @@ export class WorkloadRun implements Recorder {
       history: this.#history,
       initial: this.#initial,
       recoveredAtMs: this.#recoveredAtMs,
+      recoveryMs: this.#recoveryMs,
       quiet: this.#quiet,
       running: own.filter((slot) => !absent.has(slot)),
       skipped: own.filter((slot) => absent.has(slot)),
@@ -277,9 +288,9 @@ export class WorkloadRun implements Recorder {
   }
 
   async #enter(phase: WorkloadState['phase']): Promise<void> {
-    const { nodes, add, read, rate, promises, recoveryMs } = this.#plan;
+    const { nodes, add, read, rate, promises } = this.#plan;
     const durations = this.#scenario.timeline.map(({ fault }) => (fault ? faultDurationMs(fault) : 0));
-    const timeoutMs = Math.round(Math.max(0, ...durations) + Math.max(PATIENCE_MS, recoveryMs));
+    const timeoutMs = Math.round(Math.max(0, ...durations) + Math.max(PATIENCE_MS, this.#recoveryMs));
     const keepsOrder = promises.includes('ordered');
     this.#phase = phase;
     await this.#parts.subject.setWorkload({
@@ -290,6 +301,7 @@ export class WorkloadRun implements Recorder {
       keepsOrder,
       timeoutMs,
       retryMs: this.#retryMs,
+      minDownMs: this.#minDownMs,
       ...(this.#quiet && { addsForMs: Math.max(0, Math.round(this.#quiet.fromMs - this.#monitor!.now())) }),
       phase,
     });

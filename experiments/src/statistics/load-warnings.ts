@@ -1,6 +1,8 @@
 /** Warns if a busy computer or EC2 may have distorted the times of some runs. */
+
 import type { RunLoad, RunRecord } from '@skep/contract';
 import { formatMetric } from '@skep/contract';
+import { joinTimes } from '../evidence/disturbances.ts';
 
 /** A smaller share of stolen CPU time is normal. */
 const MAX_STEAL_SHARE = 0.05;
@@ -27,7 +29,9 @@ export function loadWarnings(runs: readonly Run[]): string[] {
 /** Only the nodes can measure the load of pods and instances. */
 function starvationWarning(runs: readonly Run[]): string[] {
   const totalsMs = runs
-    .map(({ starved = [] }) => starved.reduce((sum, { fromMs, untilMs }) => sum + untilMs - fromMs, 0))
+    .map(({ starved = [] }) =>
+      joinTimes(starved).reduce((sum, { fromMs, untilMs }) => sum + untilMs - fromMs, 0),
+    )
     .filter((totalMs) => totalMs >= MIN_DURATION_MS);
   if (totalsMs.length === 0) return [];
   return [

@@ -13,7 +13,7 @@ import {
   type VariantExpectation,
 } from '@skep/contract';
 import { describeEnd, describeExpectation } from '../judge/criterion.ts';
-import { wasExcusedByLoad } from '../judge/excuses.ts';
+import { wasExcused } from '../judge/excuses.ts';
 import { invariantOutcome } from '../judge/reasons.ts';
 import { MIN_RUNS, ratio } from './bootstrap.ts';
 import { formatEstimate, formatName } from './format.ts';
@@ -102,7 +102,7 @@ export function tallyExpectations({ variants }: StudyResults): ExpectationOutcom
         const title = titleOf(expectation, namesakes.length, plan);
         return {
           expectation: title,
-          outcome: run.verdict === 'inconclusive' && !wasExcusedByLoad(run) ? 'not-judged' : outcome,
+          outcome: run.verdict === 'inconclusive' && !wasExcused(run) ? 'not-judged' : outcome,
           // A title that is more than a name already says what was expected.
           detail: title.startsWith(expectation) ? detail : detail.replace(/, expected .*/, ''),
           ...(violation && { violation }),

@@ -10,7 +10,7 @@ import {
   runMetricNames,
   runMetrics,
 } from '@skep/contract';
-import { wasExcusedByLoad } from '../judge/excuses.ts';
+import { wasExcused } from '../judge/excuses.ts';
 import { ignoresMissing, isHealingMetric } from '../plan/named-metrics.ts';
 import type { StudyResults, VariantResults } from './results.ts';
 
@@ -70,10 +70,10 @@ const hasNoDelivery = ({ expectations }: RunRecord) =>
 
 /**
  * Whether the measurements of a run can be trusted. That holds for a failed run too. A run is inconclusive if no message
- * arrived, or if it failed while it was starved. But leaving it out would hide a study's worst runs.
+ * arrived, or if it failed while it was disturbed. But leaving it out would hide a study's worst runs.
  */
 export function countsInStudy(run: RunRecord): boolean {
-  return run.verdict !== 'inconclusive' || hasNoDelivery(run) || wasExcusedByLoad(run);
+  return run.verdict !== 'inconclusive' || hasNoDelivery(run) || wasExcused(run);
 }
 
 /** Whether the programs of a run have printed the metric as observations, and not as a current value. */
@@ -165,14 +165,14 @@ export function gapsOf(results: StudyResults): string[] {
     const { seed, problem = 'no expectation could be judged' } = leftOut[0];
     gaps.push(`${are(leftOut.length)} inconclusive and not in the statistics. Seed ${seed}: ${problem}`);
   }
-  const { length: starved } = kept.filter(wasExcusedByLoad);
-  if (starved > 0)
+  const { length: excused } = kept.filter(wasExcused);
+  if (excused > 0)
     gaps.push(
-      `${are(starved)} inconclusive, because other work starved the nodes. The statistics keep those figures.`,
+      `${are(excused)} inconclusive, because the computer was too busy. The statistics keep those figures.`,
     );
-  if (kept.length > starved)
+  if (kept.length > excused)
     gaps.push(
-      `${are(kept.length - starved)} inconclusive, because no message arrived. The statistics count a reach of 0.`,
+      `${are(kept.length - excused)} inconclusive, because no message arrived. The statistics count a reach of 0.`,
     );
   return gaps;
 }

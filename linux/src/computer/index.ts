@@ -1,6 +1,6 @@
 /** What this computer can do, and how to get what it lacks. */
 export { computerProblems, downloadLimitNeed, namespaceNeeds } from './needs.ts';
-export { computerUse, type ProcessorUse, processorUse } from './processor-use.ts';
+export { type ComputerUse, computerUse, type ProcessorUse, processorUse } from './processor-use.ts';
 export {
   containerSecurityOptions,
   describeRemedy,

@@ -9,24 +9,36 @@ export interface ProcessorUse {
   readonly allowedMs: number;
 }
 
+interface ProcessorLimit extends ProcessorUse {
+  readonly cores: number;
+  /** The time for which a quota has held threads back, added up over all cores. */
+  readonly throttledMs: number;
+}
+
 /**
  * Returns the use of each limit, always in the same order. The first limit is the set of cores on which this process
  * may run, as under `taskset` or Slurm. The others are the quotas of its cgroups, as in a container with `--cpus`.
  */
-export function processorUse(read = readOrEmpty, cores = cpus(), nowMs = performance.now()): ProcessorUse[] {
+export function processorUse(
+  read = readOrEmpty,
+  cores = cpus(),
+  nowMs = performance.now(),
+): ProcessorLimit[] {
   const accounts = cgroupFolders('cpuacct', read);
   const quotas = cgroupFolders('cpu', read).flatMap((folder, depth) => {
     const quota = coresOfQuota(folder, read);
-    return quota > 0 ? { usedMs: usedMsOf(accounts[depth] ?? folder, read), allowedMs: quota * nowMs } : [];
+    if (!(quota > 0)) return [];
+    const usedMs = usedMsOf(accounts[depth] ?? folder, read);
+    return { cores: quota, usedMs, allowedMs: quota * nowMs, throttledMs: throttledMsOf(folder, read) };
   });
   return [coreUse(cores, allowedCores(read)), ...quotas];
 }
 
-function coreUse(cores: readonly CpuInfo[], allowed: (core: number) => boolean): ProcessorUse {
+function coreUse(cores: readonly CpuInfo[], allowed: (core: number) => boolean): ProcessorLimit {
   const times = cores.filter((_, number) => allowed(number)).map((core) => core.times);
   const allowedMs = times.flatMap(Object.values).reduce((sum, ms) => sum + ms, 0);
   const idleMs = times.reduce((sum, { idle }) => sum + idle, 0);
-  return { usedMs: allowedMs - idleMs, allowedMs };
+  return { cores: times.length, usedMs: allowedMs - idleMs, allowedMs, throttledMs: 0 };
 }
 
 /** The kernel lists the cores as in `0-3,8`. Other systems allow all. */
@@ -49,9 +61,20 @@ function usedMsOf(folder: string, read: ReadFile): number {
   return microseconds ? Number(microseconds) / 1e3 : Number(read(join(folder, 'cpuacct.usage'))) / 1e6;
 }
 
-/** The use of the cores on which this process may run. `computer` is the same in all containers that share the kernel. */
-export function computerUse(): ProcessorUse & { readonly computer: string; readonly cores: number } {
-  const [all, allowed] = [cpus(), allowedCores(readOrEmpty)];
+function throttledMsOf(folder: string, read: ReadFile): number {
+  const [, unit, amount = 0] = /^throttled_(usec|time) (\d+)/m.exec(read(join(folder, 'cpu.stat'))) ?? [];
+  return Number(amount) / (unit === 'usec' ? 1e3 : 1e6);
+}
+
+export interface ComputerUse {
+  /** The same in all containers that share the kernel. */
+  readonly computer: string;
+  /** See `processorUse`. */
+  readonly limits: readonly ProcessorLimit[];
+}
+
+/** Set `withQuotas` only if all of Skep shares this process's cgroups. The quota of a single node is part of its experiment. */
+export function computerUse(withQuotas: boolean): ComputerUse {
   const computer = readOrEmpty('/proc/sys/kernel/random/boot_id').slice(0, 8);
-  return { ...coreUse(all, allowed), computer, cores: all.filter((_, number) => allowed(number)).length };
+  return { computer, limits: withQuotas ? processorUse() : [coreUse(cpus(), allowedCores(readOrEmpty))] };
 }

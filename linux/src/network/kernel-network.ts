@@ -12,6 +12,7 @@ import {
   queueRule,
   rateLimit,
   redirect,
+  sentPacketRules,
   skipSenderRule,
   vethDetour,
 } from './rules.ts';
@@ -24,6 +25,7 @@ import type {
   Nat,
   NatKind,
   NetworkHelper,
+  PacketCounter,
   ResetCounts,
   Tool,
 } from './target.ts';
@@ -150,6 +152,27 @@ class KernelNetwork implements KernelTarget {
 
   counters(): Promise<Counters> {
     return this.#inOrder(() => this.#helper.ask({ counters: true }));
+  }
+
+  async countSent(id: string, paths: readonly PathConditions[]): Promise<PacketCounter> {
+    const table = `ip skep_fault${id}`;
+    const run = (input: string) => this.#inOrder(() => this.#run('nft', input));
+    // A packet for a group has no address of a node, but the fault applies to it at its receivers.
+    const toGroups = { ...paths.findLast(({ ports }) => ports), with: ['224.0.0.0/4', ...this.#broadcasts] };
+    await run(
+      sentPacketRules(table, this.#device, [
+        { with: [...this.#exemptHosts, this.#address] },
+        ...paths,
+        toGroups,
+      ]),
+    );
+    return {
+      async read() {
+        const { output } = await run(`list table ${table}`);
+        return [...output.matchAll(/packets (\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
+      },
+      close: () => run(`delete table ${table}`),
+    };
   }
 
   isMulticastOrBroadcast(host: string): boolean {

@@ -103,13 +103,9 @@ export function pathRules(
   ) => {
     // A table without any rule stays the same when the paths change.
     const listed = paths.some((path) => rulesOf(path).some(Boolean)) ? paths : [];
-    const choices = listed.flatMap(({ with: hosts, ports }, at) => {
-      const ofHosts = hosts === 'any' ? '' : `ip ${field} { ${hosts.join()} }`;
-      const ofPorts = ports
-        ? ['sport', 'dport'].map((end) => ` meta l4proto { tcp, udp } th ${end} { ${ports.join()} }`)
-        : [''];
-      return ofPorts.map((match) => `${ofHosts}${match} goto path${at}`);
-    });
+    const choices = listed.flatMap((path, at) =>
+      matchesOf(path, field).map((match) => `${match} goto path${at}`),
+    );
     const outside = ranges && `ip ${field} != { ${ranges.join()} } accept`;
     // Deleting a hook of the family ip would drop all packets that wait in the netfilter queue.
     const clear = name.startsWith('ip ') ? 'flush' : 'delete';
@@ -131,6 +127,26 @@ export function pathRules(
     table('ip skep_loss', incoming, 'saddr', losses),
     table('ip skep_copies', outgoing, 'daddr', copies),
   ];
+}
+
+/** A packet belongs to a path if one of these matches. `field` has the address of its other end. */
+function matchesOf({ with: hosts, ports }: PathConditions, field: string): string[] {
+  const ofHosts = hosts === 'any' ? '' : `ip ${field} { ${hosts.join()} }`;
+  if (ports === undefined) return [ofHosts];
+  return ['sport', 'dport'].map(
+    (end) => `${ofHosts} meta l4proto { tcp, udp } th ${end} { ${ports.join()} }`,
+  );
+}
+
+/** Counts the outgoing packets that a path with ports affects. The first path that matches a packet decides. */
+export function sentPacketRules(table: string, link: string, paths: readonly PathConditions[]): string {
+  const rules = paths.flatMap((path) => {
+    const action = path.ports && path.cut !== 'in' ? 'counter accept' : 'accept';
+    return matchesOf(path, 'daddr').map((match) => `${match} ${action}`);
+  });
+  return `table ${table} {
+    ${chain('sent', ['type filter hook postrouting priority 190', `oifname != "${link}" accept`, ...rules])}
+  }`;
 }
 
 /**

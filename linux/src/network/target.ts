@@ -1,5 +1,5 @@
 /** The interfaces of this folder. kernel-network.ts implements `KernelTarget`, and helper.ts `NetworkHelper`. */
-import type { Address, Conditions } from '@skep/host';
+import type { Address, Conditions, PathConditions } from '@skep/host';
 
 /** Runs the network helper in a container of Skep's image. */
 export const networkHelperCommand = ['python3', '-BIS', '/skep/skep-network-helper'] as const;
@@ -32,6 +32,8 @@ export interface KernelTarget {
   readonly lost: Promise<Error>;
   setConditions(conditions: Conditions): Promise<void>;
   counters(): Promise<Counters>;
+  /** Counts the packets that the node sends on those of `paths` that have ports. `id` has only digits. */
+  countSent(id: string, paths: readonly PathConditions[]): Promise<PacketCounter>;
   /** This includes the broadcast address of the node's subnet, also of one that it has left. */
   isMulticastOrBroadcast(host: string): boolean;
   /** Without power, the node sends and receives nothing. */
@@ -40,6 +42,11 @@ export interface KernelTarget {
   moveTo(address: string): Promise<void>;
   /** Resets the open TCP connections with these addresses. `left` counts those that the kernel could not reset. */
   resetConnections(hosts: readonly string[]): Promise<ResetCounts>;
+}
+
+export interface PacketCounter {
+  read(): Promise<number>;
+  close(): Promise<unknown>;
 }
 
 export type ResetCounts = Record<'reset' | 'left', number>;

@@ -251,6 +251,7 @@ function supervise(child: ChildProcess, output: Output, guard: Guard, spec: Prog
   const drained = Promise.all([read('stdout'), read('stderr')]);
   let isStopping = false;
   const exited = exitOf(child).then(async (exit) => {
+    spec.onCommandExit?.(exit);
     // SIGTERM ends a shell at once, but the program behind it may need time to save its data.
     const mayGoOn = () => isStopping || (spec.mayDetach === true && exit.code === 0);
     while (mayGoOn() && (await guard.send('0')))

@@ -30,6 +30,8 @@ export interface ProgramSpec {
   readonly container?: string | undefined;
   /** If the command exits with 0, the program lives on while any of its processes does. @default false */
   readonly mayDetach?: boolean;
+  /** Called when the command itself has exited. With `mayDetach`, the program may live on. */
+  readonly onCommandExit?: (exit: ProgramExit) => void;
   /** Keeps stdin open for `Program.write`. @default false */
   readonly hasInput?: boolean;
   /** Receives each chunk of stdout and stderr. */

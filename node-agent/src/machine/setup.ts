@@ -68,6 +68,7 @@ export function brokenNetwork(error: Error): KernelTarget {
     lost: new Promise(() => undefined),
     setConditions: fail,
     counters: fail,
+    countSent: fail,
     isMulticastOrBroadcast: () => false,
     setPower: fail,
     moveTo: fail,
@@ -92,7 +93,8 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
   const { image, user, powerCuts, dataDirectory, hostsFile } = config;
   const common = {
     separateWriters,
-    computerUse,
+    // Only the process runner has that socket.
+    computerUse: () => computerUse(config.apiSocket !== undefined),
     unpack,
     setHosts: hostsFile === undefined ? undefined : hostsWriter(hostsFile),
   };

@@ -4,7 +4,7 @@ import type { AgentClient } from '@skep/contract/api/agent-endpoints';
 import type { Address, Host } from '@skep/host';
 import type { ShapedHost } from '@skep/host/shaped';
 import type { Disk, KernelTarget, Programs, SeparateWriters, ShareFiles } from '@skep/linux';
-import type { computerUse } from '@skep/linux/computer';
+import type { ComputerUse } from '@skep/linux/computer';
 import type { Node, NodeOptions } from '@skep/p2p-core';
 import type { LamportClock } from '@skep/p2p-core/ring';
 import type { Log } from '../basics/log.ts';
@@ -43,7 +43,7 @@ export interface MachineParts {
   /** Set if the configuration has `powerCuts`. */
   readonly disk?: Disk | undefined;
   readonly separateWriters?: SeparateWriters | undefined;
-  readonly computerUse?: typeof computerUse;
+  readonly computerUse?: () => ComputerUse;
   /** Writes the files of a pack into a folder. */
   readonly unpack?:
     | ((pack: AsyncIterable<Uint8Array>, id: string, folder: string) => Promise<void>)

@@ -6,7 +6,7 @@ import type { CustomFaultSettings, ProgramFault } from '@skep/contract';
 import { scriptLimits } from '@skep/contract/cluster/script';
 import { messageOf } from '@skep/contract/unknown-values';
 import { sleep } from '@skep/host/timing';
-import type { ProgramSpec } from '@skep/linux';
+import type { Program, ProgramExit, ProgramSpec } from '@skep/linux';
 import { tryWithin } from '../basics/trial.ts';
 import type { MachineContext } from '../ports/service.ts';
 import { endingOf } from './exits.ts';
@@ -96,9 +96,23 @@ export class FallibleFaults {
   }
 
   async #perform(fault: ProgramFault, settings: CustomFaultSettings): Promise<void> {
+    const background = new Set<Program>();
+    try {
+      await this.#followCommands(fault, settings, background);
+    } finally {
+      await Promise.all([...background].map((program) => program.stop()));
+    }
+  }
+
+  /** `background` has the command `start` while one of its processes lives. They end with the fault. */
+  async #followCommands(
+    fault: ProgramFault,
+    settings: CustomFaultSettings,
+    background: Set<Program>,
+  ): Promise<void> {
     const { clock } = this.#context.host;
     const { start, end, exits, limitMs = scriptLimits.defaultMs } = settings;
-    const exit = { hasHappened: false, started: this.#run('start', start, limitMs) };
+    const exit = { hasHappened: false, started: this.#run('start', start, limitMs, background) };
     if (exits) this.#expectedExits.add(exit);
     const startProblem = await exit.started;
     const sinceMs = clock.now();
@@ -113,6 +127,9 @@ export class FallibleFaults {
     const isDecided = !exits || exit.hasHappened;
     if (isDecided) this.#emit('fault-started', fault, exits ? undefined : startProblem);
     await this.#until(isOver);
+    // A fault without a duration lasts as long as its processes.
+    if (fault.isActive === undefined)
+      await this.#until(() => background.size === 0 || clock.now() >= sinceMs + limitMs);
     const endProblem = end && (await this.#end(end, limitMs));
     // The program may exit until `end` has removed the cause.
     this.#expectedExits.delete(exit);
@@ -141,20 +158,32 @@ export class FallibleFaults {
     return this.#command!.hasActiveFaults || this.#program.isBusy();
   }
 
-  /** Says why the command failed, or resolves with undefined. Never rejects. */
-  async #run(name: string, command: string, limitMs: number): Promise<string | undefined> {
+  /** Says why the command failed, or resolves with undefined. Never rejects. Only with `background` can its processes outlive it. */
+  async #run(
+    name: string,
+    command: string,
+    limitMs: number,
+    background?: Set<Program>,
+  ): Promise<string | undefined> {
     const { host, groupPrograms, log } = this.#context;
     try {
-      const program = await groupPrograms!.start(this.#program.specOf(command));
-      const exit = await tryWithin(host.clock, limitMs, this.#closing, () => program.exited).catch(() =>
+      const { promise: commandExit, resolve: onCommandExit } = Promise.withResolvers<ProgramExit>();
+      const spec = { ...this.#program.specOf(command), mayDetach: background !== undefined, onCommandExit };
+      const program = await groupPrograms!.start(spec);
+      background?.add(program);
+      const logged = program.exited.then(() => {
+        background?.delete(program);
+        const output = program.output().trim().slice(-scriptLimits.outputCharacters);
+        for (const line of output.split('\n').filter(Boolean))
+          log.info('output', { line: `fault ${name}: ${line}` });
+        return output;
+      });
+      const exit = await tryWithin(host.clock, limitMs, this.#closing, () => commandExit).catch(() =>
         program.stop().then(() => undefined),
       );
-      const output = program.output().trim().slice(-scriptLimits.outputCharacters);
-      for (const line of output.split('\n').filter(Boolean))
-        log.info('output', { line: `fault ${name}: ${line}` });
       if (exit?.code === 0) return undefined;
       const ending = exit ? `ended with ${endingOf(exit)}` : `was killed after ${limitMs / 1_000} s`;
-      const lastWords = output.slice(-OUTPUT_CHARACTERS).replace(/[\s\p{C}]+/gu, ' ');
+      const lastWords = (await logged).slice(-OUTPUT_CHARACTERS).replace(/[\s\p{C}]+/gu, ' ');
       return `The command ${name} ${ending}.${lastWords && ` Its output ends with: ${lastWords}`}`;
     } catch (error) {
       return `The command ${name} could not run: ${messageOf(error).slice(0, OUTPUT_CHARACTERS)}`;

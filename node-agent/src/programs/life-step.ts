@@ -4,7 +4,10 @@ import type { ProgramExit } from '@skep/linux';
 import type { ListedProgram } from './node-lists.ts';
 
 /** The part of the control API's command that decides when the program runs. */
-export type LifeCommand = Pick<RunProgram, 'faults' | 'ready' | 'scrape' | 'restartsOnFailure'> &
+export type LifeCommand = Pick<
+  RunProgram,
+  'faults' | 'ready' | 'scrape' | 'restartsOnFailure' | 'minDownMs'
+> &
   Partial<Pick<ListedProgram, 'hasActiveFaults' | 'nodes'>>;
 
 /** Work on the program's processes or files. It takes time, and ends with the input `task-done`. */

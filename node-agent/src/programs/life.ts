@@ -367,7 +367,10 @@ export class ProgramLife {
     // The program may have ended by itself during the task.
     if (this.#phase.name === 'running') this.#updateRunning(nowMs, this.#phase, task, outputs);
     const hasStopped = task.kind === 'stop' || task.kind === 'cut-power';
-    if (hasStopped && fault !== undefined) outputs.push({ kind: 'drop-values', start: this.start });
+    if (hasStopped && fault !== undefined) {
+      outputs.push({ kind: 'drop-values', start: this.start });
+      this.#phase = { ...(this.#phase as Down), startAtMs: nowMs + (this.#command!.minDownMs ?? 0) };
+    }
     if (killAtMs !== undefined) outputs.push(endOfStop(nowMs < killAtMs ? 'SIGTERM' : 'SIGKILL', exit));
     this.#faults.holding = this.#faults.holding.map((each) =>
       each === fault ? { ...each, sinceMs: nowMs } : each,

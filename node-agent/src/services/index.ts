@@ -1,6 +1,8 @@
 /** The list of a node's services. To add one, implement `Service` in this folder and list it here. */
 
+import type { Program } from '@skep/linux';
 import type { MachineContext, Service, ServiceContext } from '../ports/service.ts';
+import { listedIn } from '../programs/load.ts';
 import type { NodeLists } from '../programs/node-lists.ts';
 import { createAnnouncerService } from './announcer.ts';
 import { ClientService } from './client.ts';
@@ -10,6 +12,7 @@ import { createIndexNodeService } from './index-node.ts';
 import { createNetworkConditionsService } from './network-conditions.ts';
 import { nodeHolder } from './node-holder.ts';
 import { NodeListService } from './node-list.ts';
+import { createPortFaultService } from './port-faults.ts';
 import { ProgramService } from './program.ts';
 import { createReputationService } from './reputation.ts';
 import { createRingService } from './ring.ts';
@@ -29,13 +32,20 @@ const trafficOf = (context: MachineContext, isCounted: (host: string) => boolean
   context.kernel ? [createTrafficService(context, context.kernel, isCounted)] : [];
 
 /** The services of a node that runs a program of the user's. It has no BitTorrent node. */
-export function createProgramServices(context: MachineContext, lists: NodeLists): Services {
+export function createProgramServices(machine: MachineContext, lists: NodeLists): Services {
+  const running = new Set<Program>();
+  const context = {
+    ...machine,
+    programs: machine.programs && listedIn(running, machine.programs),
+    groupPrograms: machine.groupPrograms && listedIn(running, machine.groupPrograms),
+  };
   const list = new NodeListService(context, lists);
-  const program = new ProgramService(context, list);
+  const program = new ProgramService(context, list, running);
   // The list comes first, because the conditions may cut the node off from the control API.
   const all = [
     list,
     createNetworkConditionsService(context),
+    ...(context.kernel ? [createPortFaultService(context, context.kernel)] : []),
     program,
     new ScriptService(context, program),
     // Only the traffic with nodes counts, because an EC2 instance has traffic of its own at the same address.

@@ -1,4 +1,4 @@
-/** Programs whose true verdict is known. Each bug shows in every run, because it needs only the restart of one node. */
+/** Programs whose true verdict is known. Each bug shows in every run, because it needs at most the restart of one node. */
 
 export interface KnownProgram {
   readonly isCorrect: boolean;
@@ -38,8 +38,8 @@ const etcd = {
     add: 'etcdctl --endpoints $SKEP_ADDRESS:2379 put k/$SKEP_VALUE 1',
     read: 'etcdctl --endpoints $SKEP_ADDRESS:2379 get --prefix k/ --keys-only',
     promises: ['durable', 'linearizable'],
-    recovery,
   },
+  recovery,
   timeline: [
     {
       at: '2s',
@@ -63,13 +63,14 @@ function withClients(
         client: { count: 2, build, files, after: ['store'], command: 'sleep infinity' },
       },
     },
-    workload: { nodes: 'client', recovery, ...commands },
+    workload: { nodes: 'client', ...commands },
+    recovery,
     timeline: crash,
   };
 }
 
 function redis(persistence: string) {
-  return withClients(
+  const scenario = withClients(
     {
       command: `redis-server --dir $SKEP_DATA --protected-mode no --save '' ${persistence}`,
       ready: { tcp: 6379 },
@@ -79,6 +80,24 @@ function redis(persistence: string) {
       read: 'redis-cli -e -h store-1 smembers values',
     },
   );
+  const script = { command: 'timeout 2 redis-cli -e -h store-1 set checked yes', nodes: 'client' };
+  return { ...scenario, timeline: [...crash, { at: 'end', script }] };
+}
+
+/** Sleeps most of the time. A request takes 10 ms of processor time, and waits for `lockMs`. */
+function service(lockMs: number) {
+  const source = `import json, time
+while True:
+    began, done = time.time(), time.process_time() + 0.01
+    while time.process_time() < done: pass
+    time.sleep(${lockMs / 1_000})
+    print(json.dumps({'observe': {'requestMs': 1000 * (time.time() - began)}}))
+    time.sleep(0.2)`;
+  return {
+    cluster: { groups: { app: { build, command: ['python3', '-c', source] } } },
+    for: '12s',
+    expect: { metrics: [{ metric: 'app.requestMs.p95', atMost: '30ms' }] },
+  };
 }
 
 function pythonStore(env: object, rate = 10) {
@@ -97,6 +116,8 @@ export const knownPrograms: Readonly<Record<string, KnownProgram>> = {
   etcd: { isCorrect: true, scenario: etcd },
   redis: { isCorrect: true, scenario: redis('--appendonly yes --appendfsync always') },
   'slow-store': { isCorrect: true, scenario: pythonStore({ SLOW: '1' }, 0.3) },
+  'quick-service': { isCorrect: true, scenario: service(0) },
+  'slow-service': { isCorrect: false, scenario: service(100) },
   'redis-without-disk': { isCorrect: false, scenario: redis('--appendonly no') },
   'store-that-repeats': { isCorrect: false, scenario: pythonStore({ BUG: 'twice' }) },
   'store-that-hangs': { isCorrect: false, scenario: pythonStore({ BUG: 'deadlock' }) },

@@ -483,11 +483,15 @@ class NodeLoad(TypedDict):
     """
     waiting: float
     """
-    The mean number of threads of the program and its workload that waited for a core.
+    The mean number of threads that waited for a core, in the program and in all commands beside it.
+    """
+    running: float
+    """
+    The mean number of those threads that ran.
     """
     ownCores: float
     """
-    The mean number of cores that the program used.
+    The same without the workload.
     """
     busyCores: float
     """
@@ -495,7 +499,7 @@ class NodeLoad(TypedDict):
     """
     cores: float
     """
-    The number of cores on which the node may run.
+    The number of cores on which the node may run, or the CPU quota around Skep while that throttles.
     """
     computer: str
     """
@@ -907,6 +911,7 @@ class RunRecordLoad(TypedDict):
 class RunRecordStarvedItem(TypedDict):
     fromMs: float
     untilMs: float
+    delayMs: NotRequired[float]
 
 
 class RunRecordLateness(TypedDict):
@@ -2205,7 +2210,7 @@ class RunRecordExpectation(TypedDict):
     expected: NotRequired[str]
     notes: NotRequired[RunRecordExpectationNotes]
     holdsUnderLoad: NotRequired[Literal[True]]
-    excuse: NotRequired[Literal['starved', 'late']]
+    excuse: NotRequired[Literal['starved', 'overloaded', 'late']]
     violation: NotRequired[RunRecordExpectationViolation]
     recovery: NotRequired[RunRecordExpectationRecovery]
 

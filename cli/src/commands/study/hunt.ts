@@ -17,7 +17,8 @@ import { keepDataOption, markdownOption, parseSeed } from './run.ts';
 
 const HELP = `
 The scenario names the nodes that get faults, and the time that they have to recover:
-  hunt: { nodes: store, recovery: 20s }
+  hunt: { nodes: store }
+  recovery: 20s
 A scenario with a workload or messages needs no such line.
 The hunt runs it without faults, and then with series of short faults, long faults and random timelines. It shrinks
 a failing timeline, repeats it, and writes it to a scenario file beside yours. The run's bundle gets a bug report,

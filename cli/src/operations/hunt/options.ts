@@ -52,7 +52,9 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
     check: (each) => runIssues(runner, each, flags),
   });
   if (study.hunt === undefined)
-    throw usageError(`${file} has no field hunt. Add one, such as hunt: { nodes: GROUP, recovery: 20s }.`);
+    throw usageError(
+      `${file} has no field hunt. Add the lines \`hunt: { nodes: GROUP }\` and \`recovery: 20s\`.`,
+    );
   if (study.runs.length > 1)
     throw usageError('A hunt makes its own runs. Remove vary and repeats from the scenario.');
   const { text, plan } = study.hunt;

@@ -85,9 +85,9 @@ it('does not say "No finding" after it has set a failure aside, and warns that l
     wasOverloaded: true,
   };
   const symptom = { key: 'converges', text: 'app-2 lacks 3 values' };
-  const doubts = [{ run: overloaded, symptom, runsAlone: 0, starvedAlone: 2 }];
+  const doubts = [{ run: overloaded, symptom, runsAlone: 0, excusedAlone: 2 }];
   const text = summaryOf([overloaded, overloaded], {}, { doubts }).join('\n');
-  expect(text).toContain('2 runs alone failed too, but other work also starved those nodes.');
+  expect(text).toContain('2 runs alone failed too, but the computer was too busy then as well.');
   expect(text).toMatch(/^1 possible failure in 2 runs/m);
   expect(text).toContain('2 of 2 runs were overloaded. Load can also hide bugs');
 });

@@ -12,7 +12,7 @@ import {
   workloadCommands,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { runWarnings, shellCommand, wasExcusedByLoad } from '@skep/experiments';
+import { runWarnings, shellCommand, wasExcused } from '@skep/experiments';
 import {
   asSaved,
   crashKey,
@@ -170,7 +170,7 @@ export class HuntReport {
     const unfinished = results.filter(
       (each) =>
         each.record.verdict === 'inconclusive' &&
-        !wasExcusedByLoad(each.record) &&
+        !wasExcused(each.record) &&
         !broken.includes(each) &&
         !failedStarts.includes(each),
     );
@@ -399,12 +399,12 @@ function luckWarning({ reruns }: Finding): string[] {
   ];
 }
 
-function doubtInWords({ run, symptom, runsAlone, starvedAlone }: Hunt['doubts'][number]): string {
+function doubtInWords({ run, symptom, runsAlone, excusedAlone }: Hunt['doubts'][number]): string {
   const place = run.wasOverloaded ? 'on an overloaded computer' : 'beside other runs';
   const retries = [
     ...(runsAlone > 0 ? [`That did not happen in ${countOf(runsAlone, 'run')} alone.`] : []),
-    ...(starvedAlone > 0
-      ? [`${countOf(starvedAlone, 'run')} alone failed too, but other work also starved those nodes.`]
+    ...(excusedAlone > 0
+      ? [`${countOf(excusedAlone, 'run')} alone failed too, but the computer was too busy then as well.`]
       : []),
   ];
   const alone = retries.join(' ') || 'The hunt ended before it ran alone.';

@@ -1,7 +1,7 @@
 /** Performs the runs that a hunt asks for. */
 
 import { join } from 'node:path';
-import { isOverload, wasExcusedByLoad } from '@skep/experiments';
+import { isOverload, wasExcused } from '@skep/experiments';
 import { type HuntPort, Roles, type Trial, UsualLines } from '@skep/experiments/hunt';
 import { BundleWriter, ParallelRuns, performRun } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
@@ -95,7 +95,7 @@ export function trialRunner(
     const { load } = record;
     const runs = runsAtOnce.sum / runsAtOnce.samples || 1;
     if (load !== undefined) jobs.adapt({ ...load, runs }, isBaseline, jobsAtStart);
-    const wasOverloaded = (load !== undefined && isOverload(load)) || wasExcusedByLoad(record);
+    const wasOverloaded = (load !== undefined && isOverload(load)) || wasExcused(record);
     return { ...trial, record, roles, wasOverloaded, bundle: path };
   };
 }

@@ -111,7 +111,7 @@ export async function reportingMistakes<T>(
 }
 
 /** Tells the user that the study runs code, if it does. */
-export function scriptWarning({ variants }: StudyPlan): string | undefined {
+export function scriptWarning({ variants, hunt }: StudyPlan): string | undefined {
   const quoted = (command: unknown) => `\`${printable(shortened([command].flat().join(' ')))}\``;
   const files = new Set(
     variants.flatMap(({ plan }) =>
@@ -133,7 +133,7 @@ export function scriptWarning({ variants }: StudyPlan): string | undefined {
     if (strategy !== undefined) files.add(printable(strategy));
   }
   for (const { command } of variants.flatMap(({ plan }) => [
-    ...timelineCommands(plan),
+    ...timelineCommands({ ...plan, hunt: hunt?.plan.hunt }),
     ...workloadCommands(plan),
   ]))
     files.add(quoted(command));

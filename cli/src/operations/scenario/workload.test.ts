@@ -16,7 +16,8 @@ import { scriptWarning } from './scenario-file.ts';
 const scenario = {
   name: 'store',
   cluster: { groups: { store: { count: 1, command: 'serve' }, client: { count: 1 } } },
-  workload: { nodes: 'client', add: 'sh add.sh', read: 'list', recovery: '30s' },
+  workload: { nodes: 'client', add: 'sh add.sh', read: 'list' },
+  recovery: '30s',
 };
 const study = planStudy(JSON.stringify(scenario), { seed: '1', runner: 'process', version: '0' });
 const variant = study.variants[0]!;
@@ -50,6 +51,16 @@ test('the estimate includes the recovery', () => {
 
 test('the warning lists both commands, but not the idle program of the clients', () => {
   expect(scriptWarning(study)).toContain('on every node: `serve`, `sh add.sh`, `list`.');
+});
+
+test('the warning lists the commands of the faults that a hunt may try', () => {
+  const hunt = { nodes: 'store', faults: [{ name: 'lock', start: 'lock-it', end: 'unlock-it' }] };
+  const hunted = planStudy(JSON.stringify({ ...scenario, hunt }), {
+    seed: '1',
+    runner: 'process',
+    version: '0',
+  });
+  expect(scriptWarning(hunted)).toContain('`lock-it`, `unlock-it`');
 });
 
 test('a command must not name a file that its nodes lack', async () => {

@@ -4,6 +4,16 @@ import { quantile } from '../../basics/quantiles.ts';
 import type { LoggedFault } from '../fault-log.ts';
 import { type Add, acknowledgedIn, addsIn, type History } from './checks.ts';
 
+interface QuietRecovery {
+  /** When the adds stop. */
+  readonly fromMs: number;
+  /** False if the last fault ends by itself, so that the adds can only stop after it. */
+  readonly isBeforeLift?: boolean;
+  readonly readsFromMs: number;
+  /** The part of the history that the run had before the final adds. */
+  readonly history: History;
+}
+
 /** A history, and the facts of the run that the checks need besides it. */
 export interface WorkloadEvidence {
   readonly plan: WorkloadPlan;
@@ -18,10 +28,8 @@ export interface WorkloadEvidence {
   readonly faults: readonly LoggedFault[];
   /** The end of the recovery. It is Infinity until then. */
   readonly recoveredAtMs: number;
-  /** Set in a quiet recovery. `history` is the part of the history that the run had before the final adds. */
-  readonly quiet?:
-    | { readonly fromMs: number; readonly readsFromMs: number; readonly history: History }
-    | undefined;
+  readonly recoveryMs: number;
+  readonly quiet?: QuietRecovery | undefined;
   readonly hasSeparateClients: boolean;
   /** `complete` once the final reads are over. Reads are stored as differences, so a history with a gap proves nothing. */
   readonly status: 'open' | 'complete' | 'has-gap';
@@ -32,6 +40,15 @@ export const slotsOf = (entries: History): Set<string> => new Set(entries.map(({
 /** The adds that began after the recovery. */
 export function finalAdds({ history, recoveredAtMs }: WorkloadEvidence): Add[] {
   return addsIn(history).filter(({ beganMs, clockErrorMs }) => beganMs + clockErrorMs >= recoveredAtMs);
+}
+
+/** The first acknowledged add that began between the end of the last fault and the end of the recovery. */
+export function addAfterFaults({ history, faults, recoveredAtMs }: WorkloadEvidence): Add | undefined {
+  if (faults.length === 0) return undefined;
+  const endMs = Math.max(...faults.map((fault) => fault.endMs));
+  return acknowledgedIn(history).find(
+    ({ beganMs, clockErrorMs }) => beganMs - clockErrorMs > endMs && beganMs + clockErrorMs < recoveredAtMs,
+  );
 }
 
 /**

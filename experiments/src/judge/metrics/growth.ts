@@ -35,7 +35,7 @@ export class Growth {
     return { ...sample, crossings: [], readingsOf: () => readings };
   }
 
-  #derive(reading: Reading, { nodes, atMs }: Sample): Reading {
+  #derive(reading: Reading, { nodes, atMs, addsEndedMs = Infinity }: Sample): Reading {
     const { metric, fromMs } = this.#counter;
     const value = valueIn(metric, reading);
     if (typeof value !== 'number') return reading;
@@ -46,7 +46,9 @@ export class Growth {
     const sinceMs = Math.max(faultEndBefore(nodes, atMs), typeof fromMs === 'number' ? fromMs : -Infinity);
     // A program that has finished is judged as it was at its end.
     const nowMs = reading.life === 'finished' ? (reading.metricsAtMs ?? reading.atMs) : reading.atMs;
-    const isRising = rise !== undefined && rise.afterMs >= sinceMs && nowMs - rise.byMs <= nodes.maxAgeMs;
+    // A counter may stand still just because Skep has ended its workload.
+    const recentMs = Math.min(nowMs, addsEndedMs) - nodes.maxAgeMs;
+    const isRising = rise !== undefined && rise.afterMs >= sinceMs && rise.byMs >= recentMs;
     return { ...reading, values: { [FLAG]: Number(isRising) } };
   }
 }

@@ -18,6 +18,7 @@ import { doubt, type Judgement } from '../reasons.ts';
 import { failure, findBreach, judgeFigure } from '../rules.ts';
 import { countsFlags, fitsFlag, seesEveryValue } from './crossings.ts';
 import { Growth } from './growth.ts';
+import { NewNodes } from './new-nodes.ts';
 
 interface NodeSamples {
   /** Its start, its life and its side of the bounds at the latest sample. */
@@ -38,10 +39,14 @@ export class MetricHistory {
   readonly fromMs: number;
   readonly untilMs: number;
   readonly nodes = new Map<string, NodeSamples>();
+  readonly newNodes: NewNodes;
   /** The changes of all nodes, in order of time. */
   readonly changes: ValueChange[] = [];
   /** All running nodes have reported since this time, so no earlier crossing is still on its way. */
   reportedUntilMs = -Infinity;
+
+  /** Whether any sample has met the criterion, also outside of the window. */
+  hasBeenMet = false;
 
   /** The latest sample in the window. */
   last: { readonly readings: readonly Reading[]; readonly atMs: number } | undefined;
@@ -79,6 +84,7 @@ export class MetricHistory {
     this.#growth = grows && new Growth(criterion);
     this.expectation = expectation;
     this.criterion = this.#growth?.criterion ?? criterion;
+    this.newNodes = new NewNodes(this.criterion);
     this.fromMs = fromMs === 'lastFault' ? 0 : fromMs;
     this.untilMs = withinMs === undefined || fromMs === 'lastFault' ? untilMs : fromMs + withinMs;
   }
@@ -90,12 +96,13 @@ export class MetricHistory {
     if (metric.source !== 'nodes' && metric.source !== 'cluster') return;
     const sample = this.#growth?.derive(taken) ?? taken;
     const { atMs, nodes } = sample;
-    const readings = sample.readingsOf(metric, criterion.of);
+    const readings = this.newNodes.filter(sample.readingsOf(metric, criterion.of), atMs);
     this.#addCrossings(sample.crossings, readings);
     for (const reading of readings) this.#addReading(reading, sample);
     this.changes.sort((one, other) => one.atMs - other.atMs);
     const running = readings.filter(({ life }) => life === 'running');
     this.reportedUntilMs = Math.min(atMs, ...running.map((each) => each.atMs));
+    this.hasBeenMet ||= judgeFigure(criterion, sampledFigure(metric, readings, atMs)).outcome === 'passed';
     if (criterion.withinMs !== undefined) {
       this.now = judgeFigure(criterion, sampledFigure(metric, readings, atMs));
       this.passingSinceMs = this.now.outcome === 'passed' ? (this.passingSinceMs ?? atMs) : undefined;
@@ -104,9 +111,11 @@ export class MetricHistory {
     if (atMs < this.fromMs || atMs > this.untilMs) return;
     this.last = { readings, atMs };
     if (this.now.outcome === 'passed' && this.firstPass === undefined) {
+      // A program that has reached its goal during a fault owes nothing for the rest of that fault.
+      const faults = nodes.faults.filter((fault) => fault.atMs + fault.forMs < atMs);
       const judgement = judgeFigure(
         criterion,
-        figureOf(metric, { nodes }, { moment: { atMs, nodes: readings } }),
+        figureOf(metric, { nodes: { ...nodes, faults } }, { moment: { atMs, nodes: readings } }),
       );
       if (judgement.outcome === 'passed') this.firstPass = { judgement, atMs };
     }
@@ -142,7 +151,8 @@ export class MetricHistory {
     for (const crossing of crossings.slice(this.#crossingsRead)) {
       const node = bySlot.get(crossing.slot);
       const hadLeft = node?.life === 'left' && node.atMs <= crossing.atMs;
-      if (crossing.name === name && node !== undefined && !hadLeft) this.#addChange(crossing);
+      const counts = node !== undefined && crossing.atMs > this.newNodes.countsFromMs(node.slot);
+      if (crossing.name === name && counts && !hadLeft) this.#addChange(crossing);
     }
     this.#crossingsRead = crossings.length;
   }

@@ -10,6 +10,7 @@ import {
   parseMetric,
 } from '@skep/contract';
 import { isPresent, type Sample } from '../../evidence/nodes.ts';
+import type { WorkloadEvidence } from '../../evidence/workload/evidence.ts';
 import {
   type FigureEvidence,
   figureOf,
@@ -17,7 +18,7 @@ import {
   sampledFigure,
   withRealSource,
 } from '../../figures/figure.ts';
-import type { Assessment } from '../assessment.ts';
+import type { Assessment, Miss } from '../assessment.ts';
 import { type Criterion, describeEnd, describeExpectation, mustAlwaysHold } from '../criterion.ts';
 import { describeFinding, type Judgement, undecided } from '../reasons.ts';
 import { findBreach, judgeFigure, missingData } from '../rules.ts';
@@ -29,13 +30,16 @@ import { judgeSamples, type RunProgress } from './samples.ts';
 export interface MetricEvidence extends RunProgress, Pick<Sample, 'select'> {
   /** The actions of the timeline so far. */
   actions(): readonly ActionRecord[];
+  /** Absent while the run goes on. It is `early` after a failure that ends it, or after a problem of the platform. */
+  readonly ending?: 'complete' | 'early' | undefined;
+  readonly workload?: Pick<WorkloadEvidence, 'status' | 'quiet'> | undefined;
 }
 
 export function judgeMetric(
   history: MetricHistory,
   evidence: MetricEvidence,
 ): Omit<Assessment, 'expectation'> {
-  const { expectation, untilMs } = history;
+  const { expectation } = history;
   const name = expectation.metric;
   const judgement = withOtherNames(judge(history, evidence), expectation, evidence);
   const expected = describeExpectation(expectation, '').trimStart();
@@ -52,25 +56,52 @@ export function judgeMetric(
   if (late !== undefined && judgement.outcome === 'failed')
     return {
       ...assessment,
-      outcome: 'not-judged',
-      excuse: 'late',
+      miss: { isOfLateAction: true },
       detail: `${detail} (${describeLateness(late)})`,
     };
   // The rest of the window may still show a violation that no lateness explains.
   if (late !== undefined) return { ...assessment, violation: undefined };
-  const failedAtMs = judgement.violation?.atMs ?? Math.min(untilMs, evidence.nowMs);
   return {
     ...assessment,
-    failedAtMs,
+    miss: missOf(history, judgement, evidence),
     ...(isBrokenInvariant(expectation, judgement) && { holdsUnderLoad: true }),
   };
 }
 
+function missOf(history: MetricHistory, { violation, reason }: Judgement, evidence: MetricEvidence): Miss {
+  const { expectation, criterion, fromMs, untilMs } = history;
+  const { source, percent, statistic } = withRealSource(criterion.metric, evidence);
+  const { atMost = Infinity, atLeast = -Infinity, withinMs } = criterion;
+  const value = reason.kind === 'wrong-value' ? Number(reason.value) : Number.NaN;
+  const scale = millisecondsPerUnit(expectation);
+  const byMs = scale !== undefined && value > atMost ? scale * (value - atMost) : undefined;
+  // A fault makes no time shorter and no share larger, and it does not make a silent program print.
+  const isShareTooLow = metricNamed(expectation.metric).unit === 'share' && value < atLeast;
+  const isTooMany = (statistic === 'count' || source === 'workload') && value > atMost;
+  const needsNoFault = byMs !== undefined || isShareTooLow || isTooMany || reason.kind === 'old-value';
+  return {
+    atMs: violation?.atMs ?? Math.min(untilMs, evidence.nowMs),
+    byMs,
+    allowedMs: withinMs,
+    tail: byMs === undefined || percent === undefined ? undefined : { fromMs, share: 1 - percent / 100 },
+    mayNeedFault: !needsNoFault && !history.hasBeenMet,
+  };
+}
+
+/** Undefined if the metric is no time. */
+function millisecondsPerUnit({ metric }: MetricExpectation): number | undefined {
+  if (metricNamed(metric).unit === 'ms') return 1;
+  const { name, statistic } = parseMetric(metric);
+  return /seconds$/i.test(name) && statistic !== 'count' ? 1_000 : undefined;
+}
+
 /** Slowness can break `always` and `never` only for a time, or by leaving a node without a current value. */
 function isBrokenInvariant(expectation: MetricExpectation, { reason }: Judgement): boolean {
-  const isTime =
-    metricNamed(expectation.metric).unit === 'ms' || /seconds$/i.test(parseMetric(expectation.metric).name);
-  return mustAlwaysHold(expectation) && reason.kind === 'wrong-value' && !isTime;
+  return (
+    mustAlwaysHold(expectation) &&
+    reason.kind === 'wrong-value' &&
+    millisecondsPerUnit(expectation) === undefined
+  );
 }
 
 function judge(history: MetricHistory, evidence: MetricEvidence): Judgement {
@@ -78,15 +109,23 @@ function judge(history: MetricHistory, evidence: MetricEvidence): Judgement {
   const metric = withRealSource(criterion.metric, evidence);
   if (metric.source === 'nodes' || metric.source === 'cluster') {
     const judgement = judgeSamples(history, evidence);
-    return expectation.grows ? explainGrowth(judgement) : judgement;
+    if (!expectation.grows) return judgement;
+    const lackedAdds = evidence.workload?.quiet !== undefined && judgement.outcome === 'failed';
+    return lackedAdds
+      ? missingData('it did not rise in time, but quietRecovery had stopped the adds')
+      : explainGrowth(judgement);
   }
   // The check of the scenario refuses this for every metric but a `.mean`, whose source it cannot know.
   if (followsSamples(expectation))
     return missingData(
       `${metric.name} is an observation, so it takes a window with from and until, but no within or holds`,
     );
-  if (!evidence.isSettled) return undecided('window-open');
-  return judgeFigure(criterion, figureOf(metric, evidence, { selection: evidence.select(criterion.of) }));
+  // A figure is costly, so it waits for the end of the run. If that comes early, a window that is over still counts.
+  const isOver =
+    evidence.ending === 'early' && metric.source === 'observations' && history.untilMs < evidence.nowMs;
+  if (!evidence.isSettled && !isOver) return undecided('window-open');
+  const options = { selection: evidence.select(criterion.of), trustsName: criterion.missing === 'ignore' };
+  return judgeFigure(criterion, figureOf(metric, evidence, options));
 }
 
 /** Adds the names that exist to the failure of a name that no node has. */

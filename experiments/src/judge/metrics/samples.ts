@@ -212,7 +212,7 @@ function withSkipped(judgement: Judgement, { skipped, last }: MetricHistory): Ju
 /** After the last fault, the metric must reach its bounds in time, and then stay inside them until the end. */
 function judgeRecovery(history: MetricHistory, run: RunProgress): Judgement {
   const { nowMs, timelineDone, isSettled, healing } = run;
-  const { criterion, changes, now, passingSinceMs, reportedUntilMs } = history;
+  const { criterion, changes, now, passingSinceMs, reportedUntilMs, newNodes } = history;
   const { lastEndMs, settleMs } = healing;
   if (!timelineDone || lastEndMs === undefined) return { ...undecided('timeline-open'), recovery: {} };
   const dueMs = Math.round(lastEndMs + criterion.withinMs!);
@@ -227,9 +227,10 @@ function judgeRecovery(history: MetricHistory, run: RunProgress): Judgement {
   const breach = [...replayBreaches(criterion, changes, window)].at(-1)?.reason;
   const spike = breach?.kind === 'wrong-value' ? breach : undefined;
   const spikeEndMs = spike && (changes.find(({ atMs }) => atMs > spike.atMs!) ?? spike).atMs;
+  const withoutJoins = changes.filter(({ slot, atMs }) => atMs > newNodes.countsFromMs(slot));
   const recoveredAtMs = Math.max(
     lastEndMs,
-    lastEntryMs(criterion, changes) ?? passingSinceMs,
+    lastEntryMs(criterion, withoutJoins) ?? passingSinceMs,
     spikeEndMs ?? 0,
   );
   const recovery = { tookMs: Math.round(recoveredAtMs - lastEndMs) };
@@ -240,7 +241,7 @@ function judgeRecovery(history: MetricHistory, run: RunProgress): Judgement {
     dueMs < atMs ? judgeAge(criterion, figureAt(history, run, readings, dueMs)) : undefined;
   if (expiredAtDeadline !== undefined) return { ...expiredAtDeadline, recovery: {} };
   // The values may look good only because the fault has not shown its effect yet.
-  if (!isSettled || nowMs - recoveredAtMs < settleMs)
+  if (!isSettled || newNodes.isWaiting || nowMs - recoveredAtMs < settleMs)
     return { ...undecided('recovery-unconfirmed'), recovery: {} };
   const expired = judgeAge(criterion, figureAt(history, run, readings, atMs));
   // The node may still print in time for the deadline.

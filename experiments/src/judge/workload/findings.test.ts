@@ -1,11 +1,11 @@
-import { type ExpectationOutcome, type JournalEvent, WorkloadPlan } from '@skep/contract';
+import { type JournalEvent, WorkloadPlan } from '@skep/contract';
 import { failuresOf } from '@skep/contract/events/node-rows';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../../evidence/fault-log.ts';
 import { finalReads, missingAdds, staleReads } from '../../evidence/workload/checks.ts';
 import type { WorkloadEvidence } from '../../evidence/workload/evidence.ts';
 import { historyOf } from '../../testing/histories.ts';
-import { excuseStarvation } from '../excuses.ts';
+import { excuseOf } from '../excuses.ts';
 import type { RunEvidence } from '../judge.ts';
 import { areAddsSettled, isSettled, judgeHistory, judgeSoFar, judgeWorkload } from './findings.ts';
 import { workloadWarnings } from './warnings.ts';
@@ -14,6 +14,7 @@ function evidenceOf(promises: string[], lines: string[], fields = {}): WorkloadE
   return {
     plan: WorkloadPlan.parse({ nodes: 'store', add: 'add $SKEP_VALUE', read: 'read', promises, ...fields }),
     initial: ['store-1', 'store-2'],
+    recoveryMs: 20_000,
     recoveredAtMs: 1_000,
     history: historyOf(lines),
     running: ['store-1', 'store-2'],
@@ -230,8 +231,8 @@ it.each([
   ['in a read that overlaps the first one with it', ['2 7 read 1', '2 6.5-7.5 read'], []],
   ['on a node that never had it', ['1 4 read 1', '2 7 read'], []],
 ])('judges a value that is missing %s', (_, reads, warnings) => {
-  const evidence = evidenceOf([], [...adds, ...reads, ...goodEnd], { recoveryMs: 4_000 });
-  expect(workloadWarnings({ ...evidence, recoveredAtMs: 8_000 })).toEqual(warnings);
+  const evidence = evidenceOf([], [...adds, ...reads, ...goodEnd]);
+  expect(workloadWarnings({ ...evidence, recoveryMs: 4_000, recoveredAtMs: 8_000 })).toEqual(warnings);
 });
 
 it.each([
@@ -307,11 +308,15 @@ it.each([
   ['adds that failed during it', ['1 9 read 1 2', '2 9 read 1 2'], 25_000, 'not-judged'],
 ])('weighs starvation against %s', (_, reads, untilMs, outcome) => {
   const workload = {
-    ...evidenceOf([], [...adds, ...stops, ...reads], { recoveryMs: 8_000 }),
+    ...evidenceOf([], [...adds, ...stops, ...reads]),
+    recoveryMs: 8_000,
     recoveredAtMs: 7_000,
   };
   const [recovers] = judgeWorkload({ workload, ending: 'complete', nowMs: 40_000 } as RunEvidence);
   const starved = [{ fromMs: 0, untilMs }];
-  const judged = excuseStarvation(recovers as ExpectationOutcome, starved, 40_000, recovers!.allowedMs);
-  expect(judged.outcome).toBe(outcome);
+  const miss = { atMs: recovers!.violation?.atMs ?? 40_000, ...recovers!.miss };
+  expect(recovers!.outcome).toBe('failed');
+  expect(excuseOf({ ...recovers, miss }, { starved, overloaded: [] }) ? 'not-judged' : 'failed').toBe(
+    outcome,
+  );
 });

@@ -26,6 +26,7 @@ import {
   withOpenAdds,
 } from '../../evidence/workload/checks.ts';
 import {
+  addAfterFaults,
   finalAdds,
   requiredWriters,
   slotsOf,
@@ -515,6 +516,14 @@ export function startProblem(
   return `${slot} read no value that all nodes have. ${advice}\nThe command is: ${read}\n${lastOf('read', slot)}\nThe first ${first}`;
 }
 
+/** An add after the end of the last fault may have made the store repair itself, so the run has not tested a quiet recovery. */
+function judgeQuiet(evidence: WorkloadEvidence): Assessment[] {
+  const late = evidence.quiet?.isBeforeLift ? addAfterFaults(evidence) : undefined;
+  if (late === undefined) return [];
+  const detail = `Skep stopped the adds too late: ${late.slot} began one at ${time(late.beganMs)}, after the last fault. Repeat the run on an idle computer`;
+  return [{ expectation: 'quietRecovery', outcome: 'not-judged', detail }];
+}
+
 /** The final reads tell lost values from stale reads, so even a broken promise lets the run go on. */
 export const judgeWorkload: Judge = ({ workload, ending, nowMs }) => {
   if (workload === undefined || ending === undefined) return [];
@@ -530,9 +539,12 @@ export const judgeWorkload: Judge = ({ workload, ending, nowMs }) => {
   const assessments = outcomes.map((each) => ({
     ...each,
     isCertain: each.outcome === 'failed',
-    failedAtMs: isAboutEnd(each) ? nowMs : undefined,
-    allowedMs: isShownByReads(each) ? workload.plan.recoveryMs : undefined,
+    miss: {
+      ...(isAboutEnd(each) && { atMs: nowMs }),
+      allowedMs: isShownByReads(each) ? workload.recoveryMs : undefined,
+    },
   }));
-  if (workload.status === 'complete' || ending === 'early') return assessments;
+  if (workload.status === 'complete') return [...assessments, ...judgeQuiet(workload)];
+  if (ending === 'early') return assessments;
   return [...assessments.filter(({ isCertain }) => isCertain), unfinished];
 };

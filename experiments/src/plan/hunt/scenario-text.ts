@@ -104,7 +104,7 @@ export function scenarioWith(
 
   const quietMs = Math.ceil(endOfTimeline(plan, timeline) / 1_000) * 1_000;
   const { downloads, healed, metrics = [] } = plan.expect;
-  const { recoveryMs } = plan.hunt;
+  const { recoveryMs } = plan;
   const endMs = Math.max(plan.forMs, forMs, quietMs + recoveryMs);
   const hasFault = faults.length > 0 || plan.timeline.some(({ fault }) => fault);
   // The recovery of programs starts when they are ready. Skep's own nodes get a fixed time, which includes their start.
@@ -121,14 +121,13 @@ export function scenarioWith(
     expectAt(endMs, 'serving', allNodes(plan).length);
   }
   const waitsMs = [downloads, healed, ...metrics].map((each) => quietMs + (each?.withinMs ?? 0));
-  const workloadEndMs = endMs + 2 * (plan.workload?.recoveryMs ?? 0);
+  const workloadEndMs = endMs + (plan.workload ? 2 * recoveryMs : 0);
   const readyMs = Object.values(plan.cluster.groups ?? {}).map(({ ready }) => ready?.withinMs ?? 0);
   const limitMs =
     Math.max(workloadEndMs, ...waitsMs) + Math.max(0, ...readyMs) + commandsMs(plan, faults) + SLACK_MS;
   if (!waitsForPrograms) document.set('for', seconds(endMs));
   else if (forMs > plan.forMs) document.set('for', seconds(forMs));
-  if (plan.messages || (waitsForPrograms && recoveryMs !== plan.workload?.recoveryMs))
-    document.set('recovery', seconds(recoveryMs));
+  if (plan.messages && !document.has('recovery')) document.set('recovery', seconds(recoveryMs));
   if (limitMs > plan.limitMs) document.set('limit', seconds(limitMs));
   document.set('failFast', true);
   return document.toString({ lineWidth: 0 });

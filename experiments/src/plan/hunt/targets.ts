@@ -22,6 +22,7 @@ import {
   PROGRAM_STOP_MS,
   peerNames,
   prefixOf,
+  recoveryOf,
   roleOf,
   runsProgram,
   type ScenarioIssue,
@@ -34,18 +35,18 @@ import {
 } from '@skep/contract';
 
 export type HuntPlan = ScenarioPlan & {
-  readonly hunt: NonNullable<ScenarioPlan['hunt']> & { nodes: string | string[]; recoveryMs: number };
+  readonly hunt: NonNullable<ScenarioPlan['hunt']> & { nodes: string | string[] };
+  readonly recoveryMs: number;
 };
 
 /** Fills in the settings that a hunt takes from `workload` or `messages`. Undefined if the scenario does not say enough for a hunt. */
 export function huntPlanOf(plan: ScenarioPlan): HuntPlan | undefined {
   const { workload, messages, hunt = HuntSettings.parse({}) } = plan;
   const storeNodes = hasSeparateClients(plan) ? undefined : workload?.nodes;
-  const messageRecoveryMs = messages && (plan.recoveryMs ?? DEFAULT_MESSAGE_RECOVERY_MS);
-  const { nodes = storeNodes ?? messages?.nodes, recoveryMs = workload?.recoveryMs ?? messageRecoveryMs } =
-    hunt;
+  const recoveryMs = recoveryOf(plan) ?? (messages && DEFAULT_MESSAGE_RECOVERY_MS);
+  const { nodes = storeNodes ?? messages?.nodes } = hunt;
   if (nodes === undefined || recoveryMs === undefined) return undefined;
-  return { ...plan, hunt: { ...hunt, nodes, recoveryMs } };
+  return { ...plan, recoveryMs, hunt: { ...hunt, nodes } };
 }
 
 /** A fault that a hunt has generated. */

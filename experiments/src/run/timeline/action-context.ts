@@ -1,8 +1,9 @@
 /** The parts of a run with which an action works. */
-import type { Draw, Fault, ScenarioPlan } from '@skep/contract';
+import type { Draw, ScenarioPlan } from '@skep/contract';
 import type { ContentPort } from '../../cluster/content.ts';
 import type { Subject } from '../../cluster/subject.ts';
-import type { Assessment } from '../../judge/assessment.ts';
+import type { LoggedFault } from '../../evidence/fault-log.ts';
+import type { ScriptResult } from '../../judge/judge.ts';
 import type { Monitor } from '../../record/monitor.ts';
 import type { ActionLog, Schedule } from './action-log.ts';
 
@@ -16,8 +17,8 @@ export interface RunParts {
   readonly monitor: Monitor;
   readonly content: ContentPort;
   readonly draw: Draw;
-  /** Call this just before a fault is sent. */
-  readonly onFault: (fault: Fault) => Promise<void>;
+  /** Call this just before the last fault of an action is sent. */
+  readonly onFault: (logged: LoggedFault, run: ActionContext) => Promise<void>;
   /** Call this before a node is removed, because its log goes with it. */
   readonly saveLog: (slot: string) => Promise<void>;
 }
@@ -31,8 +32,8 @@ export interface ActionContext extends RunParts {
   sleep(ms: number): Promise<void>;
   /** Runs slow work without delaying later entries. The run waits for it. An error makes it inconclusive. */
   background(work: () => Promise<void>): void;
-  /** Adds an outcome to the run's verdict. */
-  judge(outcome: Assessment): void;
+  /** Adds the result of a script to the run's evidence. */
+  keep(result: ScriptResult): void;
 }
 
 /** Records that an action other than a fault happens now. */

@@ -60,8 +60,11 @@ export async function perform<Name extends ActionName>(
       retry.schedule.waits.push({ fromMs, untilMs: monitor.now() });
       const vacancy = await attempt(retry);
       if (!vacancy) return;
-      if (monitor.now() >= giveUpAtMs)
-        throw new InconclusiveRun(`The ${name} waited a minute for its node. ${vacancy.message}`);
+      if (monitor.now() < giveUpAtMs) continue;
+      const reason = `The ${name} waited a minute for its node. ${vacancy.message}`;
+      if (name !== 'fault') throw new InconclusiveRun(reason);
+      monitor.faults.noteMissed(fromMs, reason);
+      return;
     }
   });
 }
@@ -129,6 +132,7 @@ async function upgrade(plan: UpgradePlan, run: ActionContext): Promise<void> {
       const startsBefore = programOf(slot)?.starts ?? 0;
       const fault: Fault = { kind: 'stop', nodes: [slot], forMs: 1 };
       const logged = monitor.trackFault(fault, 'upgrade');
+      if (slot === slots.at(-1)) await run.onFault(logged, run);
       await send(logged, run);
       for (let isReady = false; !isReady && !monitor.audit.departed.has(slot); ) {
         await run.sleep(UPGRADE_POLL_MS);

@@ -1,8 +1,16 @@
 /** Injects the faults of a timeline, and tells the monitor about them. */
-import { type Fault, type FaultPlan, faultName, isFallible, resolveFault } from '@skep/contract';
+import {
+  type Fault,
+  type FaultPlan,
+  faultDurationMs,
+  faultName,
+  isFallible,
+  resolveFault,
+} from '@skep/contract';
 import { faultEventOf } from '@skep/contract/events/story';
-import { InconclusiveRun } from '../../cluster/subject.ts';
+import { FailedAction, InconclusiveRun } from '../../cluster/subject.ts';
 import type { LoggedFault } from '../../evidence/fault-log.ts';
+import { FAULT_DELAY_MS } from '../../evidence/nodes.ts';
 import { swarmOf } from '../../record/sampled-metrics.ts';
 import type { ActionContext } from './action-context.ts';
 import { awaitedRestart } from './restarts.ts';
@@ -10,6 +18,8 @@ import { awaitedRestart } from './restarts.ts';
 /** Max time that a fault waits for a program after the planned time of its restart. */
 const RESTART_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
+/** The wait for a packet ends this long before the run's limit, because an open action would fail the run. */
+const LAST_REPORTS_MS = 5_000;
 
 /** Later entries wait with the fault. Otherwise a `restart` could overtake the crash that it should end. */
 export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
@@ -38,22 +48,30 @@ async function injectNow(fault: Fault, run: ActionContext): Promise<void> {
   const logged = run.monitor.trackFault(fault);
   run.actions.add(run.schedule, fault.kind, logged.atMs, logged);
   run.monitor.emit(faultEventOf(fault));
-  await run.onFault(fault);
+  await run.onFault(logged, run);
   await send(logged, run);
-  if (isFallible(fault)) run.background(() => awaitResult(logged, Boolean(fault.mayFail), run));
+  if (isFallible(fault)) run.background(() => awaitResult(logged, run));
+  if ('ports' in fault && fault.ports) run.background(() => awaitPacket(logged, run));
 }
 
-/** Waits until a reset or a custom fault is over on all its nodes. The run counts only if it has happened, and has ended. */
-async function awaitResult(logged: LoggedFault, mayFail: boolean, run: ActionContext): Promise<void> {
+/** Waits until a reset or a custom fault is over on all its nodes. */
+async function awaitResult(logged: LoggedFault, run: ActionContext): Promise<void> {
   const { audit } = run.monitor;
   const { fault, finished } = logged;
   const isOver = (slot: string) => finished.has(slot) || audit.departed.has(slot);
   // A node that has died will never answer.
   while (!fault.nodes.every(isOver) && audit.problem === undefined) await run.sleep(POLL_MS);
-  if (logged.problem !== undefined && !mayFail) throw new InconclusiveRun(logged.problem);
   const [slot, problem] = finished.entries().find(([, problem]) => problem !== undefined) ?? [];
-  if (slot !== undefined)
-    throw new InconclusiveRun(`The ${faultName(fault)} fault did not end on ${slot}. ${problem}`);
+  if (slot === undefined) return;
+  const dueMs = logged.startOn(slot) + faultDurationMs(fault);
+  throw new FailedAction(`The ${faultName(fault)} fault did not end on ${slot}. ${problem}`, dueMs);
+}
+
+/** Waits until a fault on ports has met a packet, or until the nodes have reported on all of its time. */
+async function awaitPacket(logged: LoggedFault, { monitor, plan, sleep }: ActionContext): Promise<void> {
+  const dueMs = () => Math.min(logged.endMs + FAULT_DELAY_MS, plan.limitMs - LAST_REPORTS_MS);
+  while (!logged.hasMatched && monitor.reportedUntilMs < dueMs()) await sleep(POLL_MS);
+  logged.hasMatched ??= false;
 }
 
 /** Sends a fault that the monitor already tracks. */

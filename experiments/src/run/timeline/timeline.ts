@@ -7,14 +7,15 @@ import {
   isCheck,
   type RunRecord,
   type ScenarioPlan,
+  SelectorError,
   type TimelineEntry,
 } from '@skep/contract';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
+import { FailedAction, InconclusiveRun } from '../../cluster/subject.ts';
 import { describeLateActions } from '../../evidence/late-actions.ts';
-import type { Assessment } from '../../judge/assessment.ts';
 import { criterionOf, describeCondition, isMet } from '../../judge/criterion.ts';
-import type { RunEvidence, TimelineEvidence } from '../../judge/judge.ts';
+import type { RunEvidence, ScriptResult, TimelineEvidence } from '../../judge/judge.ts';
 import { holdsNow } from '../../judge/metrics/metrics.ts';
 import type { SampledCondition } from '../../record/sampled-metrics.ts';
 import type { ActionContext, RunParts } from './action-context.ts';
@@ -42,7 +43,7 @@ export class Timeline {
   /** The checks that have not ended, and the work on them once it has begun. */
   #checks: Step[] = [];
   #checking: Promise<void> | undefined;
-  readonly #outcomes: Assessment[] = [];
+  readonly #scripts: ScriptResult[] = [];
   readonly #errors: unknown[] = [];
 
   constructor(parts: RunParts, clock: Clock) {
@@ -62,15 +63,11 @@ export class Timeline {
   beginChecks(): void {
     const runAll = async () => {
       for (const step of [...this.#checks]) {
-        await runCheck(step.entry, this.#contextOf(step, []));
+        await this.#dated(() => runCheck(step.entry, this.#contextOf(step, [])));
         this.#checks.shift();
       }
     };
     this.#checking ??= runAll().catch((error) => void this.#errors.push(error));
-  }
-
-  get hasOpenChecks(): boolean {
-    return this.#checks.length > 0;
   }
 
   /** Starts the entries whose condition holds in the latest sample. Throws the error of a failed action. */
@@ -103,10 +100,9 @@ export class Timeline {
     const awaited = [...this.#waiting].map(({ entry }) => entry.when!);
     const openChecks = this.#checks.map(({ entry }) => titleOf(entry.script!));
     return {
-      scripts: this.#outcomes,
+      scripts: [...this.#scripts],
       awaited,
       openChecks,
-      withoutEffect: this.#parts.monitor.faults.withoutEffect,
       isBusy: this.#tasks.size > 0,
     };
   }
@@ -137,7 +133,7 @@ export class Timeline {
       for (const step of steps.toSorted((one, other) => one.atMs - other.atMs)) {
         await this.#sleep(step.atMs - this.#parts.monitor.now());
         const name = actionNames.find((each) => step.entry[each] !== undefined)!;
-        await perform(name, step.entry[name]!, this.#contextOf(step, waits));
+        await this.#dated(() => perform(name, step.entry[name]!, this.#contextOf(step, waits)));
       }
     });
   }
@@ -149,9 +145,19 @@ export class Timeline {
       schedule: { entry: path, plannedMs: atMs, waits },
       actions: this.actions,
       sleep: (ms) => this.#sleep(ms),
-      background: (work) => this.#background(work),
-      judge: (outcome) => this.#outcomes.push(outcome),
+      background: (work) => this.#background(() => this.#dated(work)),
+      keep: (result) => this.#scripts.push(result),
     };
+  }
+
+  /** Notes in the error of an action when that began, because the error cannot explain an earlier failure. */
+  async #dated(work: () => Promise<void>): Promise<void> {
+    const sinceMs = this.#parts.monitor.now();
+    await work().catch((error) => {
+      const isExpected = error instanceof InconclusiveRun || error instanceof SelectorError;
+      if (!isExpected || error instanceof FailedAction) throw error;
+      throw new FailedAction(error.message, sinceMs, { cause: error.cause });
+    });
   }
 
   #background(work: () => Promise<void>): void {

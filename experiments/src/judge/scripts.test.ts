@@ -1,7 +1,7 @@
 import type { SelfTestResult } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { verdictOf } from '../../judge/verdict.ts';
-import { scriptOutcome } from './script.ts';
+import { scriptOutcome } from './scripts.ts';
+import { verdictOf } from './verdict.ts';
 
 function resultOf(outcome: SelfTestResult['outcome'], index: number): SelfTestResult {
   const check = { name: 'script', detail: 'Why.', output: 'first\n\x1blast\n', tookMs: 1 } as const;

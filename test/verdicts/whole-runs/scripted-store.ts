@@ -1,0 +1,266 @@
+/**
+ * A replicated log, with the processes and the kernel of its nodes. A node serves while it runs and reaches another node. It then
+ * has the whole log, unless it has a bug. It also prints metrics and observations, and sends messages.
+ */
+import type { Conditions } from '@skep/host';
+import { sleep } from '@skep/host/timing';
+import type { Disk, KernelTarget, Program, ProgramExit, ProgramSpec, Programs } from '@skep/linux';
+import type { SimHost } from '@skep/sim';
+import type { MachineParts } from '../../../node-agent/src/ports/service.ts';
+
+export const PORT = 7000;
+const TICK_MS = 500;
+const START_MS = 1_700;
+/** The bugs that need no fault show in this time after the start of the program. */
+const EARLY = { fromMs: 2_000, untilMs: 3_500 };
+
+export type Bug =
+  | 'counts an error'
+  | 'is slow'
+  | 'crashes'
+  | 'loses values'
+  | 'invents a value'
+  | 'drops messages'
+  | 'lags behind'
+  | 'never reconnects'
+  | 'never catches up'
+  | 'catches up at the next add';
+
+export class ScriptedStore {
+  readonly nodes = new Map<string, ScriptedNode>();
+  readonly log: string[] = [];
+  /** The number of nodes that have had their first commands. */
+  configured = 0;
+  bug: Bug | undefined;
+  /** After the command `spoil`, all values and reads are bad. */
+  isSpoiled = false;
+
+  constructor(bug: Bug | undefined) {
+    this.bug = bug;
+  }
+
+  addNode(slot: string, host: SimHost): MachineParts {
+    const node = new ScriptedNode(slot, host, this);
+    this.nodes.set(slot, node);
+    const separateWriters = async () => ({ firstWriter: new Promise<never>(() => undefined) });
+    return { kernel: node, programs: node, groupPrograms: node, disk: node, separateWriters };
+  }
+}
+
+class ScriptedProcess implements Program {
+  readonly group = 1;
+  readonly #exit = Promise.withResolvers<ProgramExit>();
+  readonly exited = this.#exit.promise;
+  readonly #spec: ProgramSpec;
+  state: 'running' | 'paused' | 'ended' = 'running';
+  write: Program['write'] = () => undefined;
+
+  constructor(spec: ProgramSpec) {
+    this.#spec = spec;
+  }
+
+  print(line: string | object, stream: 'stdout' | 'stderr' = 'stdout'): void {
+    const text = typeof line === 'string' ? line : JSON.stringify(line);
+    if (this.state !== 'ended') this.#spec.onOutput?.(new TextEncoder().encode(`${text}\n`), stream);
+  }
+
+  exit(code: number | null): void {
+    const exit = { code, signal: code === null ? 'SIGKILL' : null };
+    this.state = 'ended';
+    this.#spec.onCommandExit?.(exit);
+    this.#exit.resolve(exit);
+  }
+
+  stop(): Promise<ProgramExit> {
+    this.exit(null);
+    return this.exited;
+  }
+
+  pause = async () => this.#become('paused');
+  resume = async () => this.#become('running');
+  output = () => '';
+  usage = async () => [];
+  load = async () => [];
+
+  #become(state: 'running' | 'paused'): boolean {
+    if (this.state === 'ended') return false;
+    this.state = state;
+    return true;
+  }
+}
+
+class ScriptedNode implements Programs, KernelTarget, Disk {
+  readonly #slot: string;
+  readonly #host: SimHost;
+  readonly #store: ScriptedStore;
+  /** The values that were added while it did not serve. */
+  readonly #missed = new Set<string>();
+  #address: string;
+  #conditions: Conditions | undefined;
+  /** The program, once it listens. */
+  #program: ScriptedProcess | undefined;
+  #firstStartMs = Infinity;
+  #isLocked = false;
+  #isDisconnected = false;
+  #tries = 0;
+
+  constructor(slot: string, host: SimHost, store: ScriptedStore) {
+    this.#slot = slot;
+    this.#host = host;
+    this.#store = store;
+    this.#address = host.address;
+  }
+
+  // ---- Processes
+
+  async start(spec: ProgramSpec): Promise<Program> {
+    const process = new ScriptedProcess(spec);
+    const command = spec.command === 'sh' ? spec.args[1]! : 'true';
+    if (spec.hasInput) process.write = (line) => void this.#answer(process, line.trim().split(' ')[1]);
+    else if (command === 'store') void this.#serve(process);
+    else void this.#execute(command).then((code) => process.exit(code));
+    return process;
+  }
+
+  async killTogether(programs: readonly Program[]): Promise<void> {
+    for (const program of programs) await program.stop();
+  }
+
+  newMark = async () => ({ mark: 1, killAll: async () => undefined });
+
+  /** Performs a script, a check or a command of a fault. Resolves with its exit code. */
+  async #execute(command: string): Promise<number> {
+    await sleep(this.#host.clock, 20);
+    if (command === 'lock' || command === 'unlock') this.#isLocked = command === 'lock';
+    if (command === 'abort') this.#program?.exit(1);
+    if (command === 'repair') this.#store.bug = undefined;
+    if (command === 'spoil') this.#store.isSpoiled = true;
+    if (command === 'repair' || command === 'spoil') await sleep(this.#host.clock, 7_000);
+    if (command === 'ping') return Number(!this.#serves);
+    if (command !== 'third-try') return Number(command === 'false');
+    this.#tries += 1;
+    return Number(this.#tries < 3);
+  }
+
+  /** Answers like the shell of a workload. Without a value, it reads. */
+  async #answer(shell: ScriptedProcess, value: string | undefined): Promise<void> {
+    await sleep(this.#host.clock, 10);
+    const code = Number(!this.#serves || shell.state === 'ended');
+    if (code === 0 && value) this.#add(value);
+    else if (code === 0) shell.print(this.#read().join('\n'));
+    await sleep(this.#host.clock, 10);
+    for (const stream of ['stdout', 'stderr'] as const) shell.print(`skep-command-ended-${code}`, stream);
+  }
+
+  // ---- The store
+
+  #has(bug: Bug): boolean {
+    return this.#slot === 'store-2' && this.#store.bug === bug;
+  }
+
+  #showsEarly(bug: Bug): boolean {
+    const ageMs = this.#host.clock.now() - this.#firstStartMs;
+    return this.#has(bug) && EARLY.fromMs <= ageMs && ageMs < EARLY.untilMs;
+  }
+
+  #cuts(other: ScriptedNode): boolean {
+    return (this.#conditions?.paths ?? []).some(
+      ({ with: hosts, ports = [PORT], cut }) =>
+        cut !== undefined && ports.includes(PORT) && (hosts === 'any' || hosts.includes(other.#address)),
+    );
+  }
+
+  get #isUp(): boolean {
+    return this.#program?.state === 'running' && !this.#isLocked && !this.#isDisconnected;
+  }
+
+  get #peers(): ScriptedNode[] {
+    const others = [...this.#store.nodes.values()].filter((other) => other !== this && other.#isUp);
+    return this.#isUp ? others.filter((other) => !this.#cuts(other) && !other.#cuts(this)) : [];
+  }
+
+  get #serves(): boolean {
+    return this.#peers.length > 0;
+  }
+
+  #add(value: string): void {
+    if (this.#showsEarly('loses values')) return;
+    this.#store.log.push(value);
+    for (const node of this.#store.nodes.values()) {
+      if (!node.#serves) node.#missed.add(value);
+      else if (node.#has('catches up at the next add')) node.#missed.clear();
+    }
+  }
+
+  #read(): string[] {
+    const { log, isSpoiled } = this.#store;
+    if (isSpoiled) return [];
+    if (this.#has('invents a value'))
+      return [...log, ...log.slice(0, 1).map((value) => `${value.slice(0, -4)}9999`)];
+    const lacks = this.#has('never catches up') || this.#has('catches up at the next add');
+    return lacks ? log.filter((value) => !this.#missed.has(value)) : log;
+  }
+
+  async #serve(program: ScriptedProcess): Promise<void> {
+    const { clock } = this.#host;
+    await sleep(clock, START_MS);
+    if (program.state === 'ended') return;
+    this.#firstStartMs = Math.min(this.#firstStartMs, clock.now());
+    this.#program = program;
+    program.print('listening');
+    for (let ticks = 0; this.#program === program; ticks++) {
+      if (program.state === 'running') this.#tick(program, ticks);
+      await sleep(clock, TICK_MS);
+    }
+  }
+
+  #tick(program: ScriptedProcess, ticks: number): void {
+    const { isSpoiled } = this.#store;
+    if (this.#showsEarly('crashes')) program.exit(1);
+    const metrics = {
+      errors: Number(isSpoiled || this.#showsEarly('counts an error')),
+      lag: Number(isSpoiled || this.#has('lags behind')),
+      serves: Number(this.#serves),
+      ticks,
+    };
+    program.print({ metrics });
+    program.print({ observe: { getMs: isSpoiled || this.#showsEarly('is slow') ? 900 : 20 } });
+    const id = `${this.#slot}/${this.#host.clock.wallTime()}`;
+    program.print({ sent: id });
+    for (const peer of this.#peers)
+      if (!isSpoiled && !peer.#has('drops messages')) peer.#program!.print({ received: id });
+  }
+
+  // ---- The kernel and the disk
+
+  readonly lost = new Promise<Error>(() => undefined);
+  readonly dataFolder = '/data/disk';
+
+  async setConditions(conditions: Conditions): Promise<void> {
+    if (this.#conditions === undefined) this.#store.configured += 1;
+    this.#conditions = conditions;
+  }
+
+  countSent: KernelTarget['countSent'] = async (_id, paths) => ({
+    read: async () => Number(this.#isUp && paths.some(({ ports }) => ports?.includes(PORT))),
+    close: async () => undefined,
+  });
+
+  async moveTo(address: string): Promise<void> {
+    this.#address = address;
+  }
+
+  async resetConnections() {
+    const reset = this.#peers.length;
+    this.#isDisconnected ||= this.#has('never reconnects');
+    return { reset, left: 0 };
+  }
+
+  counters = async () => ({ sent: {}, received: {} });
+  isMulticastOrBroadcast = () => false;
+  setPower = async () => undefined;
+  mount = async () => undefined;
+  sync = async () => undefined;
+  unmount = async () => undefined;
+  cutPower = async () => ({ wasEmpty: false });
+}
