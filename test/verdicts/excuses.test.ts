@@ -132,3 +132,10 @@ it.each([
   });
   expect(record.warnings).toEqual(warnings);
 });
+
+it('warns if the observations of a node stop for most of a short window', async () => {
+  const metrics = [{ metric: 'app.getMs.p99.9', atMost: '200ms', from: '8s', until: '12s' }];
+  const scripts = [{ offsetMs: 0, idle: { fromMs: 9_000, forMs: 3_000 } }];
+  const { record } = await scriptedRun(scripts, { for: '15s', expect: { metrics } });
+  expect(record.warnings).toEqual([expect.stringContaining('from 8.5 s to 12 s')]);
+});

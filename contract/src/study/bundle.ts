@@ -143,6 +143,8 @@ export const FaultRecord = z.strictObject({
   forMs: z.number(),
   /** How long after `atMs` a crash or pause hit its first program, if that is over a second. `forMs` includes it. */
   lateMs: z.number().optional(),
+  /** For a fault on programs that has no duration: when the last of its nodes confirmed it. */
+  confirmedAtMs: z.number().optional(),
   /** The name of a custom fault. */
   name: z.string().optional(),
   /** Only for a reset, a custom fault or a fault on ports: whether a node has confirmed it, and else why not. */

@@ -274,6 +274,8 @@ export class FaultLog {
       const record: FaultRecord = { atMs: Math.floor(atMs), kind, words, nodes: fault.nodes, forMs };
       const lateMs = Math.round(Math.min(...fault.nodes.map((slot) => logged.startOn(slot))) - atMs);
       if (isImmediate(fault) && lateMs > MAX_LATE_MS) record.lateMs = lateMs;
+      const confirmedAtMs = Math.max(...fault.nodes.map((slot) => logged.startOn(slot)));
+      if (forMs === 0 && confirmedAtMs > atMs) record.confirmedAtMs = Math.ceil(confirmedAtMs);
       if (fault.kind === 'custom') record.name = fault.name;
       if (isFallible(fault) || logged.hasMatched !== undefined) record.hasHappened = logged.hasHappened;
       if (logged.problem !== undefined) record.problem = logged.problem;

@@ -49,7 +49,7 @@ export interface ValueChange {
 /** The histories of the nodes up to the latest sample. A bundle has the same data. */
 export interface NodeEvidence extends NodeSummary {
   /** All faults so far. `forMs` is 0 for a fault without an end. */
-  readonly faults: readonly Pick<FaultRecord, 'atMs' | 'forMs' | 'nodes'>[];
+  readonly faults: readonly Pick<FaultRecord, 'atMs' | 'forMs' | 'nodes' | 'confirmedAtMs'>[];
 }
 
 /** Tells whether a node is among those that the `of` of an expectation selects. */

@@ -27,8 +27,9 @@ export interface OldValue {
    * - `pending`: it has not printed since the last fault, but still has time for that.
    * - `interrupted`: a later fault took the node away before that time was over.
    * - `unseen`: its reports are missing for the time that would decide.
+   * - `ambiguous`: it has finished, and its last print came while a fault was taking effect.
    */
-  readonly status: 'old' | 'pending' | 'interrupted' | 'unseen';
+  readonly status: 'old' | 'pending' | 'interrupted' | 'unseen' | 'ambiguous';
   readonly printedAtMs: number;
   /** Set if the last print is from before the end of a fault. */
   readonly faultEndMs?: number | undefined;
@@ -85,6 +86,14 @@ export function findOldValues(
   const owedMs = owedDuringFault(metric, evidence, atMs);
   const isUnseen = (node: NodeHistory) => runsProgram(node.slot) && wasSilent(node, atMs, decidedAtMs);
 
+  function statusOfFinished(finalMs: number): OldValue['status'] | undefined {
+    if (finalMs < Math.max(faultEndMs, owedMs)) return 'old';
+    const isAmbiguous = evidence.faults.some(
+      ({ atMs: sentMs, confirmedAtMs = -Infinity }) => sentMs < atMs && finalMs <= confirmedAtMs,
+    );
+    return isAmbiguous ? 'ambiguous' : undefined;
+  }
+
   function ageOf(then: NodeState, node: NodeHistory): OldValue | undefined {
     const latest = stateAt(node, Infinity, evidence)!;
     const lastMs = lastPrintMs(metric, { ...node, life: latest.life });
@@ -98,11 +107,11 @@ export function findOldValues(
     const unseen = isUnseen(node) ? found('unseen') : undefined;
     if (lastMs === Infinity || !isPresent(then)) return unseen;
     if (latest.life === 'finished' && lastMs < faultEndMs) return found('old');
-    const finalMs = Math.min(lastMs, finishedAtMs(node, atMs));
-    if (then.life === 'finished')
-      return finalMs < Math.max(faultEndMs, owedMs)
-        ? { ...found('old', finalMs), hasFinished: true }
-        : undefined;
+    if (then.life === 'finished') {
+      const finalMs = Math.min(lastMs, finishedAtMs(node, atMs));
+      const status = statusOfFinished(finalMs);
+      return status && { ...found(status, finalMs), hasFinished: true };
+    }
     // The latest report is a little older than the end of the run. That must not count against the program.
     const seenAtMs = Math.min(atMs, node.states.at(-1)!.untilMs);
     const quiet = node.quietTimes.find(({ fromMs, untilMs }) => fromMs <= seenAtMs && seenAtMs <= untilMs);

@@ -17,10 +17,11 @@ function findStall(
   maxAgeMs: number,
   window: TimeWindow,
 ): TimeWindow | undefined {
+  const halfWindowMs = (window.untilMs - window.fromMs) / 2;
   for (let index = STEADY; index < rows.length; index++) {
     const fromMs = rows[index]!.atMs;
     const nextMs = rows[index + 1]?.atMs ?? Infinity;
-    if (fromMs < 0 || nextMs - fromMs <= maxAgeMs) continue;
+    if (fromMs < 0 || nextMs - fromMs <= Math.min(maxAgeMs, halfWindowMs)) continue;
     const ready = node.states.find(
       (span) => span.state === 'ready' && span.fromMs <= fromMs && fromMs < span.untilMs,
     );
@@ -28,7 +29,9 @@ function findStall(
     const meanIntervalMs = (fromMs - rows[0]!.atMs) / index;
     const overlaps = (other: TimeWindow) => other.fromMs < untilMs && fromMs < other.untilMs;
     const isLong = untilMs - fromMs > Math.max(maxAgeMs, STEADY * meanIntervalMs);
-    if (isLong && overlaps(window) && !gaps.some(overlaps)) return { fromMs, untilMs };
+    const insideMs = Math.min(untilMs, window.untilMs) - Math.max(fromMs, window.fromMs);
+    const fillsWindow = insideMs > Math.max(halfWindowMs, (STEADY / 2) * meanIntervalMs);
+    if ((isLong || fillsWindow) && overlaps(window) && !gaps.some(overlaps)) return { fromMs, untilMs };
   }
   return undefined;
 }

@@ -54,7 +54,9 @@ function explains(slowdowns: readonly Slowdown[], { atMs, byMs, allowedMs = Infi
       ({ fromMs, untilMs }) => Math.min(untilMs, atMs) - Math.max(fromMs, sinceMs),
     );
     const coveredMs = overlapsMs.reduce((sum, ms) => sum + Math.max(0, ms), 0);
-    return coveredMs > (byMs ?? 0) && coveredMs >= share * (atMs - sinceMs);
+    // A slow operation can have begun before the timeline, where these times are cut off.
+    const neededMs = Math.max(Math.min(byMs ?? 0, atMs), share * (atMs - sinceMs));
+    return coveredMs > 0 && coveredMs >= neededMs;
   };
   if (tail !== undefined && covers(tail.share, tail.fromMs)) return true;
   return times.some(({ fromMs }) => covers(MIN_SHARE, Math.max(0, Math.min(fromMs, atMs - MIN_PERIOD_MS))));

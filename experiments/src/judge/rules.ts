@@ -57,6 +57,10 @@ export function judgeAge({ missing, grows }: Criterion, { old, atMs }: Figure): 
   if (found === undefined) return undefined;
   const { status, ...facts } = found;
   if (status === 'unseen') return doubt('silent-nodes', { slots: [found.slot], atMs });
+  if (status === 'ambiguous')
+    return missingData(
+      `${found.slot} finished just as a fault took effect, so it may have given up. Let it print after the fault`,
+    );
   if (status === 'interrupted') return doubt('near-deadline');
   const expired = failure({ kind: 'old-value', ...facts, atMs }, found.slot);
   return status === 'pending' ? { ...expired, outcome: 'undecided' } : expired;

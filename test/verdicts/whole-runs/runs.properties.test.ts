@@ -171,6 +171,15 @@ it('a passing check changes no other outcome', { timeout }, async () => {
   await fc.assert(property, { numRuns });
 });
 
+it('a program that gives up at a fault cannot pass with its last values', async () => {
+  const scenario = { timeline: [{ at: '2s', fault: reset }], expect: { metrics: [parts.noErrors] } };
+  const record = await simulatedRun(scenario, 'gives up at a reset');
+  expect([record.verdict, reasonsOf(record)]).toEqual([
+    'inconclusive',
+    expect.stringContaining('may have given up'),
+  ]);
+});
+
 it('a crash during a check fails the run', async () => {
   const record = await simulatedRun({ timeline: [{ at: 'end', script: 'abort' }] });
   expect(record.verdict, reasonsOf(record)).toBe('failed');

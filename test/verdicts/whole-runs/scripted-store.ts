@@ -23,6 +23,7 @@ export type Bug =
   | 'drops messages'
   | 'lags behind'
   | 'never reconnects'
+  | 'gives up at a reset'
   | 'never catches up'
   | 'catches up at the next add';
 
@@ -251,7 +252,10 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   }
 
   async resetConnections() {
+    // As on a busy computer, the program prints once more before the fault takes effect.
+    await sleep(this.#host.clock, TICK_MS);
     const reset = this.#peers.length;
+    if (this.#has('gives up at a reset')) this.#program?.exit(0);
     this.#isDisconnected ||= this.#has('never reconnects');
     return { reset, left: 0 };
   }

@@ -940,6 +940,7 @@ class RunRecordFault(TypedDict):
     nodes: list[str]
     forMs: float
     lateMs: NotRequired[float]
+    confirmedAtMs: NotRequired[float]
     name: NotRequired[str]
     hasHappened: NotRequired[bool]
     problem: NotRequired[str]
