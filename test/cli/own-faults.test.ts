@@ -43,7 +43,7 @@ describe('a reset', () => {
 it('a fault on a port that no packet uses prevents a pass', async () => {
   const fault = { kind: 'partition', nodes: 'app-1', ports: [7000], for: '1s' };
   const { code, said } = await perform('run', idle, { timeline: [{ at: '100ms', fault }] });
-  expect([code, said]).toEqual([9, expect.stringContaining('no packet used port 7000')]);
+  expect([code, said]).toEqual([9, expect.stringContaining('no packet between nodes used port 7000')]);
 });
 
 describe('a custom fault', () => {

@@ -48,6 +48,15 @@ describe('slow programs', () => {
     expect((await runWith({ slow: always, load }, atEnd)).verdict).toBe(verdict);
   });
 
+  it.each([
+    ['only the observations of that time', { fromMs: 36_000, forMs: 3_000 }, 'inconclusive'],
+    ['all observations', always, 'failed'],
+  ])('with a short starvation, and a percentile in which %s are slow', async (_, slow, verdict) => {
+    const load = { fromMs: 36_000, forMs: 3_000, is: starved };
+    const record = await runWith({ slow, load }, { metric: 'app.getMs.p95', atMost: '200ms' });
+    expect(record.verdict).toBe(verdict);
+  });
+
   it('name the load and the failure, and keep their figures for a study', async () => {
     const record = await runWith({ slow: always, load: { ...always, is: starved } }, atEnd);
     expect(record.problem).toMatch(

@@ -120,7 +120,7 @@ export function formatTime(ms: number): string {
   return ms % 1_000 === 0 ? `${ms / 1_000}s` : `${ms}ms`;
 }
 
-/** Replaces field names in a message with their names in files: `delayMs` becomes `delay`. */
+/** Replaces field names in a message with their names in files: `delayMs` becomes `delay`. The metric `app.delayMs` stays. */
 export function withFileFieldNames(message: string): string {
-  return message.replace(/\b[a-z][A-Za-z]*(?:Ms|BytesPerSecond)\b/g, (name) => fileField(name).name);
+  return message.replace(/(?<!\.)\b[a-z][A-Za-z]*(?:Ms|BytesPerSecond)\b/g, (name) => fileField(name).name);
 }

@@ -144,7 +144,7 @@ describe('a scenario', () => {
         expect: { metrics: [{ metric: 'app.delayMs.p99', atMost: '1s', from: '5s', within: '5s' }] },
       },
       'expect.metrics[0].within',
-      /has one value for a window/,
+      /^app.delayMs.p99 has one value for a window/,
     ],
     [
       'a window for a metric without single events',

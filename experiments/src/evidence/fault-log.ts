@@ -108,7 +108,7 @@ export class LoggedFault {
   /** Says why a reset, a custom fault or a fault on ports did not happen. */
   get problem(): string | undefined {
     if (this.hasMatched === false && 'ports' in this.fault)
-      return `The ${this.kind} fault had no effect, because no packet used port ${this.fault.ports!.join(' or ')}. Check the ports, or let it last longer.`;
+      return `The ${this.kind} fault had no effect, because no packet between nodes used port ${this.fault.ports!.join(' or ')}. Check the ports, or let it last longer.`;
     // The first node resets a connection for both ends, so the other one may find none.
     if (this.kind === 'reset' && this.hasHappened) return undefined;
     const missed = new Map(this.started.entries().filter(([, problem]) => problem !== undefined));

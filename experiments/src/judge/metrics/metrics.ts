@@ -79,13 +79,33 @@ function missOf(history: MetricHistory, { violation, reason }: Judgement, eviden
   const isShareTooLow = metricNamed(expectation.metric).unit === 'share' && value < atLeast;
   const isTooMany = (statistic === 'count' || source === 'workload') && value > atMost;
   const needsNoFault = byMs !== undefined || isShareTooLow || isTooMany || reason.kind === 'old-value';
+  const hasTail = byMs !== undefined && percent !== undefined;
   return {
     atMs: violation?.atMs ?? Math.min(untilMs, evidence.nowMs),
     byMs,
     allowedMs: withinMs,
-    tail: byMs === undefined || percent === undefined ? undefined : { fromMs, share: 1 - percent / 100 },
+    tail: hasTail ? { fromMs, share: shareToExplain(criterion, percent, evidence) } : undefined,
     mayNeedFault: !needsNoFault && !history.hasBeenMet,
   };
+}
+
+const lowerPercentiles = [50, 75, 90, 95, 99];
+
+/**
+ * The share of the values that a disturbance must have slowed down to explain a percentile above its bound. A short one can
+ * explain a p95, but not if the median is above the bound too.
+ */
+function shareToExplain(
+  { metric, of, atMost }: Criterion,
+  percent: number,
+  evidence: MetricEvidence,
+): number {
+  const isAboveBound = (lower: number) => {
+    const { values } = figureOf({ ...metric, percent: lower }, evidence, { selection: evidence.select(of) });
+    return values.some(({ value }) => Number(value) > atMost!);
+  };
+  const lowest = lowerPercentiles.find((lower) => lower < percent && isAboveBound(lower)) ?? percent;
+  return Math.max(100 - percent, percent - lowest) / 100;
 }
 
 /** Undefined if the metric is no time. */

@@ -232,8 +232,10 @@ const recovers: Check = (evidence, { stoppedAtMs, unanswered }) => {
     return { problem: 'node-refuses', sentence, shown, atMs: stoppedAtMs, slot: refusing[0]! };
   }
   const [slot] = unanswered;
-  if (slot === undefined)
-    return `${named(writers)} acknowledged an add at the end, and ${countOf(running.length, 'node')} answered a final read`;
+  if (slot === undefined) {
+    const lastMs = Math.max(...acknowledgedIn(adds).map(({ endedMs }) => endedMs));
+    return `${named(writers)} acknowledged an add at the end (by ${time(lastMs)}), and ${countOf(running.length, 'node')} answered a final read`;
+  }
   const tries = history.filter(
     (each): each is Read => each.kind === 'read' && each.slot === slot && each.code !== 0,
   );
