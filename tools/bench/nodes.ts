@@ -3,7 +3,7 @@
  * times are those of the whole computer. Mininet's hosts have no agents, delay or metrics.
  *
  * `--round-trip` names a scenario that measures round trips beside busy nodes. `--against` names the `skep` command of
- * another commit. Both commands then run the tutorial.
+ * another commit, which then takes the place of Mininet. Both commands also run the tutorial.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -37,6 +37,7 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '50,249' },
     'round-trip': { type: 'string' },
     against: { type: 'string' },
+    repeats: { type: 'string', default: '1' },
     json: { type: 'boolean', default: false },
   },
 });
@@ -88,6 +89,8 @@ const skep = (program: string, ...args: string[]) =>
 
 // This also builds Skep, which must not count as a part of the start.
 skep(skepProgram, 'new', 'program');
+const other = values.against && resolve(values.against);
+if (other) skep(other, '--version');
 
 const idleSeconds = (SETTLE_MS + WINDOW_MS) / 1_000 + 3;
 const rows = [];
@@ -95,19 +98,21 @@ for (const nodes of values.nodes.split(',').map(Number)) {
   const cluster = { groups: { node: { count: nodes, command: ['sleep', '600'] } } };
   const scenario = { name: 'idle', cluster, network: { latency: '20ms' }, for: `${idleSeconds}s` };
   writeFileSync(join(folder, 'idle.yaml'), JSON.stringify(scenario));
-  rows.push({
-    tool: 'Skep',
-    nodes,
-    ...(await measureIdle(process.execPath, [skepProgram, 'run', 'idle.yaml'])),
-  });
-  const mininet = ['--net', '/usr/bin/python3', '-c', MININET, String(nodes), String(idleSeconds)];
-  rows.push({ tool: 'Mininet', nodes, ...(await measureIdle('unshare', mininet)) });
+  const mininet = ['unshare', '--net', '/usr/bin/python3', '-c', MININET, String(nodes), String(idleSeconds)];
+  const runIdle = (program: string) => [process.execPath, program, 'run', 'idle.yaml'];
+  const tools = {
+    Skep: runIdle(skepProgram),
+    ...(other ? { [other]: runIdle(other) } : { Mininet: mininet }),
+  };
+  for (let repeat = 0; repeat < Number(values.repeats); repeat++) {
+    for (const [tool, [command, ...args]] of Object.entries(tools))
+      rows.push({ tool, nodes, ...(await measureIdle(command!, args)) });
+  }
 }
 printRows(rows, values.json);
 
-if (values.against !== undefined) {
-  const tutorials = [skepProgram, resolve(values.against)].map((program) => {
-    skep(program, '--version');
+if (other) {
+  const tutorials = [skepProgram, other].map((program) => {
     const busyBefore = busySeconds();
     skep(program, 'run', 'replicas.yaml');
     return { 'tutorial with': program, 'processor time (s)': busySeconds() - busyBefore };
