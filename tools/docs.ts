@@ -197,7 +197,7 @@ function runnerTable(): string {
     losesDisks: ['Restarts that keep the disk of a BitTorrent node', ({ losesDisks }) => yesIf(!losesDisks)],
     hasExtraAddresses: ['[Attackers](attacks.md#identities) with many addresses'],
     simulates: ['The policy `eigentrust`, and power cuts for BitTorrent nodes'],
-    cutsPower: ['[Power cuts](programs.md#power-cuts) for programs'],
+    cutsPower: ['[Power cuts](programs.md#power-cuts) and [full disks](programs.md#full-disks) for programs'],
     spareNetwork: ['[New addresses](programs.md#new-addresses) for programs'],
     hasLan: [
       '[Multicast and broadcast](programs.md#the-local-network) between programs',

@@ -21,12 +21,12 @@ const SHARED_FOLDER = '/data/slot';
 const SHARED_SOURCE = `${boot.DATA_DIRECTORY}/slot`;
 
 /**
- * Sets `$memory` to the limit for a user's program, in KiB. The system and Skep keep 512 MiB and 5 %, but at most half of the
+ * Sets `$memory` to the limit for a user's program, in bytes. The system and Skep keep 512 MiB and 5 %, but at most half of the
  * memory. Without a limit, a leak would push their code out of the memory, and the instance would seem dead.
  */
 const READ_MEMORY = `total=$(awk '/^MemTotal/ { print $2 }' /proc/meminfo)
 kept=$((524288 + total / 20))
-memory=$((kept < total / 2 ? total - kept : total / 2))k
+memory=$((1024 * (kept < total / 2 ? total - kept : total / 2)))
 `;
 const LIMIT_MEMORY = '--memory "$memory" --memory-swap "$memory"';
 
@@ -115,7 +115,8 @@ export function companionOptions(config: Config): string {
   const forImage = ` ${MOUNT_TOOLS} --tmpfs ${SHARED_FOLDER}/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
   // A command without an image runs in the agent's container. start.sh makes the kernel kill it before the agent.
   const forCommand = runsOtherProgram(config) ? ` ${LIMIT_MEMORY}` : '';
-  return nameOptions(config) + (config.image ? forImage : forCommand);
+  const namesLimit = config.programGroup ? ' --env SKEP_MEMORY_BYTES="$memory"' : '';
+  return nameOptions(config) + (config.image ? forImage : forCommand) + namesLimit;
 }
 
 /** Options that give a program the name of its node, and the names of the others. */

@@ -39,6 +39,11 @@ const READ_ADDRESS = `metadata() { curl --silent --show-error --fail --retry 5 "
 session=$(metadata api/token --request PUT --header 'X-aws-ec2-metadata-token-ttl-seconds: 60')
 address=$(metadata meta-data/local-ipv4 --header "X-aws-ec2-metadata-token: $session")`;
 
+const forPrograms = {
+  hostsFile: '/etc/hosts',
+  memoryAdvice: 'To raise the limit, choose a larger instance type in `placement.instanceTypes`.',
+};
+
 const imagePattern = /^[a-z0-9.:-]+\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
 /** EC2's limit on user data, before base64 encoding. */
 const MAX_BYTES = 16_384;
@@ -60,7 +65,7 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
       (config.strategy ? packedFile : boot.file)(
         `${MACHINE_DIRECTORY}/agent.json`,
         '0600',
-        `${JSON.stringify({ ...config, dataDirectory: dataDirectoryOf(config), hostsFile: config.programGroup && '/etc/hosts' })}\n`,
+        `${JSON.stringify({ ...config, dataDirectory: dataDirectoryOf(config), ...(config.programGroup && forPrograms) })}\n`,
       ),
       boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),

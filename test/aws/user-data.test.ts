@@ -231,6 +231,11 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     expect([node, peer].map(listens)).toEqual([true, false]);
   });
 
+  it('tells the agent the limit for the memory of its program', () => {
+    const { Env } = inspect('agent').Config;
+    expect(Env).toContainEqual(expect.stringMatching(/^SKEP_MEMORY_BYTES=\d{9,}$/));
+  });
+
   it('lets the kernel kill the program before the agent', () => {
     const scoreOf = (word: string) =>
       peer.run(

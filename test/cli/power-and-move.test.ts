@@ -1,5 +1,5 @@
-/** Power cuts, new addresses and `user`, seen from inside the nodes. Power cuts and `user` need root. */
-import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+/** Power cuts, full disks, new addresses and `user`, seen from inside the nodes. All but new addresses need root. */
+import { globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
@@ -126,6 +126,53 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
 
   it('is inconclusive for a program that keeps its data elsewhere', async () => {
     const result = await runWith({ command: 'sleep 999' }, { for: '3s' });
+    expect(result).toMatchObject({
+      code: 9,
+      said: expect.stringContaining('SKEP_DATA was empty on store-1'),
+    });
+  });
+});
+
+describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
+  const full = { kind: 'disk', full: true, nodes: 'store-1' };
+
+  it('stops the writes of one Redis for its time, also across a power cut, and takes no room', async () => {
+    const command = 'exec redis-server --dir $SKEP_DATA';
+    await up({ powerCuts: true, groups: { store: { count: 2, command, ready: { tcp: 6379 } } } });
+    const save = (node: string) => inNode(node, 'redis-cli save 2>&1 || true');
+    expect(await save('store-1')).toBe('OK');
+    const { id } = JSON.parse(await succeed('fault', JSON.stringify({ ...full, for: '2m' }), '--json'));
+    await expect.poll(() => save('store-1'), PATIENCE).toBe('ERR');
+    await expectLog('store-1', 'No space left on device');
+    expect(await save('store-2')).toBe('OK');
+    const [image] = globSync(at('state/**/store-1/data/disk.img'));
+    expect(statSync(image!).blocks * 512).toBeLessThan(50e6);
+
+    await inject({ kind: 'restart', nodes: 'store-1', disk: 'keep', power: true });
+    await expectLog('store-1', 'power-cut');
+    await expect.poll(() => save('store-1'), PATIENCE).toBe('ERR');
+    await succeed('fault', 'cancel', id);
+    await expect.poll(() => save('store-1'), PATIENCE).toBe('OK');
+  });
+
+  const runWith = (command: string, fields: object) => {
+    const timeline = [{ at: '1s', fault: { ...full, for: '2s' } }];
+    const scenario = { cluster: { groups: { store: { command } } }, timeline, recovery: '2s', ...fields };
+    return skep('run', file(scenario), '--out', at('runs'));
+  };
+
+  it('fails a store that ignores its write errors', async () => {
+    const workload = {
+      nodes: 'store',
+      add: 'echo $SKEP_VALUE >$SKEP_DATA/$SKEP_VALUE; true',
+      read: 'cat $SKEP_DATA/*',
+    };
+    const result = await runWith('sleep 999', { workload });
+    expect(result).toMatchObject({ code: 1, said: expect.stringContaining('No node has them') });
+  });
+
+  it('is inconclusive for a program that keeps its data elsewhere', async () => {
+    const result = await runWith('sleep 999', {});
     expect(result).toMatchObject({
       code: 9,
       said: expect.stringContaining('SKEP_DATA was empty on store-1'),

@@ -71,6 +71,23 @@ it('measures all starts and ended children of the named groups, but no script', 
   expect(said).toContain('Skep measured cpuMs itself');
 });
 
+it('counts the memory that forked processes share once, and no mapped file', async () => {
+  writeFileSync(at('mapped'), new Uint8Array(60e6));
+  const source = `import mmap, os, time
+held = b"x" * 50_000_000
+file = mmap.mmap(os.open('mapped', os.O_RDONLY), 0, prot=mmap.PROT_READ)
+os.fork(); os.fork()
+file[::4096]; print('up'); time.sleep(60)`;
+  const app = { command: ['python3', '-c', source], ready: { log: 'up' } };
+  const { said, record } = await run('forks', {
+    cluster: { groups: { app } },
+    measure: ['app.memoryBytes'],
+    for: '2s',
+  });
+  expect(record.metrics['app.memoryBytes'], said).toBeGreaterThan(50e6);
+  expect(record.metrics['app.memoryBytes']).toBeLessThan(80e6);
+});
+
 it('refuses to measure a group that runs no program', async () => {
   const cluster = { peers: 2, groups: { some: { count: 2 } } };
   const { code, said } = await run('peers', { cluster, measure: ['some.cpuMs'], for: '1s' });

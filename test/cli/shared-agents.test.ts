@@ -99,7 +99,7 @@ it.each([
   await vi.waitUntil(() => progress.includes('script-result'), patient);
   process.kill(processes(pattern)[index]!.pid, 'SIGKILL');
   const { code, stdout } = await run.finished;
-  expect(stdout).toContain('The machine of app-1 died');
+  expect(stdout).toMatch(/The machine of app-\d died, and no fault explains it: \w+/);
   expect(code).toBe(9);
   expect(read('events.ndjson')).toContain('redeployment-accepted');
   expect(read('events.ndjson')).not.toContain('program-failed');

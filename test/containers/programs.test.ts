@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
+import { runHungryProgram } from '../cli/hungry-program.ts';
 import { expectLossToBeFound } from '../cli/planted-store.ts';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
@@ -55,6 +56,20 @@ describeDebugging('images on Docker', { prepare, image: () => OWN_IMAGE });
 it('has resets, faults on ports and custom faults', () => expectFaultsToReachPrograms(run), 240_000);
 
 it('runs a workload in the image of a group', () => expectLossToBeFound(run, productImage()), 240_000);
+
+it('gives a command the memory and the threads that it needs', async () => {
+  const { code, said } = await runHungryProgram(run);
+  expect(code, said).toBe(0);
+}, 240_000);
+
+it('does so for an image too, and measures it after it has changed its user', async () => {
+  const image = 'skep-test-root-image:1';
+  execFileSync('docker', ['build', '--quiet', '--tag', image, '-'], {
+    input: `FROM ${productImage()}\nUSER root`,
+  });
+  const { code, said } = await runHungryProgram(run, image, ['setpriv', '--reuid=1234']);
+  expect(code, said).toBe(0);
+}, 240_000);
 
 it('runs the Python example, and records the image', async () => {
   const { images } = await runRumours(at('out'), run);

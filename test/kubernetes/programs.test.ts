@@ -4,6 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
+import { expect, it } from 'vitest';
+import { runHungryProgram } from '../cli/hungry-program.ts';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
 import { describeTopology } from '../cli/program-topology.ts';
@@ -35,3 +37,13 @@ describeDebugging('images in pods', {
     return { flags: ['--runner', 'kubernetes', '--namespace', name, '--image', image], remove };
   },
 });
+
+it.each(['command', 'image'])(
+  'names the limit of memory at which the kernel killed its %s',
+  async (kind) => {
+    const image = kind === 'image' ? await labImage() : undefined;
+    const { said } = await runHungryProgram(runIn('restricted'), image);
+    expect(said).toMatch(/kernel.* memory.* 512 MiB.*nodes\.resources\.limits\.memory/s);
+  },
+  600_000,
+);

@@ -60,6 +60,8 @@ export const AgentConfig = z
     dataDirectory: z.string().min(1),
     /** The memory limit of the machine's container. The node derives its own limits from it. Default 512 MiB. */
     memoryBytes: z.int().min(1).optional(),
+    /** A sentence that says how the user can raise that limit. */
+    memoryAdvice: z.string().optional(),
     reportIntervalMs: z.int().min(50),
     graceMs: z.int().min(500),
     orphanMs: z.int().min(1_000),

@@ -136,7 +136,7 @@ export const ClusterSpec = z
       .boolean()
       .optional()
       .describe(
-        'Gives each program a disk whose power a fault can cut. A run sets this if its timeline has such a fault.',
+        'Gives each program its own disk, for power cuts and full disks. A run sets this if its timeline has such a fault.',
       ),
     shaping: Shaping.optional().describe(
       '`kernel` applies the network and its faults to every program of a node. It is the default for programs, ' +

@@ -3,6 +3,7 @@
 import { cutsPower } from '../faults/fault.ts';
 import { isNetworkFault } from '../faults/kinds.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
+import { type FaultPlan, selectedKinds } from '../scenario/selectors.ts';
 import { upgradeImagesOf } from '../scenario/upgrades.ts';
 import { type ParsedMetric, parseMetric } from '../study/metric-names.ts';
 import type { Shaping } from './clients.ts';
@@ -184,12 +185,18 @@ function usageMetricsOf(plan: ScenarioPlan): string[] {
   return [...new Set([...(plan.cluster.usageMetrics ?? []), ...named])];
 }
 
+/** Whether a fault cuts the power of a program, or fills its disk. */
+export function needsOwnDisk(spec: Spec, fault: FaultPlan): boolean {
+  const hitsPrograms = selectedKinds(spec, fault.nodes).some(({ faultTarget }) => faultTarget === 'program');
+  return hitsPrograms && (fault.kind === 'disk' || cutsPower(fault));
+}
+
 /** The scenario's cluster. It asks for kernel shaping and for disks if its faults or its metrics need them. */
 export function plannedCluster(plan: ScenarioPlan) {
   const { cluster, network, timeline, sources, capture } = plan;
   const hasNetworkFaults = timeline.some(({ fault }) => fault && isNetworkFault(fault));
   const needsKernel = countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
-  const needsDisks = hasPrograms(cluster) && timeline.some(({ fault }) => cutsPower(fault));
+  const needsDisks = timeline.some(({ fault }) => fault && needsOwnDisk(cluster, fault));
   const usageMetrics = usageMetricsOf(plan);
   const upgradeImages = upgradeImagesOf(plan);
   return {
@@ -225,7 +232,7 @@ export function kernelNeed(spec: Spec, { loopback }: Abilities): string | undefi
   const { network } = spec;
   if (spec.shaping === 'kernel') return 'This cluster needs kernel shaping.';
   if (spec.capture) return 'A capture needs kernel shaping.';
-  if (spec.powerCuts) return 'A power cut needs kernel shaping.';
+  if (spec.powerCuts) return 'A power cut or a full disk needs kernel shaping.';
   if (hasGroupWith(spec, 'nat')) return 'NAT needs kernel shaping.';
   if (network && hasPrograms(spec)) return 'A `network` for programs needs kernel shaping.';
   if (hasGroupWith(spec, 'client') && (network?.latencyMs || network?.jitterMs || network?.lossRate))

@@ -33,7 +33,10 @@ const table: Record<FaultKind, [fields: object, words: string, state?: string][]
     [{ forMs, lossRate: 1, with: nodes }, 'cut off from each other', 'cut off'],
   ],
   clock: [[{ skewMs: 5 }, 'given a wrong clock']],
-  disk: [[{ forMs, full: true }, 'given a bad disk']],
+  disk: [
+    [{ forMs, full: true }, 'given a full disk'],
+    [{ forMs, delayMs: 5 }, 'given a bad disk'],
+  ],
   move: [[{}, 'given a new address']],
   reset: [[{}, 'disconnected by a TCP reset']],
   custom: [[{ name: 'compaction', start: 'true' }, 'hit by compaction']],

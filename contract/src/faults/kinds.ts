@@ -14,6 +14,7 @@ export interface FaultFields {
   readonly way?: 'both' | 'in' | 'out';
   readonly lossRate?: number;
   readonly power?: boolean;
+  readonly full?: boolean;
   readonly disk?: 'keep' | 'lose';
   /** An event has the ports as one text. */
   readonly ports?: readonly number[] | string;
@@ -22,7 +23,7 @@ export interface FaultFields {
 }
 
 interface Definition {
-  /** Faults of `paths` have two sides. Faults of the `host` reach only Skep's own engine. */
+  /** Faults of `paths` have two sides. Faults of the `host` reach Skep's own engine, and a full disk also reaches programs. */
   readonly actsOn: 'processes' | 'address' | 'connections' | 'commands' | 'paths' | 'host';
   /** Whether it ends the processes of a node. */
   readonly kills: boolean;
@@ -69,7 +70,7 @@ const definitions = {
     words: withPorts(degradeWords),
   },
   clock: { ...sparing, actsOn: 'host', words: () => 'given a wrong clock' },
-  disk: { ...sparing, actsOn: 'host', words: () => 'given a bad disk' },
+  disk: { ...sparing, actsOn: 'host', words: ({ full }) => `given a ${full ? 'full' : 'bad'} disk` },
   move: { ...sparing, actsOn: 'address', words: () => 'given a new address' },
   reset: { ...sparing, actsOn: 'connections', words: () => 'disconnected by a TCP reset' },
   custom: { ...sparing, actsOn: 'commands', words: ({ name }) => `hit by ${name ?? 'a custom fault'}` },

@@ -116,8 +116,8 @@ export const defaultHuntFaults = [
   'stop',
   'reset',
 ] as const;
-/** A power cut needs root, and many servers do not promise to survive a move. So the user must ask for these. */
-export const huntFaultKinds = [...defaultHuntFaults, 'power', 'move'] as const;
+/** A power cut and a full disk need root, and many servers do not promise to survive a move. So the user must ask for these. */
+export const huntFaultKinds = [...defaultHuntFaults, 'power', 'move', 'disk'] as const;
 export type HuntFaultKind = (typeof huntFaultKinds)[number];
 
 export const HuntSettings = z.strictObject({
@@ -138,7 +138,7 @@ export const HuntSettings = z.strictObject({
     .min(1)
     .optional()
     .describe(
-      'The kinds of faults to try, and faults of your own. By default, all kinds except `power` and `move`.',
+      'The kinds of faults to try, and faults of your own. By default, all kinds except `power`, `move` and `disk`.',
     ),
   longestMs: z.int().min(1_000).max(3_600_000).default(40_000).describe('Max duration of a fault.'),
   actions: z

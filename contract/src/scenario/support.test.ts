@@ -141,6 +141,16 @@ it('refuses a power cut without root, and in a cluster without disks for it', ()
   expect(faultRefusal(cut, { ...spec, powerCuts: true }, withoutRoot)).toContain('Run Skep as root.');
 });
 
+it('lets the disk of a program only be full, and only where it has its own', () => {
+  const spec = ClusterSpec.parse(withProgramDefaults({ name: 'bees', ...app, powerCuts: true }));
+  const full = { kind: 'disk', nodes: 'app', forMs: 1_000, full: true } as const;
+  const { process, docker } = runnerAbilities;
+  expect(faultRefusal(full, spec, process)).toBeUndefined();
+  expect(faultRefusal({ ...full, delayMs: 5 }, spec, process)).toContain('can only be full');
+  expect(faultRefusal(full, { ...spec, powerCuts: false }, process)).toContain('`powerCuts: true`');
+  expect(faultRefusal(full, spec, docker)).toContain('Use the process runner.');
+});
+
 it('applies the same rules to the clusters and faults of the API', () => {
   const spec = ClusterSpec.parse({ name: 'bees', restart: 'on-failure' });
   expect(clusterRefusal(spec, runnerAbilities.docker)).toBeUndefined();

@@ -114,19 +114,24 @@ const programEffects: Partial<Record<Kind, string>> = {
   restart: 'All processes of its program are killed, and it starts again at once.',
   pause: 'All processes of its program freeze, and then continue.',
   partition: 'Its program runs on, but cannot reach any other node.',
+  disk: 'Its program gets the error "No space left on device" in SKEP_DATA. No real disk fills up.',
 };
 
 export const faultActions = Object.entries(forms).map(
   ([kind, { action }]) => [kind as Kind, action] as const,
 );
 
+export function reachesPrograms({ recording: { spec } }: Player, kind: Kind): boolean {
+  if (isPathFault({ kind })) return spec?.shaping === 'kernel';
+  return kind === 'disk' ? spec?.powerCuts === true : isProcessFault({ kind });
+}
+
 /** Why this cluster cannot take a fault, or undefined if it can. */
-export function refusalOf({ recording: { spec, kind: cluster } }: Player, kind: Kind): string | undefined {
+export function refusalOf(player: Player, kind: Kind): string | undefined {
+  const { spec, kind: cluster } = player.recording;
   if (isProcessFault({ kind })) return undefined;
   if (!cluster.hasEngine)
-    return spec?.shaping === 'kernel' && isPathFault({ kind })
-      ? undefined
-      : 'This fault would not reach the programs.';
+    return reachesPrograms(player, kind) ? undefined : 'This fault would not reach the programs.';
   const isMix = Object.values(spec?.groups ?? {}).some(({ client }) => client);
   return isMix ? 'A cluster with other BitTorrent clients cannot take this fault.' : undefined;
 }

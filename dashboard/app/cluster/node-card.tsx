@@ -7,7 +7,7 @@ import { formatRate, formatReading, formatShare } from '../model/format.ts';
 import { type NodeMoment, RATE_WINDOW_MS, states } from '../model/moment.ts';
 import { Action, Problem } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
-import { askFault, faultActions, refusalOf } from './faults.tsx';
+import { askFault, faultActions, reachesPrograms, refusalOf } from './faults.tsx';
 import { showLog, showReputation } from './inspect.tsx';
 import { redeployNode, removeNode } from './operations.tsx';
 import type { Player } from './player.ts';
@@ -87,9 +87,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
         <div class="row">
           {player.allowsActions &&
             faultActions
-              .filter(
-                ([kind]) => hasEngine || (kind !== 'clock' && kind !== 'disk' && !refusalOf(player, kind)),
-              )
+              .filter(([kind]) => hasEngine || reachesPrograms(player, kind))
               .map(([kind, label]) => (
                 <Action
                   key={kind}

@@ -208,6 +208,11 @@ export class FaultLog {
         atMs,
         `SKEP_DATA was empty on ${slot} at the power cut, so the cut could lose nothing. Keep the program's data there.`,
       );
+    if (kind === 'disk-unused')
+      this.noteMissed(
+        atMs,
+        `SKEP_DATA was empty on ${slot} when its disk became full, so the program may not use that disk. Keep its data there, and let it write before the fault.`,
+      );
     if (kind === 'fault-started' || kind === 'fault-finished' || kind === 'fault-matched')
       this.#takeResult({ kind, data, slot }, atMs);
     if (kind === 'program-stopped' || kind === 'program-paused' || kind === 'program-exited-by-fault')

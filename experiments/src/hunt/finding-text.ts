@@ -66,6 +66,7 @@ const faultNames: Record<HuntFaultKind, string> = {
   reset: 'a reset of connections',
   power: 'a power cut',
   move: 'a change of address',
+  disk: 'a full disk',
 };
 
 const variables: Record<string, string> = {
@@ -177,8 +178,9 @@ function instructionFor({ fault, role }: TimedFault): string {
     case 'degrade':
       if (fault.lossRate === 1) return `drop all packets among ${nodes} for ${time}.`;
       return `drop ${Math.round(fault.lossRate! * 100)} % of the packets to and from ${nodes} for ${time}.`;
-    case 'clock':
     case 'disk':
+      return `fill the disk with the data of ${nodes}, for example with \`fallocate\`. Free that space ${time} later.`;
+    case 'clock':
       return `make sure that ${nodes} is ${faultWords(fault)} for ${time}.`;
   }
 }

@@ -86,14 +86,14 @@ describe('timelines', () => {
     },
   );
 
-  it.each(['1', '2', '3'])('try all nine kinds in six runs, and the added ones first (%s)', (seed) => {
+  it.each(['1', '2', '3'])('try all kinds in six runs, and the added ones first (%s)', (seed) => {
     const timelines = timelinesOf(targetsOf(programs(`, faults: [${huntFaultKinds}]`)), seed, 6).map(
       faultsIn,
     );
     expect(new Set(timelines.flat().map(({ kind }) => kind))).toEqual(new Set(huntFaultKinds));
-    expect([0, 1, 3].map((index) => timelines[index]![0]!.kind)).toEqual(['power', 'move', 'crash']);
+    expect([0, 1, 3].map((index) => timelines[index]![0]!.kind)).toEqual(['power', 'move', 'disk']);
     const byDefault = timelinesOf(targetsOf(programs()), seed).flatMap(faultsIn);
-    expect(byDefault.filter(({ kind }) => kind === 'power' || kind === 'move')).toEqual([]);
+    expect(byDefault.filter(({ kind }) => ['power', 'move', 'disk'].includes(kind))).toEqual([]);
   });
 
   it('cut a node off from its group and from everything, and say which', () => {

@@ -77,8 +77,8 @@ export const shapingProblem = ({ slot, data }: Extract<JournalEvent, { kind: 'sh
 export class Audit {
   /** The latest shortage after the start. If it is not final, the run may still pass, but a failure says nothing. */
   shortage: Shortage | undefined;
-  /** The warnings about lines that Skep ignored, each with the first node that gave it. */
-  readonly ignoredOutput = new Map<string, string>();
+  /** The warnings of the nodes, each with the first node that gave it. */
+  readonly nodeWarnings = new Map<string, string>();
   readonly #plan: ScenarioPlan;
   readonly #slots = new Map<string, Watched>();
   /** The peers that the scenario told to leave. */
@@ -90,6 +90,8 @@ export class Audit {
   #nodeDoubt: RunProblem | undefined;
   #problem: string | undefined;
   #cause: string | undefined;
+  /** A sample can show the loss of a program's machine before the event that has the reason. */
+  #lostMachine: string | undefined;
 
   constructor(plan: ScenarioPlan, faults: FaultLog) {
     this.#faults = faults;
@@ -98,7 +100,7 @@ export class Audit {
 
   /** The first certain problem. It makes the run inconclusive. */
   get problem(): string | undefined {
-    return this.#cause ?? this.#problem;
+    return this.#cause ?? this.#lostMachine ?? this.#problem;
   }
 
   /** Records a problem. The run goes on, so that it still measures the other nodes. */
@@ -124,13 +126,22 @@ export class Audit {
     const { kind, data, slot } = event;
     if (atMs > 0) this.shortage = shortageIn(event) ?? this.shortage;
     if (kind === 'events-lost') this.flag(`${slot} lost ${data.count} events before it could report them.`);
-    if (kind === 'output-ignored' && !this.ignoredOutput.has(data.message))
-      this.ignoredOutput.set(data.message, slot);
+    if (kind === 'node-warning' && !this.nodeWarnings.has(data.message))
+      this.nodeWarnings.set(data.message, slot);
     // A peer can leave or die before a poll shows the failure.
     if (kind === 'strategy-failed') this.flag(`A strategy failed on ${slot}. ${data.message}`);
     if (kind === 'shaping-failed') this.flag(shapingProblem(event));
     if (kind === 'node-dead' && data.isEvicted)
       this.flagCause(`${slot} was taken away: ${data.evidence}. Repeat the run.`);
+    if (
+      kind === 'node-dead' &&
+      atMs > 0 &&
+      kindOf(slot).faultTarget === 'program' &&
+      !this.departed.has(slot)
+    )
+      this.flagCause(
+        `The machine of ${slot} died, and no fault explains it: ${data.evidence.replace(/\.$/, '')}.`,
+      );
     if (kind === 'fault-delayed') this.flagCause(`A fault was late: ${data.reason}. Repeat the run.`);
   }
 
@@ -228,8 +239,10 @@ export class Audit {
     const isLost = state === 'dead' || generation !== watched.generation;
     const isExcused = this.#updateExcuse(node, watched, excuses);
     // Faults hit only the processes of a program, so they never explain the loss of its machine.
-    if (isLost && kindOf(slot).faultTarget === 'program')
-      this.flagCause(unplanned(`The machine of ${slot} died`));
+    if (isLost && kindOf(slot).faultTarget === 'program') {
+      this.#lostMachine ??= unplanned(`The machine of ${slot} died`);
+      this.flag(this.#lostMachine);
+    }
     if (isExcused) return;
     if (isLost) this.flag(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
     if (watched.heardAtMs === undefined) {

@@ -171,12 +171,8 @@ export class Recording {
   /** The measurements and the figures of a run that has ended. Call `close` first. */
   record(): Partial<RunRecord> {
     const { monitor } = this.#parts;
-    const ignoredOutput = [...monitor.audit.ignoredOutput].map(([message, slot]) => `${slot}: ${message}`);
-    const warnings = [
-      ...ignoredOutput,
-      ...monitor.programs.warnings(),
-      monitor.overload.warning ?? [],
-    ].flat();
+    const nodeWarnings = [...monitor.audit.nodeWarnings].map(([message, slot]) => `${slot}: ${message}`);
+    const warnings = [...nodeWarnings, ...monitor.programs.warnings(), monitor.overload.warning ?? []].flat();
     return joined(measurementsOf(monitor), this.#closed!.record, { warnings });
   }
 

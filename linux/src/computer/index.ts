@@ -1,4 +1,6 @@
 /** What this computer can do, and how to get what it lacks. */
+
+export { countMemoryKills } from './memory-kills.ts';
 export { computerProblems, downloadLimitNeed, namespaceNeeds } from './needs.ts';
 export { type ComputerUse, computerUse, type ProcessorUse, processorUse } from './processor-use.ts';
 export {

@@ -67,6 +67,7 @@ function needsOf(
     [withRouter, 'user namespaces', sysctl('user.max_user_namespaces')],
     [holders, 'mount namespaces', sysctl('user.max_mnt_namespaces')],
     [holders, 'PID namespaces', sysctl('user.max_pid_namespaces')],
+    [holders, 'IPC namespaces', sysctl('user.max_ipc_namespaces')],
     [holders, 'UTS namespaces', sysctl('user.max_uts_namespaces')],
     [total(threads), 'processes and threads', ...threadLimits],
     [total(openFiles), 'open files', ulimit('nofile', /^Max open files +(\d+)/m)],

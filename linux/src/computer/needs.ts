@@ -43,10 +43,10 @@ export const namespaceNeeds: readonly { name: string; script: string; remedy(): 
     },
   },
   {
-    name: 'PID namespaces with a /proc of their own',
-    script: `${TOOLS_PATH}; ${UNSHARE} --pid --fork --mount-proc env --ignore-signal=CHLD sh -c 'echo 9 >/proc/sys/kernel/ns_last_pid'`,
+    name: 'IPC namespaces, and PID namespaces with a /proc of their own',
+    script: `${TOOLS_PATH}; ${UNSHARE} --ipc --pid --fork --mount-proc env --ignore-signal=CHLD sh -c 'echo 9 >/proc/sys/kernel/ns_last_pid'`,
     remedy: () => ({
-      advice: `Skep needs a kernel with CONFIG_CHECKPOINT_RESTORE, and coreutils 8.31 or later. ${USE_THE_CONTAINER}`,
+      advice: `Skep needs a kernel with CONFIG_IPC_NS and CONFIG_CHECKPOINT_RESTORE, and coreutils 8.31 or later. ${USE_THE_CONTAINER}`,
     }),
   },
   {

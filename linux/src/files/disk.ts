@@ -1,4 +1,4 @@
-/** A disk for a program's data, whose power a fault can cut. skep-disk.py does the work, and needs root. */
+/** A disk for a program's data. A fault can fill it, or cut its power. skep-disk.py does the work, and needs root. */
 import { join } from 'node:path';
 import { Semaphore } from '@skep/host/timing';
 import { python, runTool } from '../computer/tools.ts';
@@ -13,6 +13,11 @@ export interface Disk {
   sync(): Promise<void>;
   /** Discards all writes that were not synced, and kills the processes that still use the disk. */
   cutPower(): Promise<{ wasEmpty: boolean }>;
+  /**
+   * Takes all free space, or gives it back. That lasts across power cuts, and may come before `mount`. `wasEmpty` is true if
+   * this call has filled a disk on which the program had no file.
+   */
+  setFull(isFull: boolean): Promise<{ wasEmpty: boolean }>;
   /** Does nothing if the disk is not mounted. */
   unmount(): Promise<void>;
 }
@@ -22,24 +27,46 @@ export function loopDisk(mountPoint: string, access?: NodeAccess): Disk {
   const script = python(join(import.meta.dirname, 'skep-disk.py'));
   const oneAtATime = new Semaphore(1);
 
-  async function run(operation: 'mount' | 'sync' | 'cut' | 'unmount'): Promise<string> {
-    const start = () => runTool([...(access?.asAdmin() ?? []), ...script, operation, mountPoint]);
-    const { stdout } = await oneAtATime.run(start).catch((error) => {
-      throw new Error(
-        `Cannot ${operation} the disk for power cuts: ${error.stderr?.trim() || error.message}`,
-      );
-    });
-    return stdout.trim();
+  let isMounted = false;
+  let isFull = false;
+
+  async function run(operation: 'mount' | 'sync' | 'cut' | 'fill' | 'free' | 'unmount') {
+    const { stdout } = await runTool([...(access?.asAdmin() ?? []), ...script, operation, mountPoint]).catch(
+      (error) => {
+        throw new Error(`Cannot ${operation} the node's disk: ${error.stderr?.trim() || error.message}`);
+      },
+    );
+    return { wasEmpty: stdout.trim() === 'empty' };
   }
 
-  const perform = (operation: 'mount' | 'sync' | 'unmount') => async () => {
-    await run(operation);
-  };
+  async function mountBy(operation: 'mount' | 'cut') {
+    const result = await run(operation);
+    isMounted = true;
+    if (isFull) await run('fill');
+    return result;
+  }
+
+  async function setFull(shouldBeFull: boolean) {
+    const hasChanged = isFull !== shouldBeFull;
+    isFull = shouldBeFull;
+    return hasChanged && isMounted ? run(isFull ? 'fill' : 'free') : { wasEmpty: false };
+  }
+
   return {
     dataFolder: `${mountPoint}/program`,
-    mount: perform('mount'),
-    sync: perform('sync'),
-    cutPower: async () => ({ wasEmpty: (await run('cut')) === 'empty' }),
-    unmount: perform('unmount'),
+    async mount() {
+      await oneAtATime.run(() => mountBy('mount'));
+    },
+    async sync() {
+      await oneAtATime.run(() => run('sync'));
+    },
+    cutPower: () => oneAtATime.run(() => mountBy('cut')),
+    setFull: (shouldBeFull) => oneAtATime.run(() => setFull(shouldBeFull)),
+    async unmount() {
+      await oneAtATime.run(() => {
+        isMounted = false;
+        return run('unmount');
+      });
+    },
   };
 }

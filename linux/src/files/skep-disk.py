@@ -1,8 +1,8 @@
-"""Usage: skep-disk.py (mount | sync | cut | unmount) MOUNT_POINT
+"""Usage: skep-disk.py (mount | sync | cut | fill | free | unmount) MOUNT_POINT
 
 Keeps a program's data on ext4 in a loop device. `cut` shuts the file system down without a flush, as xfstests does,
-and mounts it again. It prints `empty` if the program had no data. This is written in Python, because Node has no
-ioctl.
+and mounts it again. `fill` takes all free space, until `free` or the next mount. `cut` and `fill` print `empty` if the program
+had no data. This is written in Python, because Node has no ioctl.
 
 The machine has a private mount namespace. So no other namespace inherits the mount and keeps a dead file system
 alive, and the kernel removes the mount and the loop device when the machine's last process ends.
@@ -11,6 +11,7 @@ alive, and the kernel removes the mount and the loop device when the machine's l
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import glob
 import os
@@ -26,6 +27,7 @@ EXT4_GOING_FLAGS_NOLOGFLUSH = 2
 
 # The image is a sparse file, so it takes only the space that the program uses.
 SIZE_BYTES = 16 << 30
+BLOCK_BYTES = 4096
 UNMOUNT_SECONDS = 10
 RETRY_SECONDS = 0.02
 
@@ -45,7 +47,35 @@ def mount(folder: str) -> None:
         os.rename(f"{image}.new", image)
     os.makedirs(folder, exist_ok=True)
     run("mount", "-o", "loop,noinit_itable", image, folder)
+    free(folder)
     os.makedirs(f"{folder}/program", exist_ok=True)
+
+
+def print_if_empty(folder: str) -> None:
+    data = f"{folder}/program"
+    if not os.path.isdir(data) or not os.listdir(data):
+        print("empty")
+
+
+def fill(folder: str) -> None:
+    """Reserves the blocks without writing them. So the image stays sparse, and the computer's disk loses no space."""
+    print_if_empty(folder)
+    with open(f"{folder}/ballast", "wb") as ballast:
+        end = 0
+        step = SIZE_BYTES
+        while step >= BLOCK_BYTES:
+            try:
+                os.posix_fallocate(ballast.fileno(), end, step)
+                end += step
+            except OSError as error:
+                if error.errno != errno.ENOSPC:
+                    raise
+                step //= 2
+
+
+def free(folder: str) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        os.remove(f"{folder}/ballast")
 
 
 def sync(folder: str) -> None:
@@ -80,9 +110,7 @@ def unmount(folder: str) -> None:
 
 
 def cut(folder: str) -> None:
-    data = f"{folder}/program"
-    if not os.path.isdir(data) or not os.listdir(data):
-        print("empty")
+    print_if_empty(folder)
     handle = os.open(folder, os.O_RDONLY)
     fcntl.ioctl(handle, EXT4_IOC_SHUTDOWN, struct.pack("I", EXT4_GOING_FLAGS_NOLOGFLUSH))
     os.close(handle)
@@ -91,7 +119,7 @@ def cut(folder: str) -> None:
 
 
 def main() -> None:
-    operations = {"mount": mount, "sync": sync, "cut": cut, "unmount": unmount}
+    operations = {"mount": mount, "sync": sync, "cut": cut, "fill": fill, "free": free, "unmount": unmount}
     name, mount_point = sys.argv[1:]
     try:
         # The kernel lists mounts and open files by their real paths.

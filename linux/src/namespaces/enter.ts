@@ -8,6 +8,7 @@ export const namespacesOf = (pid: number): string[] => [
   `--target=${pid}`,
   '--net',
   '--uts',
+  '--ipc',
   '--mount',
   `--pid=/proc/${pid}/ns/pid_for_children`,
 ];

@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
 import type { Address } from '@skep/host';
 import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { listenAtFile } from '@skep/host/socket-file';
@@ -23,6 +24,11 @@ export interface HeldNode extends Holder {
   access(options: { dataDirectory: string; needsRoot: boolean }): NodeAccess;
   /** Sets up the node's network. Call it once, before a program starts. */
   openNetwork(options: Pick<KernelOptions, 'address' | 'nat' | 'capture'>): Promise<KernelTarget>;
+  /**
+   * Gives the node its own /tmp, /run and /dev/shm. Call it once, before a program starts. Skep's files and the folders in
+   * `shared` remain those of the computer. Resolves with the reason for each of the three that the nodes still share.
+   */
+  separateFolders(shared: readonly string[]): Promise<Readonly<Record<string, string>>>;
   /** Relays each connection from one address to another. A text is a socket file, and an `Address` is in the node. */
   forward(from: Address | string, to: Address | string): Promise<unknown>;
   /** Whether a TCP port in the node accepts connections. */
@@ -93,6 +99,12 @@ function heldNode(
         device: 'eth0',
         exemptHosts: ['127.0.0.1', names.address],
       }),
+    async separateFolders(shared) {
+      const layers = join(holder.folder, 'layers');
+      // This process keeps the files of the groups in its working directory.
+      const separate = { pid: holder.process.pid, layers, shared: [...shared, process.cwd()] };
+      return (await helper.ask({ separate })).shared!;
+    },
     forward: (from, to) => helper.ask({ forward: [from, to] }),
     accepts: (address) => acceptsIn(holder, address),
     setNames: (addresses) => names.setNames(addresses),

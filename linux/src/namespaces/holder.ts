@@ -87,9 +87,9 @@ export function accessTo(
       };
     },
     pathOf(path) {
-      if (!path.startsWith(`${dataDirectory}/`)) return path;
       checkAlive();
-      return dataInNode + path.slice(dataDirectory.length);
+      const isData = path.startsWith(`${dataDirectory}/`);
+      return isData ? dataInNode + path.slice(dataDirectory.length) : pathIn(holder.process.pid, '/') + path;
     },
   };
 }

@@ -118,7 +118,7 @@ export class Namespaces {
       const hold = ['run_holder', holder.hostName, nameServer, String(pidOffset)];
       if (!holder.needsRoot) hold.push('unshare', `--map-user=${uid}`, `--map-group=${gid}`);
       const input = await connectToFile(join(folder, `${name}.socket`));
-      return { line: [...unshare, '--uts', '--mount', ...connect, ...hold], input, lifeline };
+      return { line: [...unshare, '--uts', '--ipc', '--mount', ...connect, ...hold], input, lifeline };
     });
   }
 
@@ -189,8 +189,8 @@ function runningProcess(folder: string, name: SharedName): ProcessIdentity | und
 }
 
 /**
- * Where the process IDs of a node start, in millionths of all IDs. Nodes share /tmp and /dev/shm, where programs such
- * as the JVM name files after their process ID. Steps of the golden ratio keep any number of nodes far apart. The
+ * Where the process IDs of a node start, in millionths of all IDs. Nodes share some folders, where programs may
+ * name files after their process ID. Steps of the golden ratio keep any number of nodes far apart. The
  * other term moves each network and each generation to another place.
  */
 function pidOffsetOf(address: string, generation: number, routerPid: number): number {

@@ -80,6 +80,8 @@ export type HelperRequest =
   | { forgetConnections: true }
   // Applies the later requests to the network of this process. `link` is the router's device that leads there.
   | { enter: { pid: number; link: string } }
+  // Gives the node of this process its own /tmp, /run and /dev/shm. The answer has those that stay `shared`, with the reasons.
+  | { separate: { pid: number; layers: string; shared: readonly string[] } }
   // Relays each connection from one address to another. A text is the path of a Unix socket.
   | { forward: readonly [from: Address | string, to: Address | string] }
   // Appends the packets that `captureRules` log to a pcap file, until the connection closes.
@@ -87,10 +89,16 @@ export type HelperRequest =
   // Fails if nothing listens at this address.
   | { connect: Address };
 
+/** Each request has only its own fields in the answer. */
+interface HelperAnswer extends Counters, Partial<ResetCounts> {
+  readonly output: string;
+  readonly shared?: Readonly<Record<string, string>>;
+}
+
 /** The program that has the capability NET_ADMIN. */
 export interface NetworkHelper {
   /** Rejects with the helper's message if the request fails. */
-  ask(request: HelperRequest): Promise<Counters & Partial<ResetCounts> & { readonly output: string }>;
+  ask(request: HelperRequest): Promise<HelperAnswer>;
   /** Resolves when the helper has ended. */
   readonly lost: Promise<Error>;
 }

@@ -55,6 +55,8 @@ export interface Program {
   resume(): Promise<boolean>;
   /** Its current processes, parents first. Needs Linux. */
   usage(): Promise<ProcessUsage[]>;
+  /** The memory of the processes of the last `usage`, without the file cache. A page that they share counts once. */
+  memoryBytes(): Promise<number>;
   /** Like `usage`, with their waits. It is much cheaper, but may miss a daemon that has left a running parent. */
   load(): Promise<ProcessLoad[]>;
   /** Kills all its processes. With `graceMs`, first sends SIGTERM to them and waits up to that long. */
@@ -70,8 +72,6 @@ export interface ProcessUsage {
   readonly ownMs: number;
   /** The processor time of the ended children for which it has waited. */
   readonly childrenMs: number;
-  /** Its resident memory. */
-  readonly memoryBytes: number;
 }
 
 export interface ProcessLoad extends ProcessUsage {

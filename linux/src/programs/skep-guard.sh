@@ -7,8 +7,9 @@
 # Each search reads all of /proc, so one guard can kill several programs. The line `ADOPT MARK [GROUP]` gives it the
 # processes of another guard, and `LEAVE` ends that guard without a search. These two lines get no answer.
 #
-# The answer to `USAGE` is a line with `PID PARENT START OWN_MS CHILDREN_MS BYTES,` for each process.
-# The answer to `LOAD` also has `WAIT_MS` in each entry, but lacks the daemons that no search has found yet.
+# The answer to `USAGE` is a line with `PID PARENT START OWN_MS CHILDREN_MS,` for each process.
+# The answer to `MEMORY` is the number of KiB that the processes of the last `USAGE` have together.
+# The answer to `LOAD` is like that to `USAGE`, with `WAIT_MS` in each entry. It lacks the daemons that no search has found yet.
 #
 # A daemon leaves its parent and its process group, and may overwrite its environment, as Redis does. But it keeps
 # its resource limits. So the mark is a huge, random value of RLIMIT_RSS, which Linux does not enforce. Unlike a PID
@@ -76,12 +77,11 @@ freeze() {
 
 # Sets `entry` to the usage of the process `pid`, or fails if that has ended.
 read_usage() {
-  : "${page_kib:=$(awk '/^KernelPageSize/ { print $2; exit }' /proc/self/smaps)}"
   read -r stat <"/proc/$pid/stat" || return
   # shellcheck disable=SC2086 # Each field is an argument. See proc_pid_stat(5). A tick is 10 ms.
   set -- ${stat##*) }
   [ $# -ge 22 ] || return
-  entry="$pid $2 ${20} $(((${12} + ${13}) * 10)) $(((${14} + ${15}) * 10)) $((${22} * page_kib * 1024))"
+  entry="$pid $2 ${20} $(((${12} + ${13}) * 10)) $(((${14} + ${15}) * 10))"
 }
 
 # This starts no process while the list in /proc stays the same, so hundreds of guards can do it often.
@@ -91,6 +91,38 @@ print_usage() {
   searched=$* usage=''
   for pid in $pids; do read_usage && usage="$usage$entry,"; done 2>/dev/null
   echo "$usage"
+}
+
+# Reads a file of /proc from stdin. Adds the memory outside the file cache to `kib`, or fails if the file does not have it.
+add_memory() {
+  while read -r name amount _; do
+    case $name in
+      Pss_Anon: | RssAnon:) kib=$((kib + amount)) ;;
+      Pss_Shmem: | RssShmem:) kib=$((kib + amount)) && return ;;
+    esac
+  done
+  return 1
+}
+
+# Divides each shared page among its processes. Only the user of a process may read these shares, even if root asks in a container.
+add_share() {
+  add_memory <"/proc/$pid/smaps_rollup" && return
+  [ -x /.skep/busybox ] && owner=$(stat -c '-S %u -G %g' "/proc/$pid") || return
+  # shellcheck disable=SC2086 # These are two options.
+  add_memory <<END
+$(/.skep/busybox nsenter $owner /.skep/busybox cat "/proc/$pid/smaps_rollup")
+END
+}
+
+# For the shares, the kernel goes through all pages. That slows the program, and a single process does not need it.
+print_memory() {
+  # shellcheck disable=SC2086 # Each ID is an argument.
+  set -- $pids
+  kib=0
+  for pid in "$@"; do
+    if [ $# -eq 1 ] || ! add_share; then add_memory <"/proc/$pid/status"; fi
+  done 2>/dev/null
+  echo "$kib"
 }
 
 # A search would add to the load that this measures. So it only follows the children of the processes that are known.
@@ -127,6 +159,10 @@ while read -r signal other_mark other_group; do
       ;;
     USAGE)
       print_usage
+      continue
+      ;;
+    MEMORY)
+      print_memory
       continue
       ;;
     LOAD)

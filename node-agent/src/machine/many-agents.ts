@@ -76,6 +76,7 @@ async function runAgent(node: HeldNode, config: AgentConfig, host: NodeHost, log
     ...(await programParts(config, access)),
     kernel,
     shareFiles: fileSharer(access, config.user, onCopy),
+    separateFolders: node.separateFolders,
     accepts: node.accepts,
     setNames: node.setNames,
   };

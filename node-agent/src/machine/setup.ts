@@ -8,7 +8,7 @@ import { type Files, HostError } from '@skep/host';
 import { createNodeHost, type NodeHost } from '@skep/host/node';
 import type { ProcessIdentity } from '@skep/host/process-identity';
 import type { KernelTarget, Nat } from '@skep/linux';
-import { computerUse } from '@skep/linux/computer';
+import { computerUse, countMemoryKills } from '@skep/linux/computer';
 import { giveTo, loopDisk, separateWriters } from '@skep/linux/files';
 import { imagePrograms, localPrograms, type NodeAccess } from '@skep/linux/programs';
 import type { MachineParts } from '../ports/service.ts';
@@ -30,7 +30,8 @@ export async function claim(files: Files, configPath: string, machine: ProcessId
 export function readConfig(path: string): AgentConfig {
   const written = JSON.parse(readFileSync(path, 'utf8'));
   const listen = { host: process.env.SKEP_ADDRESS, ...written?.listen };
-  const parsed = AgentConfig.safeParse({ ...written, listen });
+  const memoryBytes = Number(process.env.SKEP_MEMORY_BYTES) || undefined;
+  const parsed = AgentConfig.safeParse({ memoryBytes, ...written, listen });
   if (parsed.success) return parsed.data;
   if (written?.listen && !listen.host)
     throw new Error(`${path} has no listen host. Set SKEP_ADDRESS to the machine's IP address.`);
@@ -88,13 +89,20 @@ function hostsWriter(path: string): MachineParts['setHosts'] {
   };
 }
 
+const withoutNamespaces = async () => ({
+  '/tmp and all ports': 'they have no namespaces. `skep doctor` says what kernel shaping needs',
+});
+
 /** The parts that run the user's commands and hold their files. An agent outside its node needs `access`. */
 export async function programParts(config: AgentConfig, access?: NodeAccess): Promise<MachineParts> {
   const { image, user, powerCuts, dataDirectory, hostsFile } = config;
+  // Only the process runner has that socket.
+  const isOnProcesses = config.apiSocket !== undefined;
   const common = {
     separateWriters,
-    // Only the process runner has that socket.
-    computerUse: () => computerUse(config.apiSocket !== undefined),
+    separateFolders: isOnProcesses ? withoutNamespaces : undefined,
+    computerUse: () => computerUse(isOnProcesses),
+    countMemoryKills,
     unpack,
     setHosts: hostsFile === undefined ? undefined : hostsWriter(hostsFile),
   };

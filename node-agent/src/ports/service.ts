@@ -50,6 +50,15 @@ export interface MachineParts {
     | undefined;
   /** Set if many nodes can use one copy of their files. */
   readonly shareFiles?: ShareFiles;
+  /**
+   * Set if the nodes share a computer's files. Makes /tmp and similar folders the node's own, except for the `shared` folders
+   * in them. Resolves with the reason for each one that stays shared, by its name.
+   */
+  readonly separateFolders?:
+    | ((shared: readonly string[]) => Promise<Readonly<Record<string, string>>>)
+    | undefined;
+  /** Counts the processes that the computer's kernel has killed for their memory. */
+  readonly countMemoryKills?: () => number;
   /** Whether a TCP port of the node accepts connections. Set if the agent runs outside the node's network. */
   readonly accepts?: (address: Address) => Promise<boolean>;
   /** Replaces Skep's addresses in the machine's /etc/hosts, by name. Absent if the machine has no file of its own. */

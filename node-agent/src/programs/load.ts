@@ -52,8 +52,8 @@ export class LoadMeter {
   add({ atMs, computer, own, workload }: Counters): void {
     this.#own.add(own);
     this.#workload.add(workload);
-    const ownMs = this.#own.values?.cpuMs ?? 0;
-    const workloadMs = this.#workload.values?.cpuMs ?? 0;
+    const ownMs = this.#own.cpuMs ?? 0;
+    const workloadMs = this.#workload.cpuMs ?? 0;
     const waitsMs = new Map(
       [...own, ...workload].map((each) => [`${each.pid} ${each.startTime}`, each.waitMs]),
     );

@@ -39,7 +39,7 @@ export class ScriptOutput {
 export function warnOnce(emit: MachineContext['emit']): (message: string) => void {
   const given = new Set<string>();
   return (message) => {
-    if (!given.has(message)) emit({ kind: 'output-ignored', data: { message } });
+    if (!given.has(message)) emit({ kind: 'node-warning', data: { message } });
     given.add(message);
   };
 }

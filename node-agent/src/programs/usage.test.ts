@@ -15,10 +15,10 @@ it.each([
   for (const list of lists) {
     const processes = list.split(', ').map((text) => {
       const [pid = 0, parent = 0, ownMs = 0, childrenMs = 0, startTime = 0] = text.split(' ').map(Number);
-      return { pid, parent, ownMs, childrenMs, startTime, memoryBytes: 100 };
+      return { pid, parent, ownMs, childrenMs, startTime };
     });
     meter.add(processes);
     meter.add([]);
   }
-  expect(meter.values).toEqual({ cpuMs, memoryBytes: 100 });
+  expect(meter.cpuMs).toBe(cpuMs);
 });

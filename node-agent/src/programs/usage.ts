@@ -1,31 +1,29 @@
-/** Adds up the processor time and the memory of a program from repeated lists of its processes. */
+/** Adds up the processor time of a program from repeated lists of its processes. */
 import type { ProcessUsage } from '@skep/linux';
 
 /** Larger clusters measure less often, because their nodes may share one computer. */
 export const usageIntervalMs = (nodes: number) => Math.min(2_000, Math.max(250, 40 * nodes));
 
 export class UsageMeter {
-  /** Undefined until a process has been seen. A program that has ended keeps its last values. */
-  values: { readonly cpuMs: number; readonly memoryBytes: number } | undefined;
-  /** The processes of the last list by their ID, with the times that `values` already includes. */
+  /** Undefined until a process has been seen. A program that has ended keeps its last value. */
+  cpuMs: number | undefined;
+  /** The processes of the last list by their ID, with the times that `cpuMs` already includes. */
   #counted = new Map<number, ProcessUsage>();
 
   /** Takes the current processes, which may belong to a new start of the program. */
   add(processes: readonly ProcessUsage[]): void {
     if (processes.length === 0) return;
     const survivors = this.#survivorsAmong(processes);
-    let cpuMs = this.values?.cpuMs ?? 0;
-    let memoryBytes = 0;
+    let cpuMs = this.cpuMs ?? 0;
     this.#counted = new Map();
     for (const each of processes) {
       const before = survivors.get(each.pid) ?? { ownMs: 0, childrenMs: 0 };
       const childrenMs = Math.max(each.childrenMs, before.childrenMs);
       cpuMs += each.ownMs - before.ownMs;
       cpuMs += childrenMs - before.childrenMs;
-      memoryBytes += each.memoryBytes;
       this.#counted.set(each.pid, { ...each, childrenMs });
     }
-    this.values = { cpuMs, memoryBytes };
+    this.cpuMs = cpuMs;
   }
 
   /**

@@ -29,11 +29,11 @@ export function createNetworkConditionsService(context: MachineContext): Service
 }
 
 /**
- * The kernel takes the network conditions, and the ShapedHost keeps the clock and the disk. The link to the
- * control API has a ShapedHost of its own, because a socket file does not pass through the network.
+ * The kernel takes the network conditions, and the ShapedHost keeps the clock and the disk, unless the node has a real disk
+ * of its own. The link to the control API has a ShapedHost of its own, because a socket file does not pass through the network.
  */
 function splitTarget(context: MachineContext, kernel: KernelTarget): ConditionsTarget {
-  const { shapedHost, controlHost, emit, onFailed, state } = context;
+  const { shapedHost, controlHost, disk, emit, onFailed, state } = context;
   const fail = (error: Error): false => {
     if (state() === 'stopping') return false;
     const message = error.message.slice(0, 400);
@@ -44,16 +44,21 @@ function splitTarget(context: MachineContext, kernel: KernelTarget): ConditionsT
     return false;
   };
   void kernel.lost.then(fail);
-  return {
-    facts: kernel.facts,
-    setConditions: (conditions, controlPaths = []) =>
-      kernel.setConditions(conditions).then(() => {
-        const { link: _link, paths: _paths, ...local } = conditions;
-        shapedHost.setConditions(local);
-        controlHost.setConditions({ paths: controlPaths });
-        return true;
-      }, fail),
-  };
+  async function setConditions(
+    conditions: Conditions,
+    controlPaths: Conditions['paths'] = [],
+  ): Promise<true> {
+    const { link: _link, paths: _paths, ...local } = conditions;
+    const [, filled] = await Promise.all([
+      kernel.setConditions(conditions),
+      disk?.setFull(local.disk?.full === true),
+    ]);
+    if (filled?.wasEmpty) emit({ kind: 'disk-unused', data: {} });
+    if (disk === undefined) shapedHost.setConditions(local);
+    controlHost.setConditions({ paths: controlPaths });
+    return true;
+  }
+  return { facts: kernel.facts, setConditions: (...both) => setConditions(...both).catch(fail) };
 }
 
 export class NetworkConditionsService implements Service {

@@ -98,7 +98,7 @@ it('warns once about observations on a node without a program', async () => {
   emit.mockClear();
   const check = await run(commandFor('a.sh', `yes '{"observe":{"getMs":1}}' | head -3`));
   expect(check.outcome).toBe('passed');
-  expect(emit.mock.calls).toMatchObject([[{ kind: 'output-ignored' }]]);
+  expect(emit.mock.calls).toMatchObject([[{ kind: 'node-warning' }]]);
 });
 
 it('fails a script whose last line is an invalid observation', async () => {

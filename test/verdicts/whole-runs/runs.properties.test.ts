@@ -104,6 +104,12 @@ const pastViolations: Violation[] = [
 /** These last until the end, unless an action takes store-2 away. */
 const lastingViolations: Violation[] = [
   { bug: 'loses values', fails: 'durable', fields: { workload } },
+  {
+    bug: 'ignores a full disk',
+    fails: 'durable',
+    fields: { workload },
+    timeline: [{ at: '2s', fault: { kind: 'disk', nodes: 'store-2', full: true, for: '3s' } }],
+  },
   { bug: 'lags behind', fails: 'store.lag', metrics: [parts.noLag] },
   { bug: 'drops messages', fails: 'messages', fields: { messages } },
   {

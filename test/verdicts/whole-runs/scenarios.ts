@@ -22,7 +22,7 @@ export const faults: Table = {
   partition: [{ for: '8s' }, { for: '2s', from: 'store', way: 'in' }, { for: '3s', ports: [PORT] }],
   degrade: [{ for: '4s', delay: '50ms' }],
   clock: NO_PROGRAMS,
-  disk: NO_PROGRAMS,
+  disk: [{ for: '3s', full: true }],
   move: [{}],
   reset: [{}, { mayFail: true }],
   custom: [

@@ -24,6 +24,7 @@ export type Bug =
   | 'lags behind'
   | 'never reconnects'
   | 'gives up at a reset'
+  | 'ignores a full disk'
   | 'never catches up'
   | 'catches up at the next add';
 
@@ -81,6 +82,7 @@ class ScriptedProcess implements Program {
   resume = async () => this.#become('running');
   output = () => '';
   usage = async () => [];
+  memoryBytes = async () => 0;
   load = async () => [];
 
   #become(state: 'running' | 'paused'): boolean {
@@ -102,6 +104,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   #program: ScriptedProcess | undefined;
   #firstStartMs = Infinity;
   #isLocked = false;
+  #isDiskFull = false;
   #isDisconnected = false;
   #tries = 0;
 
@@ -146,7 +149,8 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   /** Answers like the shell of a workload. Without a value, it reads. */
   async #answer(shell: ScriptedProcess, value: string | undefined): Promise<void> {
     await sleep(this.#host.clock, 10);
-    const code = Number(!this.#serves || shell.state === 'ended');
+    const cannotWrite = value !== undefined && this.#isDiskFull && !this.#has('ignores a full disk');
+    const code = Number(!this.#serves || shell.state === 'ended' || cannotWrite);
     if (code === 0 && value) this.#add(value);
     else if (code === 0) shell.print(this.#read().join('\n'));
     await sleep(this.#host.clock, 10);
@@ -185,7 +189,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   }
 
   #add(value: string): void {
-    if (this.#showsEarly('loses values')) return;
+    if (this.#showsEarly('loses values') || this.#isDiskFull) return;
     this.#store.log.push(value);
     for (const node of this.#store.nodes.values()) {
       if (!node.#serves) node.#missed.add(value);
@@ -258,6 +262,11 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     if (this.#has('gives up at a reset')) this.#program?.exit(0);
     this.#isDisconnected ||= this.#has('never reconnects');
     return { reset, left: 0 };
+  }
+
+  async setFull(isFull: boolean) {
+    this.#isDiskFull = isFull;
+    return { wasEmpty: false };
   }
 
   counters = async () => ({ sent: {}, received: {} });

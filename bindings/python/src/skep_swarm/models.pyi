@@ -1336,7 +1336,7 @@ class ClusterFile(TypedDict):
     """
     powerCuts: NotRequired[bool]
     """
-    Gives each program a disk whose power a fault can cut. A run sets this if its timeline has such a fault.
+    Gives each program its own disk, for power cuts and full disks. A run sets this if its timeline has such a fault.
     """
     shaping: NotRequired[Literal['kernel', 'client']]
     """
@@ -2354,7 +2354,7 @@ class ClusterSpec(TypedDict):
     """
     powerCuts: NotRequired[bool]
     """
-    Gives each program a disk whose power a fault can cut. A run sets this if its timeline has such a fault.
+    Gives each program its own disk, for power cuts and full disks. A run sets this if its timeline has such a fault.
     """
     shaping: NotRequired[Literal['kernel', 'client']]
     """

@@ -1,4 +1,4 @@
-/** Container settings for a machine: minimal privileges, and limits on memory, CPU, processes and logs. */
+/** Container settings for a machine: minimal privileges, and limits for Skep's own nodes. */
 import { type AgentConfig, EXEC_SCRIPT, programContainer } from '@skep/contract';
 import { DEFAULT_MEMORY_BYTES } from '@skep/host/memory-budget';
 import { networkHelperCommand } from '@skep/linux';
@@ -77,7 +77,7 @@ export function containerOf(
         ...(config.image && { [`${DATA_DIRECTORY}/agent`]: `uid=${USER_ID},mode=700,size=1m` }),
       },
       CapDrop: ['ALL'],
-      ...confinement(limits),
+      ...confinement(config.programGroup ? undefined : limits),
     },
   };
 }
@@ -89,7 +89,7 @@ export async function companionsOf(
   request: LaunchRequest,
   disk: string,
 ): Promise<Companion[]> {
-  const { image, upgradeImages = [], user, shapesInKernel } = request.config;
+  const { image, upgradeImages = [], user, shapesInKernel, programGroup } = request.config;
   const companions: Companion[] = [];
   if (shapesInKernel) {
     const container = {
@@ -110,7 +110,11 @@ export async function companionsOf(
       Cmd: await engine.commandOf(Image),
       Env: [`SKEP_CONTAINER=${name}`],
       // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
-      HostConfig: { ...mounts, CapDrop: ['NET_RAW'], ...confinement(parts.limits) },
+      HostConfig: {
+        ...mounts,
+        CapDrop: ['NET_RAW'],
+        ...confinement(programGroup ? undefined : parts.limits),
+      },
     };
     companions.push({ name, container });
   };
@@ -140,19 +144,26 @@ function sharedMounts({ owner, content }: ContainerParts, { machine, config }: L
   ];
 }
 
-function confinement({
+/** As in Compose, the containers of a user's program have no `limits`. Skep cannot know what the program needs. */
+function confinement(limits: ContainerLimits | undefined): HostConfig {
+  return {
+    SecurityOpt: ['no-new-privileges'],
+    LogConfig: { Type: 'json-file', Config: { 'max-size': MAX_LOG_BYTES, 'max-file': '2' } },
+    RestartPolicy: { Name: 'no' },
+    ...(limits && resourceLimits(limits)),
+  };
+}
+
+function resourceLimits({
   memoryBytes = DEFAULT_MEMORY_BYTES,
   cpus = DEFAULT_CPUS,
 }: ContainerLimits): HostConfig {
   return {
-    SecurityOpt: ['no-new-privileges'],
     Memory: memoryBytes,
     // Disable swap, so that a machine that exceeds its memory limit fails immediately.
     MemorySwap: memoryBytes,
     NanoCpus: Math.round(cpus * 1e9),
     PidsLimit: MAX_PROCESSES,
-    LogConfig: { Type: 'json-file', Config: { 'max-size': MAX_LOG_BYTES, 'max-file': '2' } },
-    RestartPolicy: { Name: 'no' },
   };
 }
 
@@ -215,6 +226,8 @@ export function execInContainer(hasImage: boolean): string[] {
 
 /** Describes why a container exited. */
 export function evidenceOf(end: { exitCode: number; outOfMemory: boolean; memoryBytes: number }): string {
+  if (end.outOfMemory && end.memoryBytes === 0)
+    return 'killed by the kernel: the computer had no memory left';
   if (end.outOfMemory)
     return `killed by the kernel: it needed more than its ${Math.round(end.memoryBytes / 1024 ** 2)} MiB of memory`;
   // Docker and the image's init process follow the shell convention: 128 plus the signal number.

@@ -5,7 +5,7 @@ import * as z from 'zod';
 import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
 import { DATA_DIRECTORY, DISK_DIRECTORY, TOOLS_DIRECTORY, USER_ID } from '../docker/containers.ts';
 import { containerName, hostName, labels, machineLabels } from '../docker/naming.ts';
-import type { Pod } from './status.ts';
+import { MEMORY_ADVICE, type Pod } from './status.ts';
 
 const memorySize = /^([\d.]+)(?:([kKMGT])(i?))?$/;
 const Texts = z.record(z.string(), z.string());
@@ -86,9 +86,8 @@ export function secretDataOf(parts: PodParts, { config }: LaunchRequest, pod: Po
   const paths = { dataDirectory: DATA_DIRECTORY, hostsFile: config.programGroup && hostsMount.mountPath };
   const program = pod.spec.initContainers?.find(({ name }) => name === 'program');
   const user = program?.securityContext?.runAsUser !== undefined && { replacesUser: true };
-  return {
-    [pod.metadata.uid]: JSON.stringify({ ...config, ...paths, ...user, memoryBytes: memoryBytesOf(parts) }),
-  };
+  const memory = { memoryBytes: memoryBytesOf(parts), memoryAdvice: MEMORY_ADVICE };
+  return { [pod.metadata.uid]: JSON.stringify({ ...config, ...paths, ...user, ...memory }) };
 }
 
 /** With `keepsUser`, a group's image runs as its own user, which the `baseline` standard allows. */

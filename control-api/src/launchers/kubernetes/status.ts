@@ -86,6 +86,9 @@ type Ending = Omit<MachineExit, 'machine'>;
 
 const deleted: Ending = { evidence: 'its pod was deleted', isEvicted: true };
 
+export const MEMORY_ADVICE =
+  "To raise the limit, set nodes.resources.limits.memory in the chart's values (--values).";
+
 /** Says why the machine is over, if it is. A deletion counts at once, because nothing can undo it. */
 export function endingOf(pod: Pod | undefined, memoryBytes: number): Ending | undefined {
   if (pod === undefined) return deleted;
@@ -103,7 +106,10 @@ export function endingOf(pod: Pod | undefined, memoryBytes: number): Ending | un
   if (isDeleted) return deleted;
   if (end === undefined) return { evidence: 'its pod failed before the agent started' };
   if (end.reason === 'StartError') return { evidence: explain(end) };
-  return { evidence: evidenceOf({ ...end, outOfMemory: end.reason === 'OOMKilled', memoryBytes }) };
+  // With cgroups of version 2, the kernel kills a command together with the agent in its container.
+  const outOfMemory = end.reason === 'OOMKilled';
+  const evidence = evidenceOf({ ...end, outOfMemory, memoryBytes });
+  return { evidence: outOfMemory ? `${evidence}. ${MEMORY_ADVICE}` : evidence };
 }
 
 const COPIED_IMAGE =

@@ -94,8 +94,8 @@ export function scenarioWith(
   expandAliases(document, 'expect');
   expandAliases(document, 'timeline');
   document.delete('hunt');
-  // The runs without a power cut get the same disks, so that a control differs only in its faults.
-  if (plan.hunt.faults?.includes('power') && hasPrograms(plan.cluster))
+  // The runs without such a fault get the same disks, so that a control differs only in its faults.
+  if (plan.hunt.faults?.some((kind) => kind === 'power' || kind === 'disk') && hasPrograms(plan.cluster))
     document.setIn(['cluster', 'powerCuts'], true);
   for (const each of timeline) {
     const entry = 'fault' in each ? entryOf(each) : { at: seconds(each.atMs), ...actions[each.action] };

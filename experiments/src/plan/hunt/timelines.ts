@@ -94,6 +94,8 @@ function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | unde
       });
     case 'move':
       return parse({ kind });
+    case 'disk':
+      return parse({ kind, full: true, forMs });
     case 'reset':
       return targets.arePrograms ? parse({ kind, mayFail: 'always' }) : undefined;
     case 'pause':

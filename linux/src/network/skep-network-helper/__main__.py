@@ -7,7 +7,7 @@ sockets.
 It accepts one connection, which the agent makes before it starts any program, and exits when that closes.
 
 With AGENTS_PID, it serves a process that runs the agents of many nodes. It then runs in the router's network, and
-accepts further connections.
+accepts further connections. It also gives each of those nodes its own /tmp.
 
 With --detach, the command returns as soon as the helper listens. Its exit code then tells whether the helper could
 start.

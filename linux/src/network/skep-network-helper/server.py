@@ -16,6 +16,7 @@ import threading
 from collections.abc import Sequence
 from typing import Any
 
+import folders
 import netfilter
 import netlink
 import relay
@@ -88,6 +89,8 @@ class Session:
             return self._counters()
         if "reset" in request:
             return reset_connections(request["reset"])
+        if "separate" in request:
+            return {"shared": folders.separate(**request["separate"])}
         if "enter" in request:
             self._enter(request["enter"]["pid"], request["enter"]["link"])
         elif "reroute" in request:

@@ -1,0 +1,111 @@
+/** A node on processes has its own /tmp, /run, /dev/shm and IPC. Needs root and Redis. */
+import { execFileSync } from 'node:child_process';
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { startCli } from 'skep/testing';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { asOrdinaryUser } from './ordinary-user.ts';
+import { type MachineRunner, machineBench } from './program-machine.ts';
+
+/** A folder of the computer with the file `old`. Every user may write there. */
+function existingFolder(parent: string): string {
+  const folder = mkdtempSync(join(parent, 'skep-existing-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  chmodSync(folder, 0o777);
+  writeFileSync(join(folder, 'old'), 'old\n');
+  return folder;
+}
+
+/** Runs Skep in a mount namespace, after a shell script has changed that. */
+const afterMounts = (script: string): MachineRunner => ({
+  start: (args, state) =>
+    startCli(args, state, {}, ['unshare', '--mount', 'sh', '-ec', `${script}; exec "$@"`, 'sh']),
+});
+
+const runners: [string, MachineRunner, object?][] = [
+  ['as root', {}],
+  ['as another user', {}, { user: 'nobody' }],
+  ['without root', { start: asOrdinaryUser() }],
+  // As in WSL. A user namespace can then put no overlay on /tmp itself.
+  [
+    'with a mount below /tmp',
+    afterMounts('mount -t tmpfs none "$(ls -d /tmp/skep-existing-* | tail -n 1)/mounted"'),
+  ],
+];
+
+describe.each(runners)('a node %s', { timeout: 120_000, concurrent: false }, (title, runner, group) => {
+  it('meets no other node at a fixed path, and keeps its files after a crash', async () => {
+    const { folder, startRun } = machineBench(runner);
+    const existing = ['/tmp', '/run', '/dev/shm'].map(existingFolder);
+    mkdirSync(join(existing[0]!, 'mounted'));
+    // Only its owner can change a folder of the computer through an overlay.
+    if (title === 'without root') execFileSync('chown', ['nobody:', ...existing]);
+    const name = basename(folder);
+    const places = [...existing.map((each) => `${each}/new`), `/tmp/${name}.new`, `/dev/shm/${name}.new`];
+    const socket = `/tmp/${name}.socket`;
+    const command = `for file in ${places.join(' ')}; do echo $SKEP_SLOT >>$file; done
+      ipcmk --queue; echo $SKEP_SLOT >>shared
+      exec redis-server --port 0 --dir $SKEP_DATA --unixsocket ${socket}`;
+    const expectations = [
+      `test "$(redis-cli -s ${socket} config get dir | tail -n 1)" = "$(realpath $SKEP_DATA)"`,
+      'test "$(ipcs --queues | grep -c ^0x)" = 2',
+      ...places.map((file) => `test "$(xargs <${file})" = "$SKEP_SLOT $SKEP_SLOT"`),
+      ...existing.map((each) => `grep old ${each}/old`),
+    ];
+    writeFileSync(join(folder, 'shared'), '');
+    chmodSync(join(folder, 'shared'), 0o666);
+    const db = { count: 2, command, ready: { log: 'accept connections' }, ...group };
+    const timeline = [
+      { at: '0s', fault: { kind: 'restart', nodes: 'db', disk: 'keep' } },
+      { at: 'end', script: { nodes: 'db', command: `set -ex; ${expectations.join('; ')}` } },
+    ];
+    const run = startRun({ name: 'paths', cluster: { groups: { db } }, timeline, recovery: '1s' });
+    const { code, stdout, stderr } = await run.finished;
+    expect(code, stdout + stderr).toBe(0);
+    expect(stdout).not.toContain('share');
+    expect([...places, socket].filter((path) => existsSync(path))).toEqual([]);
+    // The scenario's folder lies in /tmp too.
+    const lines = readFileSync(join(folder, 'shared'), 'utf8').trim().split('\n');
+    expect(lines.toSorted()).toEqual(['db-1', 'db-1', 'db-2', 'db-2']);
+  });
+});
+
+describe('the folders of a node', { timeout: 120_000 }, () => {
+  it('are the same for skep exec and for an upgrade', async () => {
+    const { folder, skep, startRun } = machineBench();
+    const program = `/tmp/${basename(folder)}.sh`;
+    const app = { count: 2, command: `ipcmk --queue; cp /bin/echo ${program}; exec sleep 99` };
+    const upgrade = { nodes: 'app-2', command: [program, 'upgraded'] };
+    startRun({ name: 'exec', cluster: { groups: { app } }, timeline: [{ at: '0s', upgrade }], for: '99s' });
+    await vi.waitFor(
+      async () => expect((await skep('logs', 'app-2')).stdout).toContain('| upgraded'),
+      60_000,
+    );
+    const { stdout } = await skep('exec', 'app-1', `${program} $(ipcs --queues | grep -c ^0x)`);
+    expect(stdout).toBe('1\n');
+  });
+
+  const sleepers = {
+    name: 'sleepers',
+    cluster: { groups: { app: { count: 2, command: 'sleep 99' } } },
+    for: '1s',
+  };
+
+  it('are shared with a warning, if the kernel allows no overlay', async () => {
+    // Linux stacks at most two overlays.
+    const layers = existingFolder('/tmp');
+    const overlay = (name: string) =>
+      `mkdir ${layers}/${name}; mount -t overlay -o lowerdir=/dev/shm:${layers}/${name} none /dev/shm`;
+    const { startRun, recordOf } = machineBench(afterMounts(`${overlay('one')}; ${overlay('two')}`));
+    await startRun(sleepers).finished;
+    expect(recordOf('sleepers').warnings).toEqual([expect.stringContaining('The nodes share /dev/shm')]);
+  });
+
+  it('are shared with a warning, if the scenario lies directly in one', async () => {
+    const { folder, skep } = machineBench();
+    const file = `${folder}.yaml`;
+    writeFileSync(file, JSON.stringify(sleepers));
+    onTestFinished(() => rmSync(file));
+    expect((await skep('run', file, '--out', folder)).stdout).toContain('The nodes share /tmp');
+  });
+});
