@@ -1,6 +1,6 @@
 /** A node on processes has its own /tmp, /run, /dev/shm and IPC. Needs root and Redis. */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { startCli } from 'skep/testing';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -22,24 +22,24 @@ const afterMounts = (script: string): MachineRunner => ({
     startCli(args, state, {}, ['unshare', '--mount', 'sh', '-ec', `${script}; exec "$@"`, 'sh']),
 });
 
-const runners: [string, MachineRunner, object?][] = [
-  ['as root', {}],
-  ['as another user', {}, { user: 'nobody' }],
-  ['without root', { start: asOrdinaryUser() }],
+const withoutRoot = { start: asOrdinaryUser() };
+
+/** Each runner gets an existing folder in /tmp. */
+const cases: [title: string, runnerFor: (inTmp: string) => MachineRunner, group?: object][] = [
+  ['as root', () => ({})],
+  ['as another user', () => ({}), { user: 'nobody' }],
+  ['without root', () => withoutRoot],
   // As in WSL. A user namespace can then put no overlay on /tmp itself.
-  [
-    'with a mount below /tmp',
-    afterMounts('mount -t tmpfs none "$(ls -d /tmp/skep-existing-* | tail -n 1)/mounted"'),
-  ],
+  ['with a mount below /tmp', (inTmp) => afterMounts(`mkdir ${inTmp}/sub; mount -t tmpfs none ${inTmp}/sub`)],
 ];
 
-describe.each(runners)('a node %s', { timeout: 120_000, concurrent: false }, (title, runner, group) => {
+describe.each(cases)('a node %s', { timeout: 120_000 }, (_, runnerFor, group) => {
   it('meets no other node at a fixed path, and keeps its files after a crash', async () => {
-    const { folder, startRun } = machineBench(runner);
     const existing = ['/tmp', '/run', '/dev/shm'].map(existingFolder);
-    mkdirSync(join(existing[0]!, 'mounted'));
+    const runner = runnerFor(existing[0]!);
+    const { folder, startRun } = machineBench(runner);
     // Only its owner can change a folder of the computer through an overlay.
-    if (title === 'without root') execFileSync('chown', ['nobody:', ...existing]);
+    if (runner === withoutRoot) execFileSync('chown', ['nobody:', ...existing]);
     const name = basename(folder);
     const places = [...existing.map((each) => `${each}/new`), `/tmp/${name}.new`, `/dev/shm/${name}.new`];
     const socket = `/tmp/${name}.socket`;

@@ -110,7 +110,7 @@ const lastingViolations: Violation[] = [
     fields: { workload },
     timeline: [{ at: '2s', fault: { kind: 'disk', nodes: 'store-2', full: true, for: '3s' } }],
   },
-  { bug: 'lags behind', fails: 'store.lag', metrics: [parts.noLag] },
+  { bug: 'falls behind', fails: 'store.lag', metrics: [parts.noLag] },
   { bug: 'drops messages', fails: 'messages', fields: { messages } },
   {
     bug: 'never reconnects',
@@ -148,6 +148,8 @@ const withViolation = fc
 it('a violation stays a failure, whatever faults follow', { timeout }, async () => {
   const property = fc.asyncProperty(withViolation, async ({ bug, fails, scenario }) => {
     const record = await runIfValid(scenario, bug);
+    // An action on a node that has left ends the run, before the final reads could show a loss.
+    fc.pre(!record.problem?.includes('has no slot') || failuresOf(record).length > 0);
     expect(record.verdict, reasonsOf(record)).toBe('failed');
     expect(
       failuresOf(record)
@@ -175,6 +177,19 @@ it('a passing check changes no other outcome', { timeout }, async () => {
     },
   );
   await fc.assert(property, { numRuns });
+});
+
+// Skep cannot tell this from `isLeader` with `atMost: 0`, which only the fault would have brought about.
+it.each([
+  ['failed', { kind: 'partition', for: '2s' }],
+  ['inconclusive', parts.faultsWithoutEffect[0]!],
+])('a value that was never within its bounds is %s after %j', async (verdict, fault) => {
+  const timeline = [{ at: '2s', fault: { ...fault, nodes: 'store-3' } }];
+  const record = await simulatedRun(
+    { timeline, recovery: '4s', expect: { metrics: [parts.noLag] } },
+    'lags behind',
+  );
+  expect(record.verdict, reasonsOf(record)).toBe(verdict);
 });
 
 it('a program that gives up at a fault cannot pass with its last values', async () => {

@@ -22,6 +22,7 @@ export type Bug =
   | 'invents a value'
   | 'drops messages'
   | 'lags behind'
+  | 'falls behind'
   | 'never reconnects'
   | 'gives up at a reset'
   | 'ignores a full disk'
@@ -222,9 +223,11 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   #tick(program: ScriptedProcess, ticks: number): void {
     const { isSpoiled } = this.#store;
     if (this.#showsEarly('crashes')) program.exit(1);
+    const hasFallenBehind =
+      this.#has('falls behind') && this.#host.clock.now() >= this.#firstStartMs + EARLY.untilMs;
     const metrics = {
       errors: Number(isSpoiled || this.#showsEarly('counts an error')),
-      lag: Number(isSpoiled || this.#has('lags behind')),
+      lag: Number(isSpoiled || this.#has('lags behind') || hasFallenBehind),
       serves: Number(this.#serves),
       ticks,
     };

@@ -58,6 +58,12 @@ it('names the kinds that it has not tried, counts the adds, and advises power on
   expect(summaryOf(results).join()).toContain('add `power`');
 });
 
+it('advises a crash if only full disks were tried', () => {
+  const results = [run('passed', { atMs: 0, kind: 'disk', fault: { kind: 'disk' } })];
+  expect(summaryOf(results, { faults: ['disk'] }).join()).toContain('Add `crash`');
+  expect(summaryOf(results, { faults: ['disk', 'crash'] }).join()).not.toContain('Add `crash`');
+});
+
 it('counts the runs outside the search too', () => {
   const results = [1, 2].map(() => run('passed', { action: 0 }));
   expect(summaryOf(results, {}, { otherRuns: 9 }).join()).toMatch(

@@ -68,6 +68,8 @@ const LOAD_HIDES_BUGS =
 
 const UNSYNCED =
   'A crash keeps the writes that a program has not synced. To lose them, add `power` to hunt.faults.';
+const NO_RESTART =
+  'No program restarted, so it could still read from its memory what a full disk had refused. Add `crash` to hunt.faults.';
 const MAYBE_FEWER =
   'A fault on one node, such as the leader, may be enough. The hunt tries that if your program prints a metric such as isLeader.';
 
@@ -350,10 +352,10 @@ export class HuntReport {
     const advice = results.every(({ record }) => record.verdict === 'passed')
       ? ['Other faults may still break the system. Hunt longer with --for, or use another --seed.']
       : [];
-    const sparesWrites =
-      targets.arePrograms &&
-      kinds.some(({ name }) => name === 'crash') &&
-      !kindsOf(targets).includes('power');
+    const hasHitPrograms = (kind: string) => targets.arePrograms && kinds.some(({ name }) => name === kind);
+    const listsAny = (...names: string[]) => kindsOf(targets).some((kind) => names.includes(nameOf(kind)));
+    const sparesWrites = hasHitPrograms('crash') && !listsAny('power');
+    const sparesMemory = hasHitPrograms('disk') && !listsAny('crash', 'stop', 'power');
     return [
       `${outcome} in ${countOf(started.length + failedStarts.length + otherRuns, 'run')}: ${listed(runs)}.`,
       ...(faults ? [`  faults        ${faults}`] : []),
@@ -361,6 +363,7 @@ export class HuntReport {
       ...(targets.plan.hunt.actions ? [actions] : []),
       ...(targets.plan.workload ? [`  adds          ${adds} acknowledged`] : []),
       ...(sparesWrites ? [UNSYNCED] : []),
+      ...(sparesMemory ? [NO_RESTART] : []),
       ...(mayHideBugs ? [`${overloaded} of ${results.length} runs were overloaded. ${LOAD_HIDES_BUGS}`] : []),
       ...advice,
     ];
