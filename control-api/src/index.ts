@@ -15,6 +15,7 @@ export { ProblemError } from './decisions/problem-error.ts';
 export type { EffectRow, LeaseRow, MachineRow, RedeploymentRow, SlotRow } from './decisions/rows.ts';
 export { Heartbeat } from './healing/heartbeat.ts';
 export type { FileComponents } from './http/handler-types.ts';
+export { MAX_REPORT_LINE } from './http/routes.ts';
 export { EngineError } from './launchers/docker/engine-error.ts';
 export { createPages } from './page/pages.ts';
 export type { ImageBuilder } from './ports/image-builder.ts';

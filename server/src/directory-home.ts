@@ -17,7 +17,8 @@ const SECRET_BYTES = 32;
 /** Rejects with `StoreError` if another control API is using the directory. */
 export async function openDirectory(host: Host, env: Environment): Promise<Home> {
   const directory = stateDirectoryIn(env);
-  const store = new SqliteStore(join(directory, 'control-api.sqlite'));
+  const isTemporary = env.SKEP_EPHEMERAL_ROOT !== undefined;
+  const store = new SqliteStore(join(directory, 'control-api.sqlite'), { isTemporary });
   // Record the owner only after opening the store, which takes an exclusive lock.
   writeFileSync(join(directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
   const adminTokenFile = env.SKEP_ADMIN_TOKEN_FILE ?? join(directory, 'admin-token');

@@ -2,9 +2,12 @@
  * The HTTP servers of the control API:
  * - the main address, with TLS if an identity is configured
  * - an optional loopback address without TLS, for local users
- * - an optional socket file, for agent processes
+ * - two optional socket files, for agent processes
  * - the gateway of each cluster's Docker network, on the main port
  */
+
+import { reportSocketOf } from '@skep/contract/api/shared-reports';
+import { MAX_REPORT_LINE } from '@skep/control-api';
 import {
   type Address,
   formatAddress,
@@ -16,6 +19,7 @@ import {
   type ServerIdentity,
 } from '@skep/host';
 import type { NodeHost } from '@skep/host/node';
+import { type Call, serveCalls } from '@skep/host/shared-connection';
 
 /** The TLS identity and request handler for machines and other remote clients. */
 export interface TlsEndpoint {
@@ -30,7 +34,7 @@ const wildcardHosts = new Set(['0.0.0.0', '::']);
 export class Listeners {
   readonly #host: Host;
   readonly #handler: HttpHandler;
-  readonly #servers = new Set<HttpServer>();
+  readonly #servers = new Set<Pick<HttpServer, 'close'>>();
   readonly #endpoint: TlsEndpoint | undefined;
   #main: Address | undefined;
 
@@ -72,8 +76,14 @@ export class Listeners {
     return (await this.#serve(address)).local;
   }
 
-  /** Listens at a Unix domain socket. Rejects with `HostError`. */
-  async listenAtFile(host: NodeHost, path: string, handler: HttpHandler): Promise<void> {
+  /** Listens at a Unix domain socket, and at a second one for the reports of agents that share a process. Rejects with `HostError`. */
+  async listenAtFile(
+    host: NodeHost,
+    path: string,
+    handler: HttpHandler,
+    answerReportLine: Call,
+  ): Promise<void> {
+    this.#servers.add(await serveCalls(reportSocketOf(path), MAX_REPORT_LINE, answerReportLine));
     this.#servers.add(await host.serveSocketFile(path, handler, { maxConnections: MAX_CONNECTIONS }));
   }
 

@@ -45,7 +45,8 @@ export async function startControlApi(
   program = builtFile('control-api.mjs'),
 ): Promise<ControlApiProcess> {
   const log = openSync(launch.logFile, 'a', 0o600);
-  const child = spawn(process.execPath, [program], {
+  // V8 would let its space for new objects grow to about 100 MB.
+  const child = spawn(process.execPath, ['--max-semi-space-size=2', program], {
     detached: true,
     stdio: [launch.exitWithParent ? 'pipe' : 'ignore', 'pipe', log],
     env: { ...process.env, ...environmentOf(launch) },

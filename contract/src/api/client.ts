@@ -105,16 +105,32 @@ async function call(
     ...(input.signal === undefined ? {} : { signal: input.signal }),
     ...(input.onProgress && { onProgress: input.onProgress }),
   });
-  if (!response.ok) throw await apiErrorOf(response, problem);
+  if (!response.ok) throw apiErrorOf(response.status, await response.text(), problem);
   if (endpoint.response === 'none') {
     await response.body?.cancel();
     return undefined;
   }
   if (typeof endpoint.response === 'string') return response;
-  const parsed = endpoint.response.safeParse(jsonOf(await response.text()));
+  return parseAnswer(
+    { ...endpoint, response: endpoint.response },
+    problem,
+    response.status,
+    await response.text(),
+  );
+}
+
+/** Returns the validated JSON of an answer. Throws `ApiError` if the answer is an error, or does not fit the endpoint. */
+export function parseAnswer<T>(
+  endpoint: Omit<Route, 'response'> & { readonly response: Parser<T> },
+  problem: Parser<Problem>,
+  status: number,
+  text: string,
+): T {
+  if (status >= 300) throw apiErrorOf(status, text, problem);
+  const parsed = endpoint.response.safeParse(jsonOf(text));
   if (parsed.success) return parsed.data;
   throw new ApiError(
-    response.status,
+    status,
     `${endpoint.method} ${endpoint.path} returned an unexpected response: check that the client and the control API have the same version`,
   );
 }
@@ -130,12 +146,12 @@ function pathOf(template: string, input: LooseInput): string {
   return query.size > 0 ? `${path}?${query}` : path;
 }
 
-async function apiErrorOf(response: Response, parser: Parser<Problem>): Promise<ApiError> {
-  const problem = parser.safeParse(jsonOf(await response.text()));
+function apiErrorOf(status: number, text: string, parser: Parser<Problem>): ApiError {
+  const problem = parser.safeParse(jsonOf(text));
   return problem.success
-    ? new ApiError(response.status, problem.data.detail, problem.data)
+    ? new ApiError(status, problem.data.detail, problem.data)
     : new ApiError(
-        response.status,
-        `the server returned status ${response.status} and does not appear to be a Skep control API`,
+        status,
+        `the server returned status ${status} and does not appear to be a Skep control API`,
       );
 }

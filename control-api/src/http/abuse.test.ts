@@ -3,7 +3,8 @@
  * role.
  */
 import type { AgentEvent } from '@skep/contract';
-import { beforeEach, expect, it } from 'vitest';
+import { formatReportLine, parseAnswerLine, type ReportLine } from '@skep/contract/api/shared-reports';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { reportOf } from '../testing/serving-cluster.ts';
 import { createWorld, type FakeAgent, VIEWER_TOKEN, type World } from '../testing/world.ts';
 
@@ -125,6 +126,42 @@ it("counts the bytes of a body against the machine's rate limit", async () => {
   const responses = await Promise.all(Array.from({ length: 30 }, () => postReport(body)));
   expect(responses.filter(({ status }) => status === 429).length).toBeGreaterThan(9);
   await leader.report();
+});
+
+describe('a report on a shared connection', () => {
+  const bodyOf = (slot: string) => JSON.stringify(reportOf(slot, 1, 'serving'));
+  async function send(fields: Partial<ReportLine> = {}) {
+    const line = formatReportLine({
+      cluster: 'bees',
+      token: peer.token,
+      lamport: '7',
+      body: bodyOf('peer-1'),
+      ...fields,
+    });
+    return parseAnswerLine(await world.api.answerReportLine(line, new AbortController().signal));
+  }
+
+  it.each([
+    ['that is correct', {}, '200'],
+    ['with an unknown token', { token: 'guessed' }, '401'],
+    ["with the viewer's token", { token: VIEWER_TOKEN }, '403'],
+    ['for another machine', { body: bodyOf('bootstrap-1') }, '403'],
+    ['for another cluster', { cluster: 'wasps' }, '404'],
+    ['without JSON', { body: '{' }, '400'],
+    ['that is too large', { body: bodyOf('peer-1').padEnd(2 ** 20 + 1) }, '413'],
+  ])('%s gets the answer of HTTP', async (_, fields, status) => {
+    expect((await send(fields)).status).toBe(status);
+  });
+
+  it('carries Lamport timestamps', async () => {
+    expect(Number((await send({ lamport: '500' })).lamport)).toBeGreaterThan(500);
+  });
+
+  it('counts against the rate limit of its own machine only', async () => {
+    const flood = await Promise.all(Array.from({ length: 2_500 }, () => send()));
+    expect(flood.filter(({ status }) => status === '429').length).toBeGreaterThan(100);
+    expect((await send({ token: leader.token, body: bodyOf('bootstrap-1') })).status).toBe('200');
+  });
 });
 
 it('does not charge a flood of requests to the next generation', async () => {

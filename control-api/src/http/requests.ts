@@ -41,6 +41,23 @@ export async function parseRequest(
   };
 }
 
+/** Like `parseRequest`, for a body that has already arrived. Throws the same errors. */
+export function parseText(
+  endpoint: Endpoint & { readonly body: z.ZodType },
+  text: string,
+  params: Readonly<Record<string, string>>,
+  limits: BodyLimits,
+): ParsedRequest {
+  const bytes = new TextEncoder().encode(text);
+  limits.charge?.(bytes.length);
+  if (bytes.length > limits.maxBodyBytes) throw tooLarge(limits);
+  return {
+    params: endpoint.params && checked('path', endpoint.params, params),
+    query: undefined,
+    body: parseBody(endpoint.body, undefined, bytes, limits),
+  };
+}
+
 function parseBody(
   schema: z.ZodType,
   withUnits: z.ZodType | undefined,
@@ -90,18 +107,20 @@ function checked(part: string, schema: z.ZodType, value: unknown): unknown {
 }
 
 /** Counts bytes while reading. Content-Length is untrusted and serves only to reject a request early. */
-async function readBody(request: Request, { maxBodyBytes, charge }: BodyLimits): Promise<Uint8Array> {
-  const tooLarge = () =>
-    new ProblemError({
-      code: 'too-large',
-      detail: `the body is longer than the ${maxBodyBytes} bytes allowed here`,
-    });
-  if (Number(request.headers.get('content-length') ?? 0) > maxBodyBytes) throw tooLarge();
+async function readBody(request: Request, limits: BodyLimits): Promise<Uint8Array> {
+  const { maxBodyBytes, charge } = limits;
+  if (Number(request.headers.get('content-length') ?? 0) > maxBodyBytes) throw tooLarge(limits);
   const bytes = await readAtMost(request.body, maxBodyBytes, charge).catch((error) => {
     if (error instanceof ProblemError) throw error;
     const detail = 'The body is incomplete. Send the request again.';
     throw new ProblemError({ code: 'bad-request', detail }, { cause: error });
   });
-  if (bytes === undefined) throw tooLarge();
+  if (bytes === undefined) throw tooLarge(limits);
   return bytes;
 }
+
+const tooLarge = ({ maxBodyBytes }: BodyLimits) =>
+  new ProblemError({
+    code: 'too-large',
+    detail: `the body is longer than the ${maxBodyBytes} bytes allowed here`,
+  });

@@ -11,6 +11,8 @@ import {
   lamportOf,
   StudyRefusal,
 } from '@skep/contract';
+import { formatAnswerLine, parseReportLine } from '@skep/contract/api/shared-reports';
+import { parseLamport } from '@skep/contract/events/lamport';
 import { openApiDocument } from '@skep/contract/openapi/document';
 import type { Clock, Compute, HttpHandler } from '@skep/host';
 import { Hono } from 'hono';
@@ -24,7 +26,7 @@ import { StoreError } from '../ports/store.ts';
 import { equalSecrets, hashText } from './credentials.ts';
 import type { Call, Handlers } from './handler-types.ts';
 import { problemResponse } from './problems.ts';
-import { parseRequest } from './requests.ts';
+import { type BodyLimits, type ParsedRequest, parseRequest, parseText } from './requests.ts';
 import type { SignIns } from './sign-ins.ts';
 
 export interface RouteComponents {
@@ -69,48 +71,96 @@ const REQUEST_COST = 40_000;
 /** Callers whose requests and responses carry Lamport timestamps. */
 const usesLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
 
-export function createRoutes(components: RouteComponents, options: RouteOptions): HttpHandler {
-  const { clusters, handlers, pages } = components;
-  const app = new Hono();
+/** A report line that is cut off here still has a body that is too large. */
+export const MAX_REPORT_LINE = DEFAULT_BODY_BYTES + 1024;
+
+/** A request, whether it came by HTTP or on a shared connection. */
+interface Incoming {
+  readonly token: string | undefined;
+  readonly lamport: number | undefined;
+  readonly params: Readonly<Record<string, string>>;
+  /** The handler of reports uses only the signal. */
+  readonly request: Pick<Request, 'signal'>;
+  parse(limits: BodyLimits): ParsedRequest | Promise<ParsedRequest>;
+}
+
+/** The handler's answer, or the response for an error. `lamport` is the timestamp to send with either. */
+interface Outcome {
+  readonly answer?: unknown;
+  readonly problem?: Response;
+  readonly lamport?: number;
+}
+
+export interface Routes {
+  readonly handler: HttpHandler;
+  /** The endpoint `report`, with the lines of contract/src/api/shared-reports.ts instead of HTTP. Never rejects. */
+  answerReportLine(line: string, signal: AbortSignal): Promise<string>;
+}
+
+/** Returns a function that authorises a request, applies the limits and calls the handler. It never rejects. */
+function createDispatcher(components: RouteComponents, options: RouteOptions) {
+  const { clusters, handlers } = components;
   const failure = createErrorHandler(options.onError);
   const authorise = authoriser(components, options);
   const requests = new Allowance(components.clock, requestAllowance);
+
+  async function dispatch(
+    name: EndpointName,
+    { token, lamport, params, request, parse }: Incoming,
+  ): Promise<Outcome> {
+    const { access } = endpoints[name];
+    const handler = handlers[name] as unknown as (call: Call) => Promise<unknown>;
+    const { machine, isAdmin = false } = authorise(access, token, params.cluster);
+    const record = clusters.byName(params.cluster ?? '');
+    const spend = (cost: number): void => {
+      if (record === undefined || machine === undefined) return;
+      const left = requests.left(record, machine);
+      requests.spend(record, machine, cost);
+      if (left < 0) throw tooMany(machine, -left / requestAllowance.perSecond);
+    };
+    const act = async (): Promise<Outcome> => {
+      spend(REQUEST_COST);
+      const maxBodyBytes = bodyBytes[name] ?? DEFAULT_BODY_BYTES;
+      const parsed = await parse({ maxBodyBytes, charge: spend, isUntrusted: machine !== undefined });
+      // Check again: the cluster or the machine may have been replaced while the body arrived.
+      const caller = machine && authorise(access, token, params.cluster).machine;
+      return { answer: await handler({ ...parsed, machine: caller, isAdmin, request } as unknown as Call) };
+    };
+    if (record === undefined || !usesLamport.has(access)) return act();
+    // A joining agent's timestamp is merged only after its join secret has been verified.
+    if (machine !== undefined) clusters.receiveLamport(record, lamport);
+    const outcome = await act().catch(refuse);
+    if (machine === undefined && outcome.problem === undefined) clusters.receiveLamport(record, lamport);
+    return { ...outcome, lamport: clusters.sendLamport(record) };
+  }
+
+  const refuse = (error: Error): Outcome => ({ problem: failure(error) });
+  return (name: EndpointName, incoming: Incoming) => dispatch(name, incoming).catch(refuse);
+}
+
+export function createRoutes(components: RouteComponents, options: RouteOptions): Routes {
+  const { pages } = components;
+  const app = new Hono();
+  const dispatch = createDispatcher(components, options);
   const methods = new Map<string, string[]>();
   // The logs and the tables of a run are large, and shrink to a fraction.
   app.use('/v1/runs/*', compress());
 
   for (const [name, endpoint] of Object.entries(endpoints) as [EndpointName, Endpoint][]) {
     const path = endpoint.path.replace(/\{(\w+)\}/g, ':$1');
-    const handler = handlers[name] as unknown as (call: Call) => Promise<unknown>;
     methods.set(path, [...(methods.get(path) ?? []), endpoint.method]);
     app.on(endpoint.method, path, async (context) => {
       const request = context.req.raw;
       const params = context.req.param() as Record<string, string>;
-      const { machine, isAdmin = false } = authorise(endpoint.access, request, params.cluster);
-      const record = clusters.byName(params.cluster ?? '');
-      const spend = (cost: number): void => {
-        if (record === undefined || machine === undefined) return;
-        const left = requests.left(record, machine);
-        requests.spend(record, machine, cost);
-        if (left < 0) throw tooMany(machine, -left / requestAllowance.perSecond);
-      };
-      const act = async (): Promise<Response> => {
-        spend(REQUEST_COST);
-        const maxBodyBytes = bodyBytes[name] ?? DEFAULT_BODY_BYTES;
-        const limits = { maxBodyBytes, charge: spend, isUntrusted: machine !== undefined };
-        const parsed = await parseRequest(endpoint, request, params, limits);
-        // Check again: the cluster or the machine may have been replaced while the body arrived.
-        const caller = machine && authorise(endpoint.access, request, params.cluster).machine;
-        const answer = await handler({ ...parsed, machine: caller, isAdmin, request } as unknown as Call);
-        return respond(endpoint, answer);
-      };
-      if (record === undefined || !usesLamport.has(endpoint.access)) return act();
-      // A joining agent's timestamp is merged only after its join secret has been verified.
-      const stamp = lamportOf(request.headers);
-      if (machine !== undefined) clusters.receiveLamport(record, stamp);
-      const response = await act().catch(failure);
-      if (machine === undefined && response.ok) clusters.receiveLamport(record, stamp);
-      response.headers.set(LAMPORT_HEADER, String(clusters.sendLamport(record)));
+      const { answer, problem, lamport } = await dispatch(name, {
+        token: bearerToken(request.headers.get('authorization') ?? ''),
+        lamport: lamportOf(request.headers),
+        params,
+        request,
+        parse: (limits) => parseRequest(endpoint, request, params, limits),
+      });
+      const response = problem ?? respond(endpoint, answer);
+      if (lamport !== undefined) response.headers.set(LAMPORT_HEADER, String(lamport));
       return response;
     });
   }
@@ -132,8 +182,25 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
   app.notFound((context) =>
     problemResponse({ code: 'not-found', detail: `Unknown path ${context.req.path}. See /docs.` }),
   );
-  app.onError(failure);
-  return (request) => app.fetch(request);
+  app.onError(createErrorHandler(options.onError));
+
+  async function answerReportLine(line: string, signal: AbortSignal): Promise<string> {
+    const { cluster, token, lamport, body } = parseReportLine(line);
+    const params = { cluster };
+    const outcome = await dispatch('report', {
+      token,
+      lamport: parseLamport(lamport),
+      params,
+      request: { signal },
+      parse: (limits) => parseText(endpoints.report, body, params, limits),
+    });
+    return formatAnswerLine({
+      status: String(outcome.problem?.status ?? endpoints.report.status),
+      lamport: String(outcome.lamport ?? ''),
+      body: (await outcome.problem?.text()) ?? JSON.stringify(outcome.answer),
+    });
+  }
+  return { handler: (request) => app.fetch(request), answerReportLine };
 }
 
 /** The static documents. They are public because they contain no cluster data. */
@@ -189,9 +256,8 @@ const bearerToken = (authorization: string) => /^Bearer +([\x21-\x7e]{1,512})$/i
 function authoriser({ compute, clusters, signIns }: RouteComponents, options: RouteOptions) {
   const admin = hashText(compute, options.adminToken);
   const viewer = options.viewerToken === undefined ? undefined : hashText(compute, options.viewerToken);
-  return (access: Access, request: Request, cluster: string | undefined): Caller => {
+  return (access: Access, token: string | undefined, cluster: string | undefined): Caller => {
     if (access === 'anyone' || access === 'joiner') return {};
-    const token = bearerToken(request.headers.get('authorization') ?? '');
     if (token === undefined) throw unauthorized('send a token as `authorization: Bearer …`');
     const hash = hashText(compute, token);
     const isAdmin = equalSecrets(hash, admin) || signIns.hasSession(hash);

@@ -32,13 +32,16 @@ export class SqliteStore implements Store, Journal {
   readonly #statements: Record<keyof typeof queries, StatementSync>;
   readonly #subscribers = new Subscribers();
 
-  /** Opens or creates the file. Throws `StoreError` on failure, for example if the file is in use. */
-  constructor(path: string) {
+  /**
+   * Opens or creates the file. Throws `StoreError` on failure, for example if the file is in use. A temporary store survives
+   * a crash of its process, but not a power cut.
+   */
+  constructor(path: string, { isTemporary = false } = {}) {
     this.#database = attempt(`cannot open ${path}`, () => new DatabaseSync(path, { timeout: 0 }));
     try {
       attempt(`cannot use ${path}`, () => {
         this.#database.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL');
-        this.#database.exec('PRAGMA synchronous = FULL; BEGIN IMMEDIATE');
+        this.#database.exec(`PRAGMA synchronous = ${isTemporary ? 'OFF' : 'FULL'}; BEGIN IMMEDIATE`);
         const found = Number(this.#database.prepare('PRAGMA user_version').get()!.user_version);
         if (found > FORMAT_VERSION) throw new Error(`it was written by a newer version (format ${found})`);
         this.#database.exec(`${SCHEMA} PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);

@@ -66,6 +66,24 @@ export class ShapedHttp implements Http {
     }
   }
 
+  /** Gives a call that is not HTTP the delays, the cuts and the timeout of a request to `url` with this body. */
+  async call(
+    url: string,
+    init: HttpInit & { body: string },
+    send: (text: string, signal: AbortSignal) => Promise<string>,
+  ): Promise<string> {
+    const exchange = new Exchange(this.#shape, url, init);
+    try {
+      const route = new Route(this.#shape, await this.#hostOf(url), { signal: exchange.signal, isOwn: true });
+      if (!route.isPlainOut) await exchange.race(route.delayOutgoing(HEAD_BYTES + init.body.length));
+      const answer = await exchange.race(send(init.body, exchange.signal));
+      if (!route.isPlainIn) await exchange.race(route.delayIncoming(HEAD_BYTES + answer.length));
+      return answer;
+    } finally {
+      exchange.end();
+    }
+  }
+
   async serve(local: Address, handler: HttpHandler, options?: HttpServerOptions): Promise<HttpServer> {
     return this.#http.serve(local, (request, remote) => this.#serve(request, remote, handler), options);
   }

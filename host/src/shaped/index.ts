@@ -16,7 +16,7 @@ export class ShapedHost implements Host {
   readonly clock: Clock;
   readonly random: Random;
   readonly net: Network;
-  readonly http: Http;
+  readonly http: Http & Pick<ShapedHttp, 'call'>;
   readonly files: Files;
   readonly databases: Databases;
   readonly payload: Payload;

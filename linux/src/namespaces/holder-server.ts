@@ -58,12 +58,13 @@ export async function serveHolders(args: readonly string[], { run, onLost }: Hol
   }, ROUTER_POLL_MS).unref();
   const names = new NameServer(nameServerAddress!);
   await names.listen();
+  const system = systemFacts();
 
   async function serve(socket: Socket): Promise<void> {
     const holder = await acceptHolder(socket);
     if (holder === undefined) return;
     const helper = await helperIn(holder);
-    await run(heldNode(holder, helper, names, () => nodes.size)).finally(() => helper.close());
+    await run(heldNode(holder, helper, { names, system }, () => nodes.size)).finally(() => helper.close());
   }
 
   const nodes = new Set<Promise<void>>();
@@ -86,7 +87,7 @@ export async function serveHolders(args: readonly string[], { run, onLost }: Hol
 function heldNode(
   holder: Holder,
   helper: HelperConnection,
-  names: NameServer,
+  { names, system }: { names: NameServer; system: KernelOptions['system'] },
   countNodes: () => number,
 ): HeldNode {
   return {
@@ -95,7 +96,7 @@ function heldNode(
     openNetwork: (options) =>
       openKernelNetwork(helper, {
         ...options,
-        system: systemFacts(),
+        system,
         device: 'eth0',
         exemptHosts: ['127.0.0.1', names.address],
       }),

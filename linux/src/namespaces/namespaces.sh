@@ -72,18 +72,36 @@ connect() {
   disable_ipv6
   # A move adds the new address before it deletes the old one.
   echo 1 >/proc/sys/net/ipv4/conf/default/promote_secondaries
-  # The link of the previous node with this address can outlive it, while the kernel still closes its connections.
-  $in_router ip link del "$link" 2>/dev/null || true
   # Both ends of the link have the same hardware address, so the router needs no ARP.
   pair="link add $link address $hardware arp off up type veth peer name eth0 address $hardware netns $$"
   if [ "$kind" = lan ]; then connect_to_lan; else connect_routed; fi
   "$@"
 }
 
+# Usage: run_ip PREFIX COMMAND...
+# Runs commands of `ip`. A pipe would cost one more process.
+run_ip() {
+  prefix=$1 commands=''
+  shift
+  for command in "$@"; do commands="$commands$command
+"; done
+  $prefix ip -batch - <<END
+$commands
+END
+}
+
+# Creates the node's link, and then runs more commands of `ip` in the router. The link of the previous node with this
+# address can outlive that node, while the kernel still closes its connections.
+add_link() {
+  run_ip "$in_router" "$pair" "$@" 2>/dev/null && return
+  $in_router ip link del "$link" 2>/dev/null || true
+  run_ip "$in_router" "$pair" "$@"
+}
+
 connect_routed() {
-  printf '%s\n' "$pair" "route replace $address dev $link" | $in_router ip -batch -
-  printf '%s\n' 'link set lo up' 'link set eth0 arp off up' "address add $address/32 dev eth0" \
-    "route add default via $router dev eth0 onlink" | ip -batch -
+  add_link "route replace $address dev $link"
+  run_ip '' 'link set lo up' 'link set eth0 arp off up' "address add $address/32 dev eth0" \
+    "route add default via $router dev eth0 onlink"
 }
 
 connect_to_lan() {
@@ -91,15 +109,14 @@ connect_to_lan() {
   # A bridge can have only 1,023 ports. So each further /24 has its own, which its first node joins to the first bridge.
   if [ "$subnet" != 1 ] &&
     $in_router ip link add "$bridge" address $router_hardware up type bridge mcast_snooping 0 2>/dev/null; then
-    printf '%s\n' "link add up$subnet up master $bridge type veth peer name down$subnet" \
-      "link set down$subnet up master lan1" | $in_router ip -batch -
+    run_ip "$in_router" "link add up$subnet up master $bridge type veth peer name down$subnet" \
+      "link set down$subnet up master lan1"
   fi
-  printf '%s\n' "$pair" "link set $link master $bridge" "link set $link type bridge_slave learning off" \
-    "route replace $address dev $link" | $in_router ip -batch -
+  add_link "link set $link master $bridge" "link set $link type bridge_slave learning off" "route replace $address dev $link"
   # Programs take the prefix for their local network. A route for it would need an ARP entry for each peer.
-  printf '%s\n' 'link set lo up' 'link set eth0 up' "address add $address/16 broadcast + noprefixroute dev eth0" \
+  run_ip '' 'link set lo up' 'link set eth0 up' "address add $address/16 broadcast + noprefixroute dev eth0" \
     "neighbour add $router lladdr $router_hardware dev eth0 nud permanent" \
-    "route add default via $router dev eth0 onlink" | ip -batch -
+    "route add default via $router dev eth0 onlink"
 }
 
 # Usage: run_agent UID GID COMMAND...
@@ -109,32 +126,33 @@ run_agent() {
   become_user "$@"
 }
 
-# Usage: run_holder HOST_NAME NAME_SERVER PID_OFFSET [PREFIX...]
+# Usage: run_holder HOST_NAME NAME_SERVER FIRST_PID [PREFIX...]
 # Becomes a node that only holds the namespaces of a program's node. Stdin is a connection to the process that runs
 # its agent. holder.ts is the other end.
 run_holder() {
   echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
   # This permits ping without a raw socket. A user namespace has only one group.
   { echo 0 2147483647 >/proc/sys/net/ipv4/ping_group_range; } 2>/dev/null || echo 0 0 >/proc/sys/net/ipv4/ping_group_range
-  show_own_devices
   # Not every system has the command `hostname`.
   hostname "$1" 2>/dev/null || python3 -IS -c 'import socket, sys; socket.sethostname(sys.argv[1])' "$1"
   echo "nameserver $2" >resolv.conf
-  [ ! -e /etc/resolv.conf ] || mount --no-mtab --bind resolv.conf /etc/resolv.conf
   shift 2
-  cat /etc/hosts >hosts
-  mount --no-mtab --bind hosts /etc/hosts
+  while read -r line || [ -n "$line" ]; do printf '%s\n' "$line"; done </etc/hosts >hosts
+  print_mounts >fstab
   exec unshare --pid sh "$0" wait_for_init "$$ $link $PWD" "$@"
 }
 
-# A sysfs shows the devices of the network in which it was mounted. This replaces only the two folders of those devices,
-# so /sys/fs/cgroup stays. The second bind hides the new sysfs. One `mount` for all three saves time.
-show_own_devices() {
+# One `mount` for all of these saves time.
+print_mounts() {
+  echo 'hosts /etc/hosts none bind'
+  [ ! -e /etc/resolv.conf ] || echo 'resolv.conf /etc/resolv.conf none bind'
+  # A sysfs shows the devices of the network in which it was mounted. This replaces only the two folders of those devices,
+  # so /sys/fs/cgroup stays. The second bind hides the new sysfs.
   net=/sys/class/net
-  [ -d $net ] || return 0
-  printf '%s\n' "sysfs $net sysfs ro,nosuid,nodev,noexec" "$net/devices/virtual/net /sys/devices/virtual/net none bind" \
-    "$net/class/net $net none bind" >fstab
-  mount --no-mtab --all --fstab fstab || echo "This node's $net may show the devices of the computer." >&2
+  [ ! -d $net ] || printf '%s\n' "sysfs $net sysfs ro,nosuid,nodev,noexec" \
+    "$net/devices/virtual/net /sys/devices/virtual/net none bind" "$net/class/net $net none bind"
+  # With the usual name `proc`, mount would skip this as already mounted.
+  echo 'node /proc proc defaults'
 }
 
 wait_for_init() {
@@ -148,11 +166,15 @@ wait_for_init() {
 
 # Process 1 of the node. When it ends, the kernel kills all others.
 run_init() {
-  greeting=$1 offset=$2
+  greeting=$1 first_pid=$2
   shift 2
-  mount --no-mtab -t proc proc /proc
-  # The offset is in millionths of all process IDs. The shell's `read` would get only the first digit of this file.
-  echo $(($(cat /proc/sys/kernel/pid_max) * offset / 1000000)) >/proc/sys/kernel/ns_last_pid
+  if ! mount --no-mtab --all --fstab fstab; then
+    # The node can do without its sysfs, but not without the other mounts.
+    # shellcheck disable=SC3013 # dash, bash and BusyBox all have this operator.
+    [ hosts -ef /etc/hosts ] && [ /proc/self -ef /proc/1 ] || exit 1
+    echo "This node's /sys/class/net may show the devices of the computer." >&2
+  fi
+  echo "$first_pid" >/proc/sys/kernel/ns_last_pid
   # While SIGCHLD is ignored, the kernel removes the zombies of daemons.
   # shellcheck disable=SC2016 # The inner shell expands it.
   LC_ALL=C exec "$@" sh -c 'printf "%s\n" "$0" >&0 && exec env --ignore-signal=CHLD grep -q ok' "$greeting"
@@ -161,8 +183,8 @@ run_init() {
 # Usage: run_alone UID GID COMMAND...
 # Runs a command on a node without a way out, which also answers at the addresses of all others.
 run_alone() {
-  printf '%s\n' 'link set lo up' 'link add eth0 type veth peer name eth1' 'link set eth0 up' 'link set eth1 up' \
-    "address add $router/16 dev eth0" "route add local $network.1.0/24 dev eth0 src $router" | ip -batch -
+  run_ip '' 'link set lo up' 'link add eth0 type veth peer name eth1' 'link set eth0 up' 'link set eth1 up' \
+    "address add $router/16 dev eth0" "route add local $network.1.0/24 dev eth0 src $router"
   become_user "$@"
 }
 

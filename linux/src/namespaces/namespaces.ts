@@ -114,8 +114,8 @@ export class Namespaces {
       const agents = [...this.#agentLine, '--holders', `${name}.socket`, String(router), nameServer];
       await this.#ensure(folder, name, [...script, 'prefer', ...enter, ...script, 'run_agents', ...agents]);
       const [uid, gid] = userIds();
-      const pidOffset = pidOffsetOf(address, holder.generation, router);
-      const hold = ['run_holder', holder.hostName, nameServer, String(pidOffset)];
+      const firstPid = firstPidOf(address, holder.generation, router);
+      const hold = ['run_holder', holder.hostName, nameServer, String(firstPid)];
       if (!holder.needsRoot) hold.push('unshare', `--map-user=${uid}`, `--map-group=${gid}`);
       const input = await connectToFile(join(folder, `${name}.socket`));
       return { line: [...unshare, '--uts', '--ipc', '--mount', ...connect, ...hold], input, lifeline };
@@ -189,12 +189,12 @@ function runningProcess(folder: string, name: SharedName): ProcessIdentity | und
 }
 
 /**
- * Where the process IDs of a node start, in millionths of all IDs. Nodes share some folders, where programs may
+ * Where the process IDs of a node start. Nodes share some folders, where programs may
  * name files after their process ID. Steps of the golden ratio keep any number of nodes far apart. The
  * other term moves each network and each generation to another place.
  */
-function pidOffsetOf(address: string, generation: number, routerPid: number): number {
+function firstPidOf(address: string, generation: number, routerPid: number): number {
   const [, , high, low] = address.split('.').map(Number);
   const share = ((high! * 256 + low!) * (Math.sqrt(5) - 1)) / 2 + (routerPid + generation) * Math.SQRT2;
-  return Math.floor((share % 1) * 1e6);
+  return Math.floor((share % 1) * Number(readFileSync('/proc/sys/kernel/pid_max', 'utf8')));
 }

@@ -53,6 +53,9 @@ const isMulticast = (host: string) => Number.parseInt(host, 10) >> 4 === 0xe;
 /** The broadcast addresses in the output of `ip address show`. */
 const broadcastsIn = (output: string) => output.match(/(?<=\bbrd )\d+(\.\d+){3}/g) ?? [];
 
+/** The nodes that pass the same `system` share a kernel, so only the first ones must try it. */
+const netemBySystem = new WeakMap<KernelOptions['system'], boolean>();
+
 /** Lowers the MTU and sets up the NAT, if any. Call it before the node sends its first packet. */
 export async function openKernelNetwork(
   helper: NetworkHelper,
@@ -69,7 +72,9 @@ export async function openKernelNetwork(
     await helper.ask({ capture: options.capture });
     await helper.ask({ tool: 'nft', input: `${captureRules(options.device, skipped)}\n` });
   }
-  return new KernelNetwork(helper, options, await canUseNetem(helper), broadcastsIn(output));
+  const hasNetem = netemBySystem.get(options.system) ?? (await canUseNetem(helper));
+  netemBySystem.set(options.system, hasNetem);
+  return new KernelNetwork(helper, options, hasNetem, broadcastsIn(output));
 }
 
 /** Tries netem and the modules that lead packets to it. */

@@ -16,7 +16,7 @@ export function imagePrograms(): Programs {
   // The image may run as any user, and must be able to write into the agent's folders and pipes.
   process.umask(0);
   return guardedPrograms({
-    isLocal: false,
+    isProxy: true,
     run(
       script,
       mark,

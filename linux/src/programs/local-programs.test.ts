@@ -168,7 +168,7 @@ it('lets other work run during a flood of output, and loses none of it', async (
 it('lets other work run between the starts of several processes', async () => {
   let isBlocked = false;
   const programs = guardedPrograms({
-    isLocal: true,
+    isProxy: false,
     run(script, mark, stdio) {
       expect(isBlocked).toBe(false);
       isBlocked = true;

@@ -44,8 +44,8 @@ const LOWEST_MARK = 2 ** 40;
 
 /** The place where programs run. */
 export interface Shell {
-  /** False if the child process only stands for a process in another container or PID namespace. */
-  readonly isLocal: boolean;
+  /** True if the child process only stands for a process in another container. */
+  readonly isProxy: boolean;
   /** Absent for another container. `run` creates the folder there, so that the container's user owns it. */
   makeDirectory?(path: string): Promise<unknown>;
   /** Runs a script of this folder, with the mark and the command of `spec` as its arguments. */
@@ -82,6 +82,7 @@ export function guardedPrograms(shell: Shell): Programs {
     const pipes = [await newPipe(), await newPipe()];
     try {
       const stdio: StdioOptions = [spec.hasInput ? 'pipe' : 'ignore', ...pipes.map(({ write }) => write)];
+      if (!shell.isProxy) stdio.push('pipe');
       await ownTurn();
       const child = await spawned(shell.run('start.sh', mark, stdio, spec));
       for (const { write } of pipes) closeSync(write);
@@ -110,11 +111,11 @@ export function guardedPrograms(shell: Shell): Programs {
       const guard = await newGuard(spec.container);
       try {
         const { child, output } = await launch(guard.mark, spec);
-        guard.watch(shell.isLocal ? child.pid! : '');
+        guard.watch(await groupOf(child));
         const program = supervise(child, output, guard, spec);
         guards.set(program, guard);
         // Behind a proxy, the program starts a moment later. Wait for it, or an early signal would miss it.
-        while (!shell.isLocal && (child.exitCode ?? child.signalCode) === null && !(await guard.send('0')))
+        while (shell.isProxy && (child.exitCode ?? child.signalCode) === null && !(await guard.send('0')))
           await setTimeout(QUICK_POLL_MS);
         return program;
       } catch (error) {
@@ -130,7 +131,7 @@ export function localPrograms(user?: string, access?: NodeAccess): Programs {
   const pathOf = (path: string) => access?.pathOf(path) ?? path;
   const exists = (path: string) => existsSync(pathOf(path));
   const programs = guardedPrograms({
-    isLocal: access === undefined,
+    isProxy: false,
     makeDirectory: (path) => mkdir(pathOf(path), { recursive: true }),
     run(script, mark, stdio, { command, args = [], directory, startIn, env: given = {} } = {}) {
       // Inside a node, `access` decides which session and which process group a command gets.
@@ -170,6 +171,14 @@ async function spawned(child: ChildProcess): Promise<ChildProcess> {
   // A write fails if the process has ended. That must not crash the agent.
   child.stdin?.on('error', () => undefined);
   return child;
+}
+
+/** The process group that start.sh names. It is empty behind a proxy, or if the script has not run. */
+async function groupOf(child: ChildProcess): Promise<number | ''> {
+  const pipe = child.stdio[3] as Readable | undefined;
+  // The tools that have started the script keep the pipe open, so this cannot wait for its end.
+  if (pipe) for await (const line of chunksOf(pipe)) return Number(line);
+  return '';
 }
 
 class Guard {
@@ -297,6 +306,8 @@ async function* chunksOf(pipe: Readable): AsyncGenerator<Buffer> {
 }
 
 function exitOf(child: ChildProcess): Promise<ProgramExit> {
+  const { exitCode, signalCode } = child;
+  if ((exitCode ?? signalCode) !== null) return Promise.resolve({ code: exitCode, signal: signalCode });
   return new Promise((done) => child.once('exit', (code, signal) => done({ code, signal })));
 }
 

@@ -4,6 +4,9 @@
 
 # shellcheck disable=SC3045 # dash, bash and BusyBox all have these options.
 ulimit -S -m "$1" 2>/dev/null
+# Outside a container, the agent waits for the ID that this process has in its own namespace. That saves a search.
+{ echo $$ >&3; } 2>/dev/null
+exec 3>&-
 # When memory runs out, the kernel must kill the program before the agent.
 { echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null
 [ $# -gt 1 ] || { echo 'The image has no command. Add command to the group.' >&2; exit 127; }

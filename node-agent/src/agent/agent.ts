@@ -64,6 +64,8 @@ export interface AgentComponents {
   /** Required if the configuration has a strategy. */
   readonly startStrategy?: StartStrategy | undefined;
   readonly parts?: MachineParts;
+  /** Lets the agents of one process send their reports on one connection. Each agent still applies its own faults to them. */
+  readonly sharedConnection?: ((line: string, signal: AbortSignal) => Promise<string>) | undefined;
   /** Lets the agents of one process fetch each list of nodes only once. */
   readonly nodeLists?: NodeLists;
   /** Returns the counters of the EC2 instance. */
@@ -118,13 +120,13 @@ class Machine implements Agent {
   #wantsQueues = false;
 
   constructor(components: AgentComponents, config: AgentConfig) {
-    const { log, eigenTrust, startAttackingNode, watch = (host) => host } = components;
+    const { log, sharedConnection, eigenTrust, startAttackingNode, watch = (host) => host } = components;
     this.#healthHost = components.host;
     // Injected faults affect all traffic except that of `#healthHost`, including calls to the control API.
     this.#shapedHost = new ShapedHost(components.host, {}, config.memoryBytes);
     const host = watch(this.#shapedHost);
     this.#host = host;
-    this.#controlHost = components.parts?.kernel ? new ShapedHost(host) : this.#shapedHost;
+    this.#controlHost = components.parts?.kernel ? new ShapedHost(components.host) : this.#shapedHost;
     this.#log = log;
     this.#instance = components.instance;
     this.#startAttackingNode = startAttackingNode;
@@ -138,6 +140,10 @@ class Machine implements Agent {
       { host: components.parts?.kernel ? this.#controlHost : host, subject: this, lamport: this.#lamport },
       {
         apiUrl: config.apiUrl,
+        sendShared:
+          sharedConnection &&
+          ((body, limits) =>
+            this.#controlHost.http.call(config.apiUrl, { body, ...limits }, sharedConnection)),
         cluster,
         machine: { slot, generation },
         attempt,

@@ -6,10 +6,11 @@
 import type { Command, Fetch, MachineId, Report, ReportAnswer } from '@skep/contract';
 import { type AgentClient, agentEndpoints } from '@skep/contract/api/agent-endpoints';
 import { ApiError } from '@skep/contract/api/api-error';
-import { createClient } from '@skep/contract/api/client';
+import { createClient, parseAnswer } from '@skep/contract/api/client';
 import { Problem } from '@skep/contract/api/problem';
+import { formatReportLine, parseAnswerLine } from '@skep/contract/api/shared-reports';
 import { slowRetryMs } from '@skep/contract/cluster/report-interval';
-import { LAMPORT_HEADER, lamportOf } from '@skep/contract/events/lamport';
+import { LAMPORT_HEADER, lamportOf, parseLamport } from '@skep/contract/events/lamport';
 import { messageOf } from '@skep/contract/unknown-values';
 import { type Files, type Host, HostError, type Random, type Timer } from '@skep/host';
 import { toHex as hex } from '@skep/host/bytes';
@@ -28,8 +29,15 @@ export interface LinkSubject {
   reachable(reachable: boolean): void;
 }
 
+interface Limits {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+}
+
 export interface ControlLinkOptions {
   readonly apiUrl: string;
+  /** Sends a report on a connection that many agents share, and resolves with the answer. By default, reports use HTTP. */
+  readonly sendShared?: ((line: string, limits: Limits) => Promise<string>) | undefined;
   readonly cluster: string;
   readonly machine: MachineId;
   readonly attempt: number;
@@ -129,9 +137,7 @@ export class ControlLink {
   /** Closes the link and sends one last report. Ignores errors. */
   async sendFinalReport(timeoutMs: number): Promise<void> {
     await this.close();
-    await this.#client
-      .report({ params: { cluster: this.#options.cluster }, body: this.#body(0), timeoutMs })
-      .catch(() => undefined);
+    await this.#report(0, { timeoutMs }).catch(() => undefined);
   }
 
   async close(): Promise<void> {
@@ -196,9 +202,7 @@ export class ControlLink {
     const poll = waitMs > 0 ? new AbortController() : undefined;
     this.#longPoll = poll;
     try {
-      const answer = await this.#client.report({
-        params: { cluster: this.#options.cluster },
-        body: this.#body(waitMs),
+      const answer = await this.#report(waitMs, {
         timeoutMs: waitMs + this.#delayMs + Math.max(REQUEST_TIMEOUT_MS, this.#patienceMs),
         signal: (poll ?? this.#closing).signal,
       });
@@ -240,9 +244,15 @@ export class ControlLink {
     }
   }
 
-  #body(waitMs: number): Report {
-    const { machine, attempt } = this.#options;
-    return { ...this.#subject.report(), machine, attempt, revision: this.#revision, waitMs };
+  async #report(waitMs: number, limits: Limits): Promise<ReportAnswer> {
+    const { cluster, machine, attempt, sendShared } = this.#options;
+    const body: Report = { ...this.#subject.report(), machine, attempt, revision: this.#revision, waitMs };
+    if (sendShared === undefined) return this.#client.report({ params: { cluster }, body, ...limits });
+    const lamport = String(this.#lamport.tick());
+    const line = formatReportLine({ cluster, token: this.#token ?? '', lamport, body: JSON.stringify(body) });
+    const answer = parseAnswerLine(await sendShared(line, limits));
+    this.#takeLamport(parseLamport(answer.lamport));
+    return parseAnswer(agentEndpoints.report, Problem, Number(answer.status), answer.body);
   }
 
   /** If the error means that the agent must exit, calls `onEnd` and returns true. */
@@ -314,12 +324,15 @@ export class ControlLink {
   async #stampedFetch(url: string, init: Parameters<Fetch>[1]): Promise<Response> {
     const headers = { ...init.headers, [LAMPORT_HEADER]: String(this.#lamport.tick()) };
     const response = await this.#host.http.fetch(url, { ...init, headers });
-    const seen = lamportOf(response.headers);
-    if (seen === undefined) return response;
+    this.#takeLamport(lamportOf(response.headers));
+    return response;
+  }
+
+  #takeLamport(seen: number | undefined): void {
+    if (seen === undefined) return;
     this.#lamport.merge(seen);
     // The control API is running, even if a crowded link makes the body time out.
     this.#lastResponseMs = this.#host.clock.now();
-    return response;
   }
 
   #clientWith(token: string | undefined): AgentClient {

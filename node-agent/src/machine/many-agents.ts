@@ -8,10 +8,12 @@ import { closeSync, openSync, writeSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { join } from 'node:path';
 import type { AgentConfig } from '@skep/contract';
+import { reportSocketOf } from '@skep/contract/api/shared-reports';
 import { needsRoot } from '@skep/contract/cluster/agent';
 import { MAX_CAPTURE_BYTES } from '@skep/contract/cluster/programs';
 import { messageOf } from '@skep/contract/unknown-values';
 import { createNodeHost, type NodeHost } from '@skep/host/node';
+import { type Call, callsTo } from '@skep/host/shared-connection';
 import { fileSharer } from '@skep/linux/files';
 import { type HeldNode, serveHolders } from '@skep/linux/holders';
 import { type AgentEnd, isFailure, startAgent } from '../agent/agent.ts';
@@ -25,6 +27,8 @@ import { brokenNetwork, claim, hostFor, natOf, programParts, readConfig } from '
 const { clock } = createNodeHost();
 const logs = new Set<Log>();
 const nodeLists = new NodeLists();
+/** All nodes of this process have the same control API. */
+let sharedConnection: Call | undefined;
 
 /** Users read the logs of nodes, so each of them gets the reason. */
 function exitAfter(error: unknown): never {
@@ -80,7 +84,9 @@ async function runAgent(node: HeldNode, config: AgentConfig, host: NodeHost, log
     accepts: node.accepts,
     setNames: node.setNames,
   };
-  const agent = await startAgent({ host: withHttpIn(node, host, config), log, parts, nodeLists }, config);
+  if (config.apiSocket) sharedConnection ??= callsTo(reportSocketOf(config.apiSocket));
+  const components = { host: withHttpIn(node, host, config), log, parts, nodeLists, sharedConnection };
+  const agent = await startAgent(components, config);
   void node.stopRequested.then(() => agent.stop());
   void node.ending.then(() => agent.kill());
   return await agent.ended;

@@ -2,7 +2,7 @@
 
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
+import { type ApiClient, peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { runOnCluster } from '@skep/experiments/study';
 import { version } from '@skep/host/version';
 import { obstacleNotes } from '../../../api/refusals.ts';
@@ -52,8 +52,12 @@ async function runInSession(
     const onProgress: typeof listener.onProgress = (progress) => {
       showObstacle(progress.obstacle);
       listener.onProgress(progress);
-      // Listing the nodes records their machines for cleanup.
-      void session.nodes().catch(() => undefined);
+    };
+    // The cleanup must know all machines, even if the control API dies.
+    const getCluster: ApiClient['getCluster'] = async (request) => {
+      const view = await session.api.getCluster(request);
+      machines.remember(view.nodes);
+      return view;
     };
     const scratch = join(session.directory, 'content');
     let kept: KeptData = { slots: [], warnings: [] };
@@ -64,7 +68,7 @@ async function runInSession(
     const onVerdict = flags.keepData ? copyData : undefined;
     const record = await runOnCluster(
       plan,
-      { host, api: session.api, listener: { ...listener, onProgress } },
+      { host, api: { ...session.api, getCluster }, listener: { ...listener, onProgress } },
       { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, scratch, signal, onVerdict },
     );
     if (record.verdict === 'inconclusive' && bundle !== undefined)
