@@ -43,6 +43,12 @@ export interface NodeHostOptions {
    */
   readonly mayBlock?: boolean;
   /**
+   * If false, `writeAtomic` and `createExclusive` do not wait for the disk. Their files then survive a crash of the process,
+   * but not a power cut.
+   * @default true
+   */
+  readonly syncsFiles?: boolean;
+  /**
    * Source IP address for TCP connections, HTTP trackers and web seeds of the same address family. Linux accepts
    * any address in 127.0.0.0/8, so each local process can have its own.
    * @default chosen by the operating system
@@ -153,7 +159,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     random: nodeRandom,
     net: new NodeNetwork(sockets),
     http,
-    files: new NodeFiles(storage.blocking),
+    files: new NodeFiles(storage.blocking, options.syncsFiles),
     databases,
     payload,
     compute: nodeCompute,

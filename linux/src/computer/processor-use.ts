@@ -73,8 +73,16 @@ export interface ComputerUse {
   readonly limits: readonly ProcessorLimit[];
 }
 
+/** Hundreds of agents can share this process. Each compares readings that are seconds apart, so they can share one. */
+const REUSE_MS = 200;
+let latest: { readonly withQuotas: boolean; readonly atMs: number; readonly use: ComputerUse } | undefined;
+
 /** Set `withQuotas` only if all of Skep shares this process's cgroups. The quota of a single node is part of its experiment. */
 export function computerUse(withQuotas: boolean): ComputerUse {
+  const nowMs = performance.now();
+  if (latest?.withQuotas === withQuotas && nowMs - latest.atMs < REUSE_MS) return latest.use;
   const computer = readOrEmpty('/proc/sys/kernel/random/boot_id').slice(0, 8);
-  return { computer, limits: withQuotas ? processorUse() : [coreUse(cpus(), allowedCores(readOrEmpty))] };
+  const limits = withQuotas ? processorUse() : [coreUse(cpus(), allowedCores(readOrEmpty))];
+  latest = { withQuotas, atMs: nowMs, use: { computer, limits } };
+  return latest.use;
 }

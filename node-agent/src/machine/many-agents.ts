@@ -53,7 +53,8 @@ async function runMachine(node: HeldNode): Promise<void> {
     log.warn('the agent could not run', { error: stackOf(error) });
     void node.end(false);
   };
-  const host = hostFor(config, fail);
+  // These machines end with the computer, so their files need not survive a power cut.
+  const host = hostFor(config, fail, { syncsFiles: false });
   try {
     if (!(await claim(host.files, configPath, node.process))) return;
     const end = await runAgent(node, config, host, log);

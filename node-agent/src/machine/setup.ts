@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { FREEZER_PORT } from '@skep/contract/aws/instance';
 import { AgentConfig } from '@skep/contract/cluster/agent';
 import { type Files, HostError } from '@skep/host';
-import { createNodeHost, type NodeHost } from '@skep/host/node';
+import { createNodeHost, type NodeHost, type NodeHostOptions } from '@skep/host/node';
 import type { ProcessIdentity } from '@skep/host/process-identity';
 import type { KernelTarget, Nat } from '@skep/linux';
 import { computerUse, countMemoryKills } from '@skep/linux/computer';
@@ -40,8 +40,13 @@ export function readConfig(path: string): AgentConfig {
 }
 
 /** Creates a Host that reaches the machine's control API. */
-export function hostFor(config: AgentConfig, onUncaught: (error: unknown) => void): NodeHost {
+export function hostFor(
+  config: AgentConfig,
+  onUncaught: (error: unknown) => void,
+  options: NodeHostOptions = {},
+): NodeHost {
   return createNodeHost({
+    ...options,
     onUncaught,
     memoryBytes: config.memoryBytes,
     ...(config.apiCertificate === undefined ? {} : { trustedCertificates: [config.apiCertificate] }),

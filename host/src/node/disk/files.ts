@@ -16,8 +16,12 @@ import { syncDirectory } from './sync-directories.ts';
 export class NodeFiles implements Files {
   readonly blocking: BlockingIo | undefined;
 
-  constructor(blocking?: BlockingIo) {
+  readonly #syncs: boolean;
+
+  /** For `syncs`, see `NodeHostOptions.syncsFiles`. */
+  constructor(blocking?: BlockingIo, syncs = true) {
     this.blocking = blocking;
+    this.#syncs = syncs;
   }
 
   /** The last pending write for each path. The next write waits for it. */
@@ -57,15 +61,15 @@ export class NodeFiles implements Files {
   writeAtomic(path: string, bytes: Uint8Array): Promise<void> {
     return this.#inOrder(path, `writing ${path}`, async () => {
       const directory = dirname(path);
-      await makeDurableDirectory(directory);
-      const temporary = await writeTemporary(directory, bytes);
+      await (this.#syncs ? makeDurableDirectory : makeWithParents)(resolvePath(directory));
+      const temporary = await writeTemporary(directory, bytes, this.#syncs);
       try {
         await fs.rename(temporary, path);
       } catch (error) {
         await fs.rm(temporary);
         throw error;
       }
-      await syncDirectory(directory);
+      if (this.#syncs) await syncDirectory(directory);
     });
   }
 
@@ -77,7 +81,7 @@ export class NodeFiles implements Files {
     return translated(`creating ${path}`, async () => {
       // Write a temporary file and link it, so that readers never see partial content.
       const directory = dirname(path);
-      const temporary = await writeTemporary(directory, bytes);
+      const temporary = await writeTemporary(directory, bytes, this.#syncs);
       try {
         await fs.link(temporary, path).catch((error) => {
           if (!isLinkUnsupported(error)) throw error;
@@ -86,7 +90,7 @@ export class NodeFiles implements Files {
       } finally {
         await fs.rm(temporary);
       }
-      await syncDirectory(directory);
+      if (this.#syncs) await syncDirectory(directory);
     });
   }
 
@@ -199,12 +203,12 @@ async function makeWithParents(path: string): Promise<string | undefined> {
 }
 
 /** Writes and syncs a temporary file and returns its path. Removes the file on failure. */
-async function writeTemporary(directory: string, bytes: Uint8Array): Promise<string> {
+async function writeTemporary(directory: string, bytes: Uint8Array, syncs: boolean): Promise<string> {
   const path = join(directory, `.tmp-${process.pid}-${randomBytes(8).toString('hex')}`);
   const handle = await fs.open(path, 'wx');
   try {
     await handle.writeFile(bytes);
-    await handle.sync();
+    if (syncs) await handle.sync();
   } catch (error) {
     await fs.rm(path);
     throw error;
