@@ -31,7 +31,7 @@ it.concurrent('finds the planted bug, keeps it at Ctrl-C, and writes a test that
   const stopped = await hunt.finished;
   expect(stopped.code).toBe(130);
   expect(stopped.stdout).toMatch(
-    /After .* killed .* for 3 s and 6 more steps followed, store-\d\b.* \d+ values? .* \(not confirmed\)/,
+    /After 7 faults from .* \(7 crash\), store-\d\b.* \d+ values? .* \(not confirmed\)/,
   );
   expect(read('runs/mine-hunt-process/run-2/merged.log')).toContain('fault kind=crash');
   expect(stopped.stderr).toMatch(/Found a failure in run 2: .*\n +report +\S+run-2\/report\.html/);

@@ -256,4 +256,7 @@ export const ScenarioForm = z.strictObject({
   sources: ClusterSpec.shape.sources,
 });
 export type ScenarioPlan = z.infer<typeof ScenarioForm> &
-  Pick<ClusterSpec, 'directory' | 'packs' | 'builds' | 'capture'>;
+  Pick<ClusterSpec, 'directory' | 'packs' | 'builds' | 'capture'> & {
+    /** A hunt sets this while it shrinks a loss. The run then ends without a verdict as soon as values seem to be lost. */
+    mayGuess?: true;
+  };

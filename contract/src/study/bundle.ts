@@ -228,7 +228,14 @@ export const ExpectationOutcome = z.strictObject({
   /** Set if the check saw a failure that does not count: the nodes were starved, or Skep was overloaded or late. */
   excuse: z.enum(['starved', 'overloaded', 'late']).optional(),
   /** When the expectation was first broken, and on which node, if that is known. */
-  violation: z.strictObject({ atMs: RunTimeMs, slot: SlotName.optional() }).optional(),
+  violation: z
+    .strictObject({
+      atMs: RunTimeMs,
+      slot: SlotName.optional(),
+      /** When the trouble began, if the evidence shows that. Messages can be missing long before the first one is judged. */
+      sinceMs: RunTimeMs.optional(),
+    })
+    .optional(),
   /** Set for an expectation with `from: lastFault`. `tookMs` is absent if the metric did not recover. */
   recovery: z.strictObject({ tookMs: z.number().optional() }).optional(),
 });

@@ -10,10 +10,11 @@ import {
 import { RandomStream, randomInt } from '@skep/host';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { GUESSED_LOSS } from '../evidence/workload/guess.ts';
 import { failedOutcome } from '../judge/reasons.ts';
 import { verdictOf } from '../judge/verdict.ts';
 import { scenarioWith } from '../plan/hunt/scenario-text.ts';
-import { faultsIn, lengthOf, Targets } from '../plan/hunt/targets.ts';
+import { faultsIn, lengthOf, Targets, type TimedFault } from '../plan/hunt/targets.ts';
 import { longFaults, timelineOf } from '../plan/hunt/timelines.ts';
 import { planStudy } from '../plan/plan.ts';
 import { inconclusiveRecord } from '../statistics/results.ts';
@@ -661,7 +662,7 @@ describe('a hunt', () => {
     });
   });
 
-  it('tries an early time before its proofs, even if shrinking has no time left', async () => {
+  it('tries its best guess at the start of the run first', async () => {
     const leaderEverywhere = { metrics: [], of: () => 'store.isLeader' } as unknown as Roles;
     // The search fails at its last fault, which is on one node.
     const subject = (trial: Trial) => {
@@ -673,9 +674,30 @@ describe('a hunt', () => {
       hunt: ', faults: [crash]',
       facts: () => ({ roles: leaderEverywhere }),
     });
-    const [first, ...later] = trials.filter(({ phase }) => phase === 'shrink' || phase === 'confirm');
-    expect(first!.timeline[0]!.atMs).toBeGreaterThan(20_000);
+    const later = trials.filter(({ phase }) => phase === 'shrink' || phase === 'confirm');
     expect(new Set(later.map(({ timeline }) => timeline[0]!.atMs))).toEqual(new Set([2_000]));
+  });
+
+  it('keeps a late time if the failure needs it', async () => {
+    const isLate = ({ atMs, fault }: TimedFault) => atMs > 20_000 && fault.nodes.length === 1;
+    const subject = (trial: Trial) => faultsIn(trial.timeline).some(isLate) && lost;
+    const { findings } = await hunted(subject, { hunt: ', faults: [crash]' });
+    expect(faultsIn(findings[0]!.smallest!).map(isLate)).toEqual([true]);
+  });
+
+  it('shrinks again with the whole recovery if the reruns do not confirm a guess', async () => {
+    const reason = { kind: 'workload', problem: 'lost', message: 'No node has them.' } as const;
+    const study = studyOf(programs());
+    const record = inconclusiveRecord(study, study.runs[0]!, GUESSED_LOSS);
+    const { findings, trials } = await hunted(
+      (trial) =>
+        has(trial, 'crash', 2) && trial.timeline.length > 1 && { ...ofWorkload('durable', true), reason },
+      { hunt: ', faults: [crash]', facts: ({ mayGuess }) => (mayGuess ? { record } : {}) },
+    );
+    expect(trials.filter(({ mayGuess }) => mayGuess).map(({ phase }) => phase)).toContain('shrink');
+    expect(findings).toMatchObject([
+      { run: { record: { verdict: 'failed' }, timeline: { length: 2 } }, reruns: { failed: 5 } },
+    ]);
   });
 
   it('raises the alarm at once, and tries a dismissed timeline again when its symptom comes back', async () => {

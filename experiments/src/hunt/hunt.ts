@@ -1,7 +1,8 @@
 /** Searches for faults that break a scenario, shrinks them and confirms the result. It performs no I/O itself. */
 
+import { isGuess } from '../evidence/workload/guess.ts';
 import { wasExcused } from '../judge/excuses.ts';
-import { type HuntPlan, Targets } from '../plan/hunt/targets.ts';
+import { endOfTimeline, type HuntPlan, Targets } from '../plan/hunt/targets.ts';
 import { baselineTimeline, timelineOf } from '../plan/hunt/timelines.ts';
 import { byRole, earlyForm, formsWithoutLuck, type Step, stepsFrom } from './shrink.ts';
 import { type Symptom, symptomsOf } from './symptoms.ts';
@@ -31,7 +32,7 @@ export interface Finding extends Alarm {
   reruns?: Reruns | undefined;
   /** The smallest timeline that has failed. That of `run` may be larger, so that it needs no luck. */
   smallest?: Trial['timeline'];
-  /** A run as long as the first failing one, but without faults. */
+  /** A run as long as the smallest failing one, but without faults. */
   control?: TrialResult | undefined;
   /** The number of runs of the search that showed it, and at least 1. */
   alarms: number;
@@ -72,8 +73,8 @@ export interface HuntOptions {
   readonly shrinkRuns?: number | undefined;
 }
 
-/** Shrinking tries no new timeline after this time, or after twice the length of the control if that is more. */
-const MAX_SHRINK_MS = 3 * 60_000;
+/** Shrinking tries no new timeline once it has had both this time and this many trials. Slow programs need the trials. */
+const shrinkLimit = { forMs: 3 * 60_000, trials: 8 };
 const RERUNS = 5;
 /** A finding may pass this many of its reruns. After one more, the hunt looks for a better timeline. */
 const MAX_MISSES = 1;
@@ -110,6 +111,8 @@ export function repeatsFor({ reruns }: Finding): number {
 }
 
 const hasFailed = ({ record }: TrialResult) => record.verdict === 'failed';
+
+const isLoss = ({ outcome: { reason } }: Symptom) => reason?.kind === 'workload' && reason.problem === 'lost';
 
 function* chain<T>(first: Iterable<T>, second: Iterable<T>): Generator<T> {
   yield* first;
@@ -298,9 +301,41 @@ export class Hunt {
 
   async #investigate(finding: Finding, alarm: TrialResult): Promise<void> {
     finding.isInProgress = true;
-    await this.#confirm(finding, alarm.timeline.length === 0 ? [alarm] : await this.#shrink(finding, alarm));
+    if (alarm.timeline.length === 0) await this.#confirm(finding, [alarm]);
+    else await this.#shrinkAndConfirm(finding, alarm, isLoss(finding.symptom));
     finding.isInProgress = false;
     this.#port.onFinding(finding);
+  }
+
+  async #shrinkAndConfirm(finding: Finding, alarm: TrialResult, mayGuess: boolean): Promise<void> {
+    const failing = await this.#shrink(finding, alarm, mayGuess);
+    if (!failing.some(({ record }) => isGuess(record))) return this.#confirmWithControl(finding, failing);
+    await this.#confirmWithControl(finding, failing.slice(0, -1));
+    // The guesses may have led the wrong way, because the values came back later.
+    if (!repeats(finding)) await this.#shrinkAndConfirm(finding, alarm, false);
+  }
+
+  /** The control runs beside the first reruns. If it fails in the same way, the failure needs no fault. */
+  async #confirmWithControl(finding: Finding, failing: readonly TrialResult[]): Promise<void> {
+    const { record, timeline } = failing[0]!;
+    const { plan } = this.targets;
+    const lengthMs = isGuess(record) ? endOfTimeline(plan, timeline) + plan.recoveryMs : record.durationMs;
+    const forMs = Math.ceil((lengthMs ?? 0) / 1_000) * 1_000 + CONTROL_MARGIN_MS;
+    await this.#confirm(finding, failing, this.#trials.copies('control', { timeline: [], forMs }, 1));
+    const control = finding.control!;
+    if (!this.#shows(control, finding.symptom)) return;
+    if (this.#isInDoubt(control, finding.symptom) && !(await this.#failsAlone(control, finding.symptom)))
+      return this.#confirm(finding, failing);
+    finding.reruns = undefined;
+    this.#offer(finding, control);
+    await this.#confirm(finding, [control]);
+  }
+
+  async #failsAlone(run: TrialResult, symptom: Symptom): Promise<boolean> {
+    const take = (result: TrialResult) => this.#shows(result, symptom) !== undefined;
+    return (
+      (await this.#trials.run(this.#trials.copies('alone', run, RUNS_ALONE), { take, jobs: 1 })) !== undefined
+    );
   }
 
   /** Makes this run the finding's, unless that has another one whose reruns are better evidence. */
@@ -316,98 +351,97 @@ export class Hunt {
     this.#port.onFinding(finding);
   }
 
-  /**
-   * Returns the failing runs, from the smallest to the first. The control runs beside the first guesses, as the smallest
-   * timeline of all.
-   */
-  async #shrink(finding: Finding, alarm: TrialResult): Promise<TrialResult[]> {
-    const { shrinkRuns } = this.#options;
-    const forMs = Math.ceil((alarm.record.durationMs ?? 0) / 1_000) * 1_000 + CONTROL_MARGIN_MS;
-    const spent = () => (shrinkRuns === undefined ? this.#port.now() : this.#trials.count('shrink'));
-    const end = spent() + (shrinkRuns ?? Math.max(MAX_SHRINK_MS, 2 * forMs));
-    const goesOn = () => spent() < end;
+  /** Returns the failing runs, from the smallest to the first. With `mayGuess`, some of them may be only guesses. */
+  async #shrink(finding: Finding, alarm: TrialResult, mayGuess: boolean): Promise<TrialResult[]> {
+    const goesOn = this.#newShrinkLimit();
     const failing = [alarm];
     const tried = new Set<string>();
-    const fails = (result: TrialResult) => this.#shows(result, finding.symptom) !== undefined;
-    const control = this.#trials.copies('control', { timeline: [], forMs }, 1);
+    const fails = (result: TrialResult) =>
+      isGuess(result.record) || this.#shows(result, finding.symptom) !== undefined;
+    const trialsOf = (steps: readonly Step[]) => this.#trials.numbered('shrink', steps, mayGuess);
     for (;;) {
       const current = failing[0]!;
-      const violationMs = this.#shows(current, finding.symptom)!.atMs;
-      const steps = stepsFrom(this.targets, current, violationMs).filter(({ id }) => !tried.has(id));
-      const stepOf = (result: TrialResult) => steps.find(({ timeline }) => timeline === result.timeline);
+      const violation = this.#shows(current, finding.symptom)?.outcome.violation;
+      const steps = stepsFrom(this.targets, current, violation).filter(({ id }) => !tried.has(id));
+      const stepOf = (result: TrialResult) => steps.find(({ timeline }) => timeline === result.timeline)!;
       const take = (result: TrialResult) => {
-        if (result.phase === 'control') finding.control = result;
-        else tried.add(stepOf(result)!.id);
+        tried.add(stepOf(result).id);
         return fails(result);
       };
-      // The generator of the control is empty after the first round.
-      const trials = chain(control, this.#trials.numbered('shrink', steps));
-      const found = await this.#trials.run(trials, { take, isEnough: fails, goesOn });
+      const found = await this.#trials.run(trialsOf(steps), { take, isEnough: fails, goesOn });
       // Each proof and each rerun waits for the faults, so an early time saves more than it costs. It has no time limit.
       const early = earlyForm(this.targets, (found ?? current).timeline);
       const earlySteps = early === undefined || tried.has(early.id) ? [] : [early];
       for (const { id } of earlySteps) tried.add(id);
-      const smaller =
-        (await this.#trials.run(this.#trials.numbered('shrink', earlySteps), { take: fails })) ?? found;
+      const smaller = (await this.#trials.run(trialsOf(earlySteps), { take: fails })) ?? found;
       if (smaller === undefined) return failing;
-      if (!(await this.#holdsUp(smaller, found ? stepOf(found) : early, finding.symptom))) continue;
-      if (smaller.phase === 'control') {
-        finding.reruns = undefined;
-        this.#offer(finding, smaller);
-        return [smaller];
-      }
+      if (found && stepOf(found).needsLuck && !(await this.#failsAgain(smaller, mayGuess))) continue;
       // The failure may be less reliable at the early time, so the reruns can go back to the late one.
       failing.unshift(...new Set([smaller, found ?? smaller]));
-      this.#offer(finding, smaller);
+      if (!isGuess(smaller.record)) this.#offer(finding, smaller);
     }
   }
 
-  /** Repeats a failed control if it is in doubt, and a failed step if it may have failed by luck. */
-  async #holdsUp(failed: TrialResult, step: Step | undefined, symptom: Symptom): Promise<boolean> {
-    const fails = (result: TrialResult) => this.#shows(result, symptom) !== undefined;
-    if (step === undefined) {
-      if (!this.#isInDoubt(failed, symptom)) return true;
-      const alone = this.#trials.copies('alone', failed, RUNS_ALONE);
-      return (await this.#trials.run(alone, { take: fails, jobs: 1 })) !== undefined;
-    }
-    const proofs = this.#trials.copies(
-      'shrink',
-      failed,
-      step.needsLuck && !this.#options.isRepeatable ? PROOFS : 0,
-    );
-    return (await this.#trials.run(proofs, { endsAtOnce: (result) => !hasFailed(result) })) === undefined;
+  /** Returns a function that says whether shrinking may try another timeline. */
+  #newShrinkLimit(): () => boolean {
+    const { shrinkRuns } = this.#options;
+    const endMs = shrinkRuns === undefined ? this.#port.now() + shrinkLimit.forMs : -Infinity;
+    const lastTrial = this.#trials.count('shrink') + (shrinkRuns ?? shrinkLimit.trials);
+    return () => this.#port.now() < endMs || this.#trials.count('shrink') < lastTrial;
+  }
+
+  /** Repeats a step that may have failed by luck. */
+  async #failsAgain(failed: TrialResult, mayGuess: boolean): Promise<boolean> {
+    const proofs = this.#trials.copies('shrink', failed, this.#options.isRepeatable ? 0 : PROOFS, mayGuess);
+    const endsAtOnce = (result: TrialResult) => !hasFailed(result) && !isGuess(result.record);
+    return (await this.#trials.run(proofs, { endsAtOnce })) === undefined;
   }
 
   /**
    * Repeats the smallest timeline. As soon as that proves unreliable, tries the one before it, and then the first. The
-   * forms that need no luck come before all these, so they win a tie.
+   * forms that need no luck come before all these, so they win a tie. It ends at once if the `control` has the symptom.
    */
-  async #confirm(finding: Finding, failing: readonly TrialResult[]): Promise<void> {
-    const { timeline: smallest } = failing[0]!;
-    finding.smallest = smallest;
+  async #confirm(
+    finding: Finding,
+    failing: readonly TrialResult[],
+    control: Iterable<Trial> = [],
+  ): Promise<void> {
+    const { timeline: smallest, record } = failing[0]!;
+    finding.smallest = isGuess(record) ? undefined : smallest;
     for (const timeline of this.#options.isRepeatable ? [] : formsWithoutLuck(this.targets, smallest)) {
-      const reruns = await this.#repeat(finding, { timeline }, true);
-      if (failuresIn(reruns) === RERUNS) return;
+      const reruns = await this.#repeat(finding, { timeline }, true, control);
+      if (reruns === undefined || failuresIn(reruns) === RERUNS) return;
     }
     const first = failing.at(-1)!;
     for (const run of new Set([...failing.slice(0, 2), first])) {
-      const reruns = await this.#repeat(finding, run, run !== first);
-      if (reruns.of - failuresIn(reruns) <= MAX_MISSES) return;
+      const trial = isGuess(run.record) ? { timeline: run.timeline } : run;
+      const reruns = await this.#repeat(finding, trial, trial !== first, control);
+      if (finding.run.timeline === smallest) finding.smallest = smallest;
+      if (reruns === undefined || (reruns.failed > 0 && reruns.of - failuresIn(reruns) <= MAX_MISSES)) return;
     }
   }
 
-  /** Counts how often a timeline fails, and offers it to the finding. One that has never run must fail at once. */
+  /**
+   * Counts how often a timeline fails, and offers it to the finding. One that has never failed must do so at once.
+   * `control` runs first, unless an earlier call has used it up. Returns undefined if it has the symptom.
+   */
   async #repeat(
     finding: Finding,
     trial: TrialResult | Pick<Trial, 'timeline'>,
     mayGiveUp: boolean,
-  ): Promise<Reruns> {
+    control: Iterable<Trial>,
+  ): Promise<Reruns | undefined> {
     const reruns = { failed: 0, failedOtherwise: 0, of: 0 };
     let run = 'record' in trial ? trial : undefined;
     // Failing and passing runs take different times. Only a count in the order of their starts is fair at any moment.
     const take = (result: TrialResult) => {
+      const hasSymptom = this.#shows(result, finding.symptom) !== undefined;
+      if (result.phase === 'control') {
+        finding.control = result;
+        return hasSymptom;
+      }
       reruns.of += 1;
-      if (this.#shows(result, finding.symptom)) {
+      if (hasSymptom) {
         reruns.failed += 1;
         run ??= result;
       } else if (hasFailed(result)) reruns.failedOtherwise += 1;
@@ -415,9 +449,8 @@ export class Hunt {
       this.#offer(finding, run, { ...reruns });
       return mayGiveUp && passesIn(reruns) > MAX_MISSES;
     };
-    await this.#trials.run(this.#trials.copies('confirm', trial, this.#options.isRepeatable ? 1 : RERUNS), {
-      take,
-    });
-    return reruns;
+    const copies = this.#trials.copies('confirm', trial, this.#options.isRepeatable ? 1 : RERUNS);
+    const last = await this.#trials.run(chain(control, copies), { take });
+    return last?.phase === 'control' ? undefined : reruns;
   }
 }

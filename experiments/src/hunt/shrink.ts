@@ -2,7 +2,7 @@
  * Proposes smaller timelines, the most promising first. Real runs are slow, so the first steps guess the whole answer.
  * After those, lists lose large parts before single items, as in delta debugging (Zeller and Hildebrandt, 2002).
  */
-import type { Fault } from '@skep/contract';
+import type { ExpectationOutcome, Fault } from '@skep/contract';
 import {
   faultsIn,
   lengthOf,
@@ -26,6 +26,8 @@ interface Failing {
   readonly timeline: readonly Timed[];
   readonly roles?: Roles;
 }
+
+type Violation = NonNullable<ExpectationOutcome['violation']>;
 
 /** The number of faults before a failure that are tried alone. */
 const SUSPECTS = 3;
@@ -53,19 +55,30 @@ function withRole(targets: Targets, each: TimedFault, roles: Roles | undefined):
 }
 
 /** Timelines with only one fault, or with one fault on each node in turn. */
-function* guesses(targets: Targets, { timeline, roles }: Failing, violationMs: number): Generator<Step> {
+function* guesses(targets: Targets, { timeline, roles }: Failing, violation: Violation): Generator<Step> {
+  const { sinceMs } = violation;
   const suspects = faultsIn(timeline)
-    .filter(({ atMs }) => atMs <= violationMs)
+    .filter(({ atMs }) => atMs <= violation.atMs)
     .reverse();
+  if (sinceMs !== undefined)
+    suspects.sort((one, other) => Math.abs(one.atMs - sinceMs) - Math.abs(other.atMs - sinceMs));
   const alone = (each: TimedFault) => keeping([{ ...each, turn: undefined }]);
   for (const each of suspects.flatMap((each) => withRole(targets, each, roles)).slice(0, SUSPECTS))
     yield alone(each);
+  // The trouble began near these faults, and one of their nodes may be enough. The nearest may only have hidden its start.
+  for (const each of sinceMs === undefined ? [] : suspects.slice(0, 2))
+    for (const slot of each.fault.nodes.slice(0, SUSPECTS)) {
+      const fault = each.fault.nodes.length === 1 ? each.fault : onOneNode(targets, each.fault, slot);
+      if (fault !== undefined) yield alone({ ...each, fault });
+    }
   // A fault on all nodes, or on each in turn, does not depend on the roles. So these are more reliable than the rest.
   const isForAll = ({ fault }: TimedFault) => fault.nodes.length === targets.nodes.length;
   for (const each of suspects.filter(isForAll).slice(0, 1)) yield alone(each);
   for (const unit of unitsOf(timeline)) if (unit.length > 1) yield keeping(unit);
-  for (const each of suspects.filter(({ fault }) => fault.nodes.length === 1).slice(0, SUSPECTS))
-    yield alone(each);
+  // A series can hit one node several times, and each further trial of that would show the same.
+  const singles = suspects.filter(({ fault }) => fault.nodes.length === 1);
+  const byNode = Map.groupBy(singles, ({ kind, fault }) => `${kind} ${fault.nodes}`);
+  for (const [each] of byNode.values().take(SUSPECTS)) yield alone(each!);
 }
 
 /** Changes of single faults: one node instead of several, and a shorter time. */
@@ -91,9 +104,12 @@ function* reductions(timeline: readonly Timed[]): Generator<Step> {
   }
 }
 
-function* allSteps(targets: Targets, failing: Failing, violationMs: number): Generator<Step> {
+function* allSteps(targets: Targets, failing: Failing, violation: Violation): Generator<Step> {
   const { timeline } = failing;
-  yield* guesses(targets, failing, violationMs);
+  const [best, ...others] = guesses(targets, failing, violation);
+  // If the best guess fails at the start of the run, one short trial replaces two.
+  const early = best && earlyForm(targets, best.timeline);
+  yield* [early, best, ...others].filter((step) => step !== undefined);
   // A series can mix kinds, and then one of them is often enough.
   for (const ofKind of Map.groupBy(faultsIn(timeline), ({ kind }) => kind).values())
     if (ofKind.length > 1) yield keeping(ofKind);
@@ -102,7 +118,7 @@ function* allSteps(targets: Targets, failing: Failing, violationMs: number): Gen
   for (const ofGroups of Map.groupBy(faultsIn(timeline), groupsHit).values())
     yield keeping(ofGroups.length === 1 ? [{ ...ofGroups[0]!, turn: undefined }] : ofGroups);
   const units = unitsOf(timeline);
-  yield keeping(units.filter(([first]) => first!.atMs <= violationMs).flat());
+  yield keeping(units.filter(([first]) => first!.atMs <= violation.atMs).flat());
   for (const part of partsOf(units)) yield keeping(units.filter((unit) => !part.includes(unit)).flat());
   yield* reductions(timeline);
   for (let index = 1; index < timeline.length; index++) yield* movedForward(targets, timeline, index);
@@ -178,9 +194,13 @@ export function formsWithoutLuck(targets: Targets, timeline: readonly Timed[]): 
   return [...onEach, onAll].filter((form) => form.length > 0 && targets.allows(form));
 }
 
-/** `violationMs` is the time of the failure. No step is empty, because the control tries that. */
-export function stepsFrom(targets: Targets, failing: Failing, violationMs = Infinity): Step[] {
-  const steps = new Map([...allSteps(targets, failing, violationMs)].map((step) => [step.id, step]));
+/** No step is empty, because the control tries that. */
+export function stepsFrom(
+  targets: Targets,
+  failing: Failing,
+  violation: Violation = { atMs: Infinity },
+): Step[] {
+  const steps = new Map([...allSteps(targets, failing, violation)].map((step) => [step.id, step]));
   steps.delete(keeping(failing.timeline).id);
   return [...steps.values()]
     .filter(({ timeline }) => timeline.length > 0 && targets.allows(timeline))

@@ -131,7 +131,7 @@ function actionInWords(position: number, { plan }: Targets): string {
   return `the ${name} began`;
 }
 
-/** For example "store-1 was killed at 2 s for 40 s". A long timeline gets only its length and its first entry. */
+/** For example "store-1 was killed at 2 s for 40 s". A long timeline is only counted, because none of its faults may matter alone. */
 export function timelineInWords(timeline: readonly Timed[], targets: Targets): string {
   const units = unitsOf(timeline);
   const [first, ...more] = units.map((unit) => {
@@ -141,5 +141,8 @@ export function timelineInWords(timeline: readonly Timed[], targets: Targets): s
   });
   if (first === undefined) return 'no faults';
   if (more.length <= 2) return [first, ...more].join(', and ');
-  return `${first} and ${timeline.length - units[0]!.length} more steps followed`;
+  const names = timeline.map((each) => ('fault' in each ? each.kind : 'action'));
+  const counts = [...Map.groupBy(names, (name) => name)].map(([name, { length }]) => `${length} ${name}`);
+  const times = `from ${timeline[0]!.atMs / 1_000} s to ${timeline.at(-1)!.atMs / 1_000} s`;
+  return `${timeline.length} ${names.includes('action') ? 'steps' : 'faults'} ${times} (${counts.join(', ')})`;
 }

@@ -5,13 +5,15 @@ import type { Style } from '../plan/hunt/timelines.ts';
 import type { Roles } from './roles.ts';
 
 export interface Trial {
-  /** `control` has no faults, but is as long as a failing run. `alone` repeats a run without other runs beside it. */
+  /** `control` has no faults, but is as long as the smallest failing run. `alone` repeats a run without other runs beside it. */
   readonly phase: 'baseline' | Style | 'control' | 'alone' | 'shrink' | 'confirm';
   /** Counted from 1. The baseline and the runs of the search share one count. Each other phase has its own. */
   readonly number: number;
   readonly timeline: readonly Timed[];
   /** The min length of the run. */
   readonly forMs?: number | undefined;
+  /** See `ScenarioPlan.mayGuess`. */
+  readonly mayGuess?: boolean;
 }
 
 export interface TrialResult extends Trial {
@@ -80,15 +82,24 @@ export class Trials {
   }
 
   /** A trial gets its number only when it starts. */
-  *numbered(phase: Trial['phase'], trials: readonly Pick<Trial, 'timeline' | 'forMs'>[]): Generator<Trial> {
+  *numbered(
+    phase: Trial['phase'],
+    trials: readonly Pick<Trial, 'timeline' | 'forMs'>[],
+    mayGuess = false,
+  ): Generator<Trial> {
     for (const { timeline, forMs } of trials) {
       this.#counts.set(phase, this.count(phase) + 1);
-      yield { phase, number: this.count(phase), timeline, forMs };
+      yield { phase, number: this.count(phase), timeline, forMs, ...(mayGuess && { mayGuess }) };
     }
   }
 
-  copies(phase: Trial['phase'], trial: Pick<Trial, 'timeline' | 'forMs'>, length: number): Generator<Trial> {
-    return this.numbered(phase, Array<typeof trial>(length).fill(trial));
+  copies(
+    phase: Trial['phase'],
+    trial: Pick<Trial, 'timeline' | 'forMs'>,
+    length: number,
+    mayGuess = false,
+  ): Generator<Trial> {
+    return this.numbered(phase, Array<typeof trial>(length).fill(trial), mayGuess);
   }
 
   async #perform(trial: Trial, signal: AbortSignal, goesOn: Batch['goesOn']): Promise<TrialResult> {

@@ -55,7 +55,8 @@ function judgeReach(reach: number, evidence: DeliveryEvidence): ExpectationOutco
   );
   if (failed.length > 0) {
     const { slots, text } = blame(failed[0]!, judged, evidence);
-    const violation = { atMs: Math.round(failed[0]!.sentMs + withinMs), slot: slots[0]! };
+    const atMs = Math.round(failed[0]!.sentMs + withinMs);
+    const violation = { atMs, slot: slots[0]!, sinceMs: missingSinceMs(failed[0]!, evidence) };
     return {
       ...failure('unreached', `${text}. ${failed.length} of ${messages} did not reach ${goal}.`),
       violation,
@@ -74,6 +75,16 @@ function judgeReach(reach: number, evidence: DeliveryEvidence): ExpectationOutco
     'too-few',
     `The run reached its limit with only ${messages} to judge, and needs ${WANTED_MESSAGES}. Let the senders go on, or let them exit when they are done.`,
   );
+}
+
+/** When the sender of a message last reached a node that has missed it. That is 0 if it never did. */
+function missingSinceMs(message: Message, { all }: DeliveryEvidence): number {
+  const slot = missedBy(message)[0]!;
+  const lastReceived = all().findLast(
+    ({ sender, sentMs, delays }) =>
+      sender === message.sender && sentMs < message.sentMs && Number.isFinite(delays.get(slot)),
+  );
+  return Math.round(Math.max(0, lastReceived?.sentMs ?? 0));
 }
 
 function failure(problem: 'unreached' | 'too-few', message: string): ExpectationOutcome {

@@ -125,3 +125,16 @@ test('only a long tail of positive values gets a logarithmic axis', () => {
   const scale = distributionScaleOf([[0, 1, 20, 30, 8_000]], 'ms');
   expect([0, 10, 100].map((ms) => position(scale, ms))).toEqual([0, 25, 50]);
 });
+
+test('the plot of reach has a gap where no message was sent', () => {
+  const run = runWith(1);
+  const stretchesIn = (messages: MessageSummary) => {
+    const section = sectionOf(
+      renderReport(madeUpStudy({ a: [{ ...run, messages }] }, fields)),
+      'messages-reach',
+    );
+    return /class="curve trace"[^>]* d="([^"]*)"/.exec(section)![1]!.match(/M/g)!.length;
+  };
+  const overTime = run.messages!.overTime.filter(({ atMs }) => atMs < 30_000 || atMs > 40_000);
+  expect([stretchesIn(run.messages!), stretchesIn({ ...run.messages!, overTime })]).toEqual([1, 2]);
+});

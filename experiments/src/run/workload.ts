@@ -24,6 +24,7 @@ import { FailedStart, InconclusiveRun, type Subject } from '../cluster/subject.t
 import type { LoggedFault } from '../evidence/fault-log.ts';
 import { acknowledgedIn, addsIn, finalReads, lastReads, staleReads } from '../evidence/workload/checks.ts';
 import { slotsOf, unstopped, usualMs, type WorkloadEvidence } from '../evidence/workload/evidence.ts';
+import { GUESSED_LOSS, seemsLost } from '../evidence/workload/guess.ts';
 import { lossesOf } from '../figures/workload.ts';
 import { areAddsSettled, hasConvergedQuietly, isSettled, startProblem } from '../judge/workload/findings.ts';
 import { workloadWarnings } from '../judge/workload/warnings.ts';
@@ -75,6 +76,7 @@ export class WorkloadRun implements Recorder {
   #hasGap = false;
   #phase: WorkloadState['phase'] = 'first-adds';
   #initial: readonly string[] = [];
+  #recoverySinceMs = Infinity;
   #recoveredAtMs = Infinity;
   #retryMs = 0;
   #minDownMs: number | undefined;
@@ -146,9 +148,16 @@ export class WorkloadRun implements Recorder {
     if (this.#final !== undefined || phase === 'faults') return;
     const nowMs = this.#monitor!.now();
     if (this.#phase === 'faults') {
+      this.#recoverySinceMs = nowMs;
       this.#planQuiet({ fromMs: nowMs, isBeforeLift: false });
       await this.#enter('recovery');
     }
+    if (
+      this.#scenario.mayGuess &&
+      this.#phase === 'recovery' &&
+      seemsLost(this.evidence, this.#recoverySinceMs)
+    )
+      throw new InconclusiveRun(GUESSED_LOSS);
     if (this.#phase === 'recovery' && phase === 'final-reads') {
       if (this.#quiet === undefined) await this.#beginFinalAdds(nowMs);
       else {

@@ -21,6 +21,7 @@ export type Bug =
   | 'loses values'
   | 'invents a value'
   | 'drops messages'
+  | 'stops relaying after a restart'
   | 'lags behind'
   | 'falls behind'
   | 'never reconnects'
@@ -37,9 +38,17 @@ export class ScriptedStore {
   bug: Bug | undefined;
   /** After the command `spoil`, all values and reads are bad. */
   isSpoiled = false;
+  /** When each node last started again. */
+  readonly restartsMs = new Map<string, number>();
 
   constructor(bug: Bug | undefined) {
     this.bug = bug;
+  }
+
+  /** With this bug, store-2 no longer relays between the ends of the line. A restart of its neighbour store-3 cures that. */
+  get isLineBroken(): boolean {
+    const lastMs = (slot: string) => this.restartsMs.get(slot) ?? -Infinity;
+    return this.bug === 'stops relaying after a restart' && lastMs('store-2') > lastMs('store-3') + START_MS;
   }
 
   addNode(slot: string, host: SimHost): MachineParts {
@@ -211,6 +220,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     const { clock } = this.#host;
     await sleep(clock, START_MS);
     if (program.state === 'ended') return;
+    if (this.#program !== undefined) this.#store.restartsMs.set(this.#slot, clock.wallTime());
     this.#firstStartMs = Math.min(this.#firstStartMs, clock.now());
     this.#program = program;
     program.print('listening');
@@ -235,7 +245,8 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     program.print({ observe: { getMs: isSpoiled || this.#showsEarly('is slow') ? 900 : 20 } });
     const id = `${this.#slot}/${this.#host.clock.wallTime()}`;
     program.print({ sent: id });
-    for (const peer of this.#peers)
+    const unreached = this.#slot === 'store-1' && this.#store.isLineBroken ? 'store-4' : undefined;
+    for (const peer of this.#peers.filter((each) => each.#slot !== unreached))
       if (!isSpoiled && !peer.#has('drops messages')) peer.#program!.print({ received: id });
   }
 

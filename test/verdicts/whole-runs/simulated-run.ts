@@ -60,11 +60,17 @@ class AgentLauncher extends MemoryLauncher {
   }
 }
 
-/** `fields` are those of a scenario file. Its group `store` has four nodes, of which store-2 has the bug. */
-export async function simulatedRun(fields: object, bug?: Bug): Promise<RunRecord> {
+/** The text of a scenario with these fields. Its group `store` has four nodes. */
+export function storeScenario(fields: object): string {
   const cluster = { groups: { store: { count: 4, command: 'store', ready: { log: 'listening' } } } };
+  return JSON.stringify({ name: 'store', cluster, ...fields });
+}
+
+/** Runs a `storeScenario`, in which store-2 has the bug. For `mayGuess`, see `ScenarioPlan`. */
+export async function simulatedRun(fields: object, bug?: Bug, mayGuess = false): Promise<RunRecord> {
   const options = { seed: '1', runner: 'process', version: '1' };
-  const { plan } = planStudy(JSON.stringify({ name: 'store', cluster, ...fields }), options).variants[0]!;
+  const { plan } = planStudy(storeScenario(fields), options).variants[0]!;
+  if (mayGuess) plan.mayGuess = true;
   const world = new SimWorld({ seed: 1, guard: false, network: { latencyMs: 1 } });
   const host = world.createHost({ address: API.host });
   const store = new ScriptedStore(bug);

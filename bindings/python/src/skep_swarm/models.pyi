@@ -1979,6 +1979,7 @@ class RunRecordExpectationNotes(TypedDict):
 class RunRecordExpectationViolation(TypedDict):
     atMs: float
     slot: NotRequired[SlotName]
+    sinceMs: NotRequired[float]
 
 
 class RunRecordNodesHistory(TypedDict):

@@ -58,7 +58,7 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
   if (study.runs.length > 1)
     throw usageError('A hunt makes its own runs. Remove vary and repeats from the scenario.');
   const { text, plan } = study.hunt;
-  const planOf = (trial: Pick<Trial, 'timeline' | 'forMs'>): StudyPlan => {
+  const planOf = (trial: Pick<Trial, 'timeline' | 'forMs' | 'mayGuess'>): StudyPlan => {
     const planned = planStudy(scenarioWith(text, plan, trial), options);
     const { directory, packs, builds } = study.variants[0]!.plan;
     Object.assign(
@@ -66,6 +66,7 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
       directory && { directory },
       packs && { packs },
       builds && { builds },
+      trial.mayGuess && { mayGuess: true },
     );
     return planned;
   };

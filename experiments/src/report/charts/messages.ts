@@ -101,7 +101,7 @@ function runCharts(all: readonly Series[]): Chart[] {
   const delays = examples.flatMap(({ overTime }) => overTime.map((each) => each.p90Ms ?? each.medianMs ?? 0));
   const delayLevels = scaleOf([0, ...delays], 'ms');
   const crosses = examples.some(({ run }) => run.faults.length > 0) ? ' Crosses: faults.' : '';
-  const note = `By the time at which the messages were sent.${crosses}`;
+  const note = `By the time at which the messages were sent. A time without measured messages is a gap.${crosses}`;
   return [
     {
       id: 'messages-reach',
@@ -112,18 +112,24 @@ function runCharts(all: readonly Series[]): Chart[] {
     {
       id: 'messages-delay',
       title: 'Delay over the run',
-      note: `${note} A line has a gap where its percentile was not reached.`,
+      note: `${note} A line also has a gap where its percentile was not reached.`,
       legend: [lines.medianMs, lines.p90Ms],
       panels: panelsOf('medianMs', 'p90Ms').map((panel) => ({ ...panel, levels: delayLevels })),
     },
   ];
 }
 
+/** A line has a gap where no message was measured for this many usual steps between its points, and for this time. */
+const GAP_STEPS = 4;
+const MIN_GAP_MS = 2_000;
+
 function stretchesOf(periods: MessageSummary['overTime'], field: Field): Point[][] {
+  const stepsMs = periods.map(({ atMs }, at) => atMs - (periods[at - 1]?.atMs ?? atMs));
+  const longestMs = Math.max(MIN_GAP_MS, GAP_STEPS * quantile(stepsMs, 0.5));
   const stretches: Point[][] = [[]];
-  for (const { atMs, [field]: value } of periods) {
-    if (value === undefined) stretches.push([]);
-    else stretches.at(-1)!.push([atMs, value]);
+  for (const [at, { atMs, [field]: value }] of periods.entries()) {
+    if (value === undefined || stepsMs[at]! > longestMs) stretches.push([]);
+    if (value !== undefined) stretches.at(-1)!.push([atMs, value]);
   }
   return stretches.filter(({ length }) => length > 0);
 }

@@ -1,0 +1,62 @@
+/** Whole hunts with one job. Their runs take simulated time, and give the hunt their real evidence. */
+import { planStudy } from '@skep/experiments';
+import { Hunt, type HuntPort, scenarioWith, type TrialResult, timelineInWords } from '@skep/experiments/hunt';
+import { expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { GUESSED_LOSS } from '../../../experiments/src/evidence/workload/guess.ts';
+import { messages, workload } from './scenarios.ts';
+import type { Bug } from './scripted-store.ts';
+import { simulatedRun, storeScenario } from './simulated-run.ts';
+
+async function hunted(fields: object, bug: Bug, seed = '1') {
+  const text = storeScenario(fields);
+  const { plan } = planStudy(text, { seed: '1', runner: 'process', version: '1' }).hunt!;
+  const trials: TrialResult[] = [];
+  const shown = new Set<TrialResult>();
+  const port: HuntPort = {
+    async run(trial) {
+      const record = await simulatedRun(parse(scenarioWith(text, plan, trial)), bug, trial.mayGuess);
+      return { ...trial, record };
+    },
+    jobs: () => 1,
+    now: () => trials.reduce((sum, { record }) => sum + record.durationMs!, 0),
+    onResult: (result) => trials.push(result),
+    onAlarm: ({ run }) => shown.add(run),
+    onFinding: ({ run }) => shown.add(run),
+  };
+  const hunt = new Hunt(plan, port, {
+    seed,
+    runs: 30,
+    forMs: Infinity,
+    keepsGoing: false,
+    isRepeatable: false,
+  });
+  await hunt.run();
+  const [finding] = hunt.findings;
+  return { finding: finding!, words: timelineInWords(finding!.run.timeline, hunt.targets), trials, shown };
+}
+
+it.each(['1', '2', '3'])(
+  'saves the one fault that breaks a slow program, although a later one cures it (seed %s)',
+  async (seed) => {
+    const fields = { messages, recovery: '30s', hunt: { faults: ['power'] } };
+    const { finding, words } = await hunted(fields, 'stops relaying after a restart', seed);
+    expect(words).toMatch(/^store-2 was killed by a power cut at \d+ s for \d+ s$/);
+    expect(finding.reruns).toMatchObject({ failed: 5, of: 5 });
+  },
+  600_000,
+);
+
+it('ends its trials early at a loss, but shows only runs that had the whole recovery', async () => {
+  const fields = { workload, recovery: '30s', hunt: { faults: ['disk'] } };
+  const { finding, trials, shown } = await hunted(fields, 'ignores a full disk');
+  const guesses = trials.filter(({ record }) => record.problem === GUESSED_LOSS);
+  expect(new Set(guesses.map(({ phase, record }) => `${phase} ${record.verdict}`))).toEqual(
+    new Set(['shrink inconclusive']),
+  );
+  expect(Math.min(...guesses.map(({ record }) => record.durationMs!))).toBeLessThan(30_000);
+  expect(guesses.filter((each) => shown.has(each))).toEqual([]);
+  expect(finding.reruns).toMatchObject({ failed: 5, of: 5 });
+  expect(finding.run.record.durationMs).toBeGreaterThan(30_000);
+  expect(finding.control!.record.verdict).toBe('passed');
+}, 600_000);
