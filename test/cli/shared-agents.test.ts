@@ -2,6 +2,7 @@
 import { globSync, mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import type { NodeView } from '@skep/contract';
 import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { runCli, startCli } from 'skep/testing';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
@@ -173,6 +174,23 @@ it('cleans up after a killed command', async () => {
   await expect.poll(startedFiles, patient).toHaveLength(3);
   run.child.kill('SIGKILL');
   await expectAllGone();
+}, 120_000);
+
+it('cuts only one node off from the control API, although all reports share a connection', async () => {
+  const skep = (...args: string[]) => runCli(args, at('state'));
+  async function silentNodes() {
+    const nodes: NodeView[] = JSON.parse((await skep('nodes', '--json')).stdout);
+    return nodes.filter(({ heardAgoMs }) => heardAgoMs! > 4_000).map(({ slot }) => slot);
+  }
+  onTestFinished(async () => {
+    await skep('down');
+  });
+  const options = { cluster: { grace: '1m' }, fields: { for: '1s' } };
+  expect(await skep('up', scenario(3, options))).toMatchObject({ code: 0 });
+  const fault = { kind: 'partition', nodes: 'app-2', from: 'control-api', for: '12s' };
+  expect(await skep('fault', JSON.stringify(fault))).toMatchObject({ code: 0 });
+  await expect.poll(silentNodes, patient).toEqual(['app-2']);
+  await expect.poll(silentNodes, patient).toEqual([]);
 }, 120_000);
 
 it('keeps a cluster through a restart of the control API, and heals it after the death of its agents', async () => {
