@@ -24,7 +24,7 @@ interface Limit {
 // These were counted in /proc. Linux counts each thread as a process.
 const threads = { base: 36, perSharedAgent: 8, perOwnAgent: 11 };
 /** The limit applies to each process, so these are the files of the process that has the most. */
-const openFiles = { base: 26, perSharedAgent: 10, perOwnAgent: 1 };
+const openFiles = { base: 26, perSharedAgent: 9, perOwnAgent: 1 };
 /** The advice leaves room for the programs, and for other software. */
 const HEADROOM = 4;
 
