@@ -21,7 +21,7 @@ async function start() {
   return { server: await serve(), serve, call: callsTo(path) };
 }
 
-it('answers each call, whatever happens to the others', async () => {
+it('answers a call although another is too long or is aborted', async () => {
   const { call } = await start();
   const caller = new AbortController();
   const aborted = call('wait', caller.signal);
