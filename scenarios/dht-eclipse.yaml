@@ -16,6 +16,7 @@ vary:
       timeline:
         - { at: 0s, fault: { kind: degrade, nodes: peer-2, with: control-api, delay: 500ms, for: 7s } }
         - { at: 4s, fault: { kind: pause, nodes: peer-64, for: 3s } }
+        - { at: 5s, addContent: report.pdf }
 repeats: 15
 measure: [shareCutOff]
 
@@ -28,11 +29,12 @@ cluster:
 network: { latency: 10ms }
 content:
   # The attacker is peer-64. It learns the infohash as a leech. The other peers only serve the DHT.
-  - { name: report.pdf, bytes: 64 KiB, leeches: [peer-2, peer-64], at: 5s }
+  - { name: report.pdf, bytes: 64 KiB, leeches: [peer-2, peer-64] }
 
 timeline:
   # These nodes learn of the torrent 1 s later than the others.
   - { at: 0s, fault: { kind: degrade, nodes: [peer-1, peer-2], with: control-api, delay: 1s, for: 7s } }
+  - { at: 5s, addContent: report.pdf }
 
 expect:
   # The cluster looks healthy in every variant.

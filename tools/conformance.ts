@@ -13,7 +13,7 @@ const shell = (command: string) => execSync(command, { cwd: root, encoding: 'utf
 const ANACROLIX =
   'cd $FOLDER && torrent download --seed --no-dht --no-port-forward --no-utp-peers --addr :$PORT "$TORRENT"';
 
-/** The arguments of `skep check`. The page says how to install the last two clients. */
+/** The arguments of `skep torrent check`. The page says how to install the last two clients. */
 const clients: readonly { name: string; args: string[]; version?: string }[] = [
   ...['Skep', 'libtorrent', 'qBittorrent', 'Transmission', 'aria2', 'rTorrent'].map((name) => ({
     name,
@@ -33,7 +33,7 @@ const clients: readonly { name: string; args: string[]; version?: string }[] = [
 
 const marks = { passed: '✓', failed: '**fails**', inconclusive: '?', unsupported: '–', skipped: 'skipped' };
 const columns = clients.map(({ name, args, version }) => {
-  const { stdout } = spawnSync(process.execPath, ['cli/bin/skep.js', 'check', '--json', ...args], {
+  const { stdout } = spawnSync(process.execPath, ['cli/bin/skep.js', 'torrent', 'check', '--json', ...args], {
     cwd: root,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'inherit'],

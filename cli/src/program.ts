@@ -36,16 +36,19 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   'BitTorrent, without a cluster:': {
     async torrent() {
       const { torrentCommand } = await import('./commands/torrent/torrent.ts');
-      // `skep get` imports that module too, and must not load the code for clusters.
+      // `skep get` imports that module too, and must not load the code of these subcommands.
+      const { checkCommand } = await import('./commands/torrent/check.ts');
       const { blockCommand } = await import('./commands/cluster/block.ts');
       const { searchCommand } = await import('./commands/cluster/search.ts');
       return (perform) =>
-        torrentCommand(perform).addCommand(searchCommand(perform)).addCommand(blockCommand(perform));
+        torrentCommand(perform)
+          .addCommand(searchCommand(perform))
+          .addCommand(blockCommand(perform))
+          .addCommand(checkCommand(perform));
     },
     seed: async () => (await import('./commands/torrent/seed.ts')).seedCommand,
     get: async () => (await import('./commands/torrent/get.ts')).getCommand,
     ui: async () => (await import('./commands/torrent/ui.ts')).uiCommand,
-    check: async () => (await import('./commands/torrent/check.ts')).checkCommand,
   },
   'This computer:': {
     doctor: async () => (await import('./commands/doctor.ts')).doctorCommand,

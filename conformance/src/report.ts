@@ -31,7 +31,7 @@ export function formatExpected(results: readonly Result[]): string {
   const lines = results
     .filter(({ verdict }) => verdict !== 'passed')
     .map(({ id, verdict }) => `${id}  # ${verdict}\n`);
-  return `# The cases of \`skep check\` that this client does not pass.\n${lines.join('')}`;
+  return `# The cases of \`skep torrent check\` that this client does not pass.\n${lines.join('')}`;
 }
 
 const UNCONFIRMED = 'This is only a possible cause. The check has not confirmed it.';

@@ -63,7 +63,7 @@ it('saves each observation, and answers a new question without a new run', async
   const saved = () =>
     globSync(join(study, '**/{*.json,*.csv,report.html}')).map((path) => readFileSync(path, 'utf8'));
   const before = saved();
-  const ask = (...args: string[]) => skep('study', 'report', study, '--measure', ...args);
+  const ask = (...args: string[]) => skep('study', 'report', study, '--metric', ...args);
   expect((await ask('app.okShare.p25', '--from', '7.5s')).stdout).toContain('from 7.5 s to the end: 100 %');
   expect((await ask('app.height.sum')).stdout).toContain('app.height.sum: 1.');
   expect(saved()).toEqual(before);

@@ -1,5 +1,5 @@
 /**
- * A small BitTorrent client that shares no code with Skep. It passes every case of `skep check`, unless the variable
+ * A small BitTorrent client that shares no code with Skep. It passes every case of `skep torrent check`, unless the variable
  * BUG names one: then it has the bug that this case is about. BUG=beginner removes all optional features instead.
  * Other names, such as `dials-in-turn`, select a habit that must not mislead the check. BUG may list several names.
  */

@@ -1,4 +1,4 @@
-/** Shows that each case of `skep check` passes with a correct client, and fails for the right reason with a planted bug. */
+/** Shows that each case of `skep torrent check` passes with a correct client, and fails for the right reason with a planted bug. */
 import { globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

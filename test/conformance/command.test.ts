@@ -1,4 +1,4 @@
-/** Tests `skep check` as a user runs it. */
+/** Tests `skep torrent check` as a user runs it. */
 import { spawnSync } from 'node:child_process';
 import {
   existsSync,
@@ -20,7 +20,7 @@ const env = { TMPDIR: join(folder, 'tmp') };
 mkdirSync(env.TMPDIR);
 afterAll(() => rmSync(folder, { recursive: true }));
 
-const check = (...args: string[]) => runCli(['check', ...args], folder, env);
+const check = (...args: string[]) => runCli(['torrent', 'check', ...args], folder, env);
 const buggy = (bug: string) =>
   `BUG=${bug} ${process.execPath} ${join(import.meta.dirname, 'buggy-client.ts')}`;
 const idsWith = (stdout: string, verdict: string): string[] =>
@@ -86,7 +86,7 @@ it('explains a failure, and the command that it prints repeats it', async () => 
   const parse =
     'import sys, xml.etree.ElementTree as T; print([c.get("name") for c in T.parse(sys.argv[1]).findall("*[failure]")])';
   expect(spawnSync('python3', ['-c', parse, junit]).stdout.toString()).toBe("['download/block-size']\n");
-  const repeat = /Repeat: +npx skep check (.*)/.exec(stdout)![1];
+  const repeat = /Repeat: +npx skep torrent check (.*)/.exec(stdout)![1];
   const words = spawnSync('sh', ['-c', `printf '%s\\n' ${repeat}`])
     .stdout.toString()
     .trim()
@@ -165,7 +165,11 @@ it('stops a client that eats memory', async () => {
 
 it('ends the client at Ctrl-C', async () => {
   const started = join(folder, 'started');
-  const running = startCli(['check', `trap '' INT TERM; touch ${started}; sleep 600`], folder, env);
+  const running = startCli(
+    ['torrent', 'check', `trap '' INT TERM; touch ${started}; sleep 600`],
+    folder,
+    env,
+  );
   await vi.waitUntil(() => existsSync(started), 30_000);
   running.child.kill('SIGINT');
   expect((await running.finished).code).toBe(130);

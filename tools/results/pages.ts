@@ -194,7 +194,7 @@ export function writeTopicPages(): void {
   const pages = Object.entries({
     ...topics,
     verdicts: 'How often a verdict is wrong',
-    conformance: 'Eight BitTorrent clients under `skep check`',
+    conformance: 'Eight BitTorrent clients under `skep torrent check`',
   });
   writePage(join(pagesFolder, 'README.md'), [
     '# Results',

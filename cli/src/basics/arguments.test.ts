@@ -10,8 +10,40 @@ import {
   parsePieceLength,
   parseRate,
   parseSize,
+  parseTimeToLive,
   parseTracker,
+  timeOption,
 } from './arguments.ts';
+
+describe('times', () => {
+  const option = timeOption('--timeout', 'time to wait', { byDefault: '2m', max: '1h' });
+  const parse = (text: string) => option.parseArg!(text, 0);
+
+  it.each([
+    ['250ms', 250],
+    ['1.5s', 1_500],
+    ['2m', 120_000],
+    ['1h', 3_600_000],
+    ['90', 90_000],
+  ])('%s is %d ms', (text, ms) => expect(parse(text)).toBe(ms));
+
+  it.each(['', 'm', '-1', '1e3', '2 minutes', '1m30'])('rejects %j', (text) =>
+    expect(() => parse(text)).toThrow('Write a time with its unit'),
+  );
+
+  it.each(['0', '61m', '1d'])('names the range for %s', (text) =>
+    expect(() => parse(text)).toThrow('Use a time from 1ms to 1h.'),
+  );
+
+  it('has the default in milliseconds, and shows it with its unit', () => {
+    expect(option).toMatchObject({ defaultValue: 120_000, defaultValueDescription: '2m' });
+  });
+
+  it('reads a time to live as hours, and only with a unit', () => {
+    expect(['30m', '7200s', '2d'].map(parseTimeToLive)).toEqual([0.5, 2, 48]);
+    for (const text of ['720', '5m', '31d']) expect(() => parseTimeToLive(text)).toThrow();
+  });
+});
 
 describe('sizes and rates', () => {
   it.each([

@@ -2,7 +2,7 @@
 import { isAbsolute, resolve } from 'node:path';
 import { rates, sizes, times } from '@skep/contract/scenario/units';
 import { type Address, parseAddress } from '@skep/host';
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { realPath, workingFolder } from './exact-names.ts';
 
 const suffixes: Record<string, number> = { '': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3, T: 1024 ** 4 };
@@ -38,24 +38,38 @@ export function parseInteger(min: number, max: number): (text: string) => number
   };
 }
 
-/** Parses a time as in scenarios, such as `500ms` or `15m`, into milliseconds. */
+export const parsePort = parseInteger(0, 65_535);
+
+/** Parses a time as in scenarios, such as `500ms` or `15m`, into milliseconds. Every option for a time uses this. */
 export function parseTime(text: string): number {
   if (!times.pattern.test(text)) throw new InvalidArgumentError(times.hint);
   return times.parse(text);
 }
 
-export const parsePort = parseInteger(0, 65_535);
+function parseTimeBetween(text: string, min: string, max: string): number {
+  const ms = parseTime(text);
+  if (ms < parseTime(min) || ms > parseTime(max))
+    throw new InvalidArgumentError(`Use a time from ${min} to ${max}.`);
+  return ms;
+}
 
-const hourUnits: Record<string, number> = { m: 1 / 60, h: 1, d: 24 };
+/**
+ * Creates an option for a timeout or an interval. Its value is in milliseconds. As in other commands, such as `sleep`, a
+ * number without a unit means seconds.
+ */
+export function timeOption(
+  name: string,
+  description: string,
+  { byDefault, min = '1ms', max = '1d' }: { byDefault?: string; min?: string; max?: string } = {},
+): Option {
+  const parse = (text: string) => parseTimeBetween(/\d$/.test(text) ? `${text}s` : text, min, max);
+  const option = new Option(`${name} <time>`, description).argParser(parse);
+  return byDefault === undefined ? option : option.default(parseTime(byDefault), byDefault);
+}
 
-/** Parses `30m`, `8h` or `2d` into hours. */
+/** Parses the time to live of a deployment into hours. It needs a unit, because a wrong guess would terminate instances. */
 export function parseTimeToLive(text: string): number {
-  const match = /^(\d{1,5}(?:\.\d{1,2})?)([mhd])$/.exec(text);
-  const hours = match === null ? Number.NaN : Number(match[1]) * (hourUnits[match[2] ?? ''] ?? Number.NaN);
-  if (!(hours >= 1 / 6 && hours <= 720)) {
-    throw new InvalidArgumentError('Use a duration such as 30m, 8h or 2d, between 10m and 30d.');
-  }
-  return hours;
+  return parseTimeBetween(text, '10m', '30d') / parseTime('1h');
 }
 
 /** `HOST:PORT`; the host may be a name, which is resolved later. */

@@ -2,7 +2,7 @@
 import { clientPrograms } from '@skep/contract';
 import { installing } from '@skep/linux/computer';
 import { Argument, Command, InvalidArgumentError } from 'commander';
-import { parseInteger } from '../basics/arguments.ts';
+import { timeOption } from '../basics/arguments.ts';
 import type { Perform } from '../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../basics/exit-codes.ts';
 import { usageError } from '../basics/failure.ts';
@@ -18,6 +18,7 @@ import {
 import { hasKubernetesFlags, runnersFor, withKubernetesOptions } from '../runners/registry.ts';
 
 interface DoctorFlags extends RunnerFlags, AwsFlags {
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -37,7 +38,7 @@ export function doctorCommand(perform: Perform): Command {
       ),
     )
     .option('--image <name>', 'container image to look for, instead of the default one', parseImage)
-    .option('--timeout <seconds>', 'maximum time for each check', parseInteger(1, 600), 10)
+    .addOption(timeOption('--timeout', 'maximum time for each check', { byDefault: '10s', max: '10m' }))
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -56,7 +57,7 @@ export function doctorCommand(perform: Perform): Command {
         const results = await Promise.all(
           chosen.map(async ({ name, requirements }) => {
             const wanted = requirements({ ...flags, runner: names.includes(name) ? name : undefined });
-            const checks = await checkAll(context, wanted, flags.timeout * 1000);
+            const checks = await checkAll(context, wanted, flags.timeout);
             const isKnown = checks.every(
               ({ state, onlyFor }) => state !== 'unknown' || onlyFor !== undefined,
             );

@@ -237,18 +237,17 @@ function metricProblems(plan: ScenarioPlan, isClusterRefused: boolean): Contradi
   ];
 }
 
-function contentProblems({ content, cluster, timeline, limitMs, expect }: ScenarioPlan): Contradiction[] {
+function contentProblems({ content, cluster, timeline, expect }: ScenarioPlan): Contradiction[] {
   const isDownloadExpected = expect.downloads !== undefined || expect.lastFinisher !== undefined;
   // The table in support.ts refuses all content in such a cluster.
   if (hasOnlyPrograms(cluster)) return [];
   const initial = peerNames(cluster).filter(isTorrentPeer);
   const all = peerNames(withPlannedPeers(cluster, timeline)).filter(isTorrentPeer);
-  return content.flatMap(({ name, seeders, leeches, atMs }, index) => {
+  return content.flatMap(({ name, seeders, leeches }, index) => {
     const found: Contradiction[] = [];
     const problem = (key: string, message: string) => found.push({ path: ['content', index, key], message });
     if (content.findIndex((other) => other.name === name) !== index)
       problem('name', 'another file has this name');
-    if (atMs > limitMs) problem('at', 'the run ends before this time: increase limit');
     if (typeof seeders === 'number' && seeders > initial.length) {
       problem(
         'seeders',
@@ -260,7 +259,7 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
       if (unknown !== undefined) problem('seeders', `${unknown} is not one of the initial peers`);
     }
     const seederCount = countSeeders({ seeders });
-    const present = peerNames(withPlannedPeers(cluster, joinsBefore(name, atMs, timeline)));
+    const present = peerNames(withPlannedPeers(cluster, joinsBefore(name, timeline)));
     const left = Math.max(0, present.filter(isTorrentPeer).length - seederCount);
     if (typeof leeches === 'number' && leeches > left) {
       problem('leeches', `only ${left} peers are not seeders: increase cluster.peers or use fewer leeches`);
@@ -272,7 +271,7 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
       if (unknown !== undefined) problem('leeches', `${unknown} is not a peer in this scenario`);
     }
     const added = timeline.filter(({ addContent }) => addContent === name).length;
-    if (added > 1 || (added === 1 && atMs > 0)) problem('at', 'the file is added more than once');
+    if (added > 1) problem('name', 'the timeline adds this file more than once: keep one addContent');
     return found;
   });
 }
@@ -535,9 +534,9 @@ function choiceProblem(choice: NodeChoice, plan: ScenarioPlan): string | undefin
 }
 
 /** The joins that have certainly happened when the timeline adds a file. Repeated ones are added up. */
-function joinsBefore(name: string, atMs: number, timeline: readonly TimelineEntry[]): TimelineEntry[] {
+function joinsBefore(name: string, timeline: readonly TimelineEntry[]): TimelineEntry[] {
   const position = timeline.findIndex(({ addContent }) => addContent === name);
-  const addedAtMs = position < 0 ? atMs : firstTimeMs(timeline[position]!);
+  const addedAtMs = position < 0 ? 0 : firstTimeMs(timeline[position]!);
   return timeline.flatMap((entry, index) => {
     if (entry.join === undefined || entry.when !== undefined) return [];
     // Actions with the same time keep their order, and `content` comes before `timeline`.

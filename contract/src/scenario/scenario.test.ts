@@ -79,7 +79,7 @@ describe('a scenario', () => {
         graceMs: 6_000,
         heal: ['bootstrap', 'index', 'peer'],
       }),
-      content: [{ name: 'a.bin', bytes: 1_048_576, seeders: 1, leeches: 'all', atMs: 0 }],
+      content: [{ name: 'a.bin', bytes: 1_048_576, seeders: 1, leeches: 'all' }],
       timeline: [],
       expect: { downloads: { withinMs: 60_000, share: 1 } },
       forMs: 0,
@@ -188,7 +188,13 @@ describe('a scenario', () => {
       /links/,
     ],
     ['a run longer than its limit', { for: '11m' }, 'for', /limit/],
-    ['a time after the end', { content: [{ ...minimal.content[0], at: '11m' }] }, 'content[0].at', /limit/],
+    ['a time after the end', { timeline: [{ at: '11m', addContent: 'a.bin' }] }, 'timeline[0].at', /limit/],
+    [
+      'a file that is added twice',
+      { timeline: ['1s', '2s'].map((at) => ({ at, addContent: 'a.bin' })) },
+      'content[0].name',
+      /more than once/,
+    ],
     [
       'a reversed range',
       { network: { latency: { min: '2ms', max: '1ms' } } },
@@ -315,10 +321,12 @@ describe('a scenario', () => {
     ['2s', true],
     ['1s', false],
   ])('counts the peers that join before a file at %s', (at, isValid) => {
-    const content = [{ ...minimal.content[0], at, leeches: 5 }];
-    expect(
-      Scenario.safeParse({ ...minimal, content, timeline: [{ at: '1s', join: { count: 1 } }] }).success,
-    ).toBe(isValid);
+    const content = [{ ...minimal.content[0], leeches: 5 }];
+    const timeline = [
+      { at, addContent: 'a.bin' },
+      { at: '1s', join: { count: 1 } },
+    ];
+    expect(Scenario.safeParse({ ...minimal, content, timeline }).success).toBe(isValid);
   });
 
   it('can select peers that are added later', () => {

@@ -42,7 +42,6 @@ export const ContentPlan = z.strictObject({
       'Peers that download the file: a number, a list of slots, or `all`. `all` means every peer that ' +
         'is not a seeder, including peers added later.',
     ),
-  atMs: TimeMs.default(0).describe('When to add the file, measured from when the cluster is ready.'),
 });
 export type ContentPlan = z.infer<typeof ContentPlan>;
 

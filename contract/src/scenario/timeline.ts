@@ -90,8 +90,7 @@ export const Actions = z.strictObject({
     'Peers that shut down gracefully. The cluster does not replace them.',
   ),
   addContent: ContentName.optional().describe(
-    'Name of a file in `content` to add at this time instead of at the start. ' +
-      'Omit `at` in its `content` entry.',
+    'Name of a file in `content` to add at this time instead of at the start.',
   ),
   churn: ChurnPlan.optional().describe(
     'Peers arrive, leave and return after exponentially distributed times. ' +

@@ -23,7 +23,7 @@ const rateUnits: Factors = {
   ...bitUnits,
   ...Object.fromEntries(Object.entries(byteUnits).map(([unit, bytes]) => [`${unit}/s`, bytes])),
 };
-const timeUnits: Factors = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+const timeUnits: Factors = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 export interface Units {
   /** Matches exactly the texts that `parse` accepts. */

@@ -18,6 +18,7 @@ import {
   namesControlApi,
   nodeHint,
   nodesHitIn,
+  otherSideOf,
 } from '@skep/contract';
 import { isKept, moveSlots } from './addresses.ts';
 import {
@@ -156,7 +157,7 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so faults cannot be injected`);
   }
-  const others = 'from' in fault ? fault.from : 'with' in fault ? fault.with : undefined;
+  const others = otherSideOf(fault);
   const named: readonly FaultNode[] = [...fault.nodes, ...(others ?? [])];
   const unknown = named.find((node) => node !== CONTROL_API_NODE && !slots.has(node));
   if (unknown !== undefined)

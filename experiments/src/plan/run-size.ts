@@ -47,7 +47,7 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
     if (fault !== undefined) return untilMs + (('forMs' in fault && fault.forMs) || 0);
     return untilMs + (churn?.forMs ?? 0) + (join || addContent ? downloadMs : 0);
   });
-  const lastEndMs = Math.max(0, ...ends, ...content.map(({ atMs }) => atMs + downloadMs));
+  const lastEndMs = Math.max(downloadMs, ...ends);
   const busyMs = lastEndMs + (recoveryOf(plan) ?? 0) + SETTLE_MS;
   const durationMs = Math.round(Math.min(plan.limitMs, Math.max(plan.forMs, busyMs)));
   const { report, perNode, perSample, perTorrentSample } = bundleBytes;

@@ -155,7 +155,7 @@ describe('choosing nodes', () => {
 
 function trackerOf(leeches: 'all' | string[] = 'all'): DownloadTracker {
   return new DownloadTracker({
-    plan: { name: 'a.bin', bytes: 100, seeders: 1, leeches: 'all', atMs: 0 },
+    plan: { name: 'a.bin', bytes: 100, seeders: 1, leeches: 'all' },
     content: { infoHash, lengthBytes: 100, metainfo: '', sha256, source: { contentRoot: '/' } },
     seeders: ['peer-1'],
     leeches,

@@ -351,7 +351,7 @@ class Experiment {
     const { prepare } = this.#parts.content;
     if (prepare === undefined) return view;
     for (const file of content) {
-      if (file.atMs > 0 || timeline.some(({ addContent }) => addContent === file.name)) continue;
+      if (timeline.some(({ addContent }) => addContent === file.name)) continue;
       await prepare(file, seedersOf(file, view));
     }
     return this.#subject.view();

@@ -17,7 +17,7 @@
 
 mark=$(($1 * 1024))
 marks=$mark
-# Another mark protects this guard when the agent itself runs under a guard, as in `skep check`.
+# Another mark protects this guard when the agent itself runs under a guard, as in `skep torrent check`.
 # shellcheck disable=SC3045 # dash, bash and BusyBox all have these options.
 ulimit -S -m $(($1 + 1)) 2>/dev/null
 

@@ -5,7 +5,7 @@ import { describeExit } from './daemon.ts';
 
 type Limits = Partial<Pick<ClientSetup, 'upBytesPerSecond' | 'downBytesPerSecond'>>;
 
-/** The environment of a user's BitTorrent client, in a cluster and in `skep check`. */
+/** The environment of a user's BitTorrent client, in a cluster and in `skep torrent check`. */
 export function customVariables(
   job: Pick<ClientSetup, 'listen'> & Limits & { torrent: string; folder: string },
 ) {

@@ -1,7 +1,7 @@
 import { BuildAnswer, type BuildRequest } from '@skep/contract';
 import { sleep } from '@skep/host/timing';
 import { Command } from 'commander';
-import { parseInteger } from '../../basics/arguments.ts';
+import { timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -14,6 +14,7 @@ import type { StackFlags } from '../../runners/interface/flags.ts';
 
 interface BuildFlags extends StackFlags {
   readonly wait?: boolean;
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -24,7 +25,7 @@ export function buildCommand(perform: Perform): Command {
   return withStackOptions(new Command('build'))
     .description('Build the container image of an AWS deployment, unless it already exists')
     .option('--wait', 'follow the build log until the build finishes')
-    .option('--timeout <seconds>', 'maximum time to wait for the build', parseInteger(1, 86_400), 1_800)
+    .addOption(timeOption('--timeout', 'maximum time to wait for the build', { byDefault: '30m' }))
     .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: BuildFlags) => perform(flags, (context) => build(context, flags)));
 }
@@ -43,7 +44,7 @@ async function build(context: Context, flags: BuildFlags): Promise<void> {
     const timing = {
       clock: host.clock,
       signal: interrupts.signal,
-      timeoutMs: flags.timeout * 1000,
+      timeoutMs: flags.timeout,
       awaited: () => 'the build, which is still running. Check it with `skep aws build`',
     };
     answer = await within(timing, async (signal) => {

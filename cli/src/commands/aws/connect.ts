@@ -4,7 +4,7 @@
  */
 import { Command } from 'commander';
 import { shareApi, sharedTokenFile, unshareApi } from '../../api/shared-apis.ts';
-import { parseInteger, parsePort } from '../../basics/arguments.ts';
+import { parsePort, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
@@ -17,6 +17,7 @@ import type { StackFlags } from '../../runners/interface/flags.ts';
 
 interface ConnectFlags extends StackFlags {
   readonly port: number;
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -24,7 +25,7 @@ export function connectCommand(perform: Perform): Command {
   return withStackOptions(new Command('connect'))
     .description('Open a tunnel to an AWS deployment, for other commands and your browser')
     .option('--port <port>', 'local port; 0 picks a free one', parsePort, 0)
-    .option('--timeout <seconds>', 'maximum time to wait for the control API', parseInteger(1, 86_400), 120)
+    .addOption(timeOption('--timeout', 'maximum time to wait for the control API', { byDefault: '2m' }))
     .addHelpText(
       'after',
       `\nRuns until you press Ctrl-C. Requires the AWS CLI and its Session Manager plugin.\n${EXIT_CODE_HELP}`,
@@ -44,7 +45,7 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
     { port: flags.port, outputs, note: (text) => output.note(text) },
   );
   try {
-    const instanceId = await remote.open(flags.timeout * 1000);
+    const instanceId = await remote.open(flags.timeout);
     const { url, api, token } = remote;
     shareApi(directory, 'connect', { url, token }, [
       '--region',

@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { absolutePath, parseInteger } from '../../basics/arguments.ts';
+import { absolutePath, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, describeFailure, notFoundError } from '../../basics/failure.ts';
@@ -18,6 +18,7 @@ interface DestroyFlags extends StackFlags {
   readonly yes?: boolean;
   readonly out?: string;
   readonly discardResults?: boolean;
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -33,11 +34,10 @@ export function destroyCommand(perform: Perform): Command {
       absolutePath,
     )
     .addOption(new Option('--discard-results', 'do not download any results').conflicts('out'))
-    .option(
-      '--timeout <seconds>',
-      'maximum time to wait for leftover resources to disappear',
-      parseInteger(1, 86_400),
-      600,
+    .addOption(
+      timeOption('--timeout', 'maximum time to wait for leftover resources to disappear', {
+        byDefault: '10m',
+      }),
     )
     .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: DestroyFlags) => perform(flags, (context) => destroy(context, flags)));
@@ -69,7 +69,7 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
     deployment,
     account: identity.account,
     stackArn: found.id,
-    timeoutMs: flags.timeout * 1000,
+    timeoutMs: flags.timeout,
   });
   const left = [...machines, ...others];
   const tookMs = Math.round(host.clock.now() - startedMs);

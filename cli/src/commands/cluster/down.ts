@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import { listUnfinishedStudies } from '../../api/client.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { readDaemonRecord } from '../../api/records.ts';
-import { parseInteger } from '../../basics/arguments.ts';
+import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
@@ -11,6 +11,7 @@ import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../ope
 import { claimDaemon, releaseDaemon } from '../../operations/daemon/daemon.ts';
 
 interface DownFlags extends ApiFlags {
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -18,7 +19,7 @@ export function downCommand(perform: Perform): Command {
   return withApiOptions(new Command('down'))
     .description('Delete a cluster: stop its nodes and remove their data')
     .argument('[name]', 'cluster name; optional if there is only one cluster')
-    .option('--timeout <seconds>', 'maximum time to wait for the deletion', parseInteger(1, 86_400), 120)
+    .addOption(timeOption('--timeout', 'maximum time to wait for the deletion', { byDefault: '2m' }))
     .addHelpText('after', EXIT_CODE_HELP)
     .action((named: string | undefined, flags: DownFlags) =>
       perform(flags, async (context) => {
@@ -33,7 +34,7 @@ export function downCommand(perform: Perform): Command {
         // The dashboard or the API may have deleted the daemon's last cluster.
         const isIdle = isOwn && named === undefined && (await api.listClusters({})).length === 0;
         const name = isIdle ? undefined : (await chooseCluster(connection, named)).name;
-        const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: flags.timeout * 1000 };
+        const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: flags.timeout };
         if (name !== undefined) await deleteCluster(api, name, limits);
         const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
         const stopped = isOwn && (await releaseDaemon(directory, api, host.clock, interrupts.hurry));

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { absolutePath, parseInteger } from '../../basics/arguments.ts';
+import { absolutePath, timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { type FetchFlags, fetchTorrent } from '../../operations/cluster/fetch.ts';
 import { clusterCommand } from '../../operations/daemon/connect.ts';
@@ -9,11 +9,8 @@ export function fetchCommand(perform: Perform): Command {
     .description("Copy a cluster's torrent to this computer, through the control API")
     .argument('<torrent>', 'name of the torrent, its infohash, or a magnet link in quotes')
     .option('-o, --output <dir>', 'folder for the copy (default: the current folder)', absolutePath)
-    .option(
-      '--timeout <seconds>',
-      'fail if the copy makes no progress for this long',
-      parseInteger(1, 86_400),
-      120,
+    .addOption(
+      timeOption('--timeout', 'fail if the copy makes no progress for this long', { byDefault: '2m' }),
     )
     .action((torrent: string, flags: FetchFlags) =>
       perform(flags, (context) => fetchTorrent(context, torrent, flags)),

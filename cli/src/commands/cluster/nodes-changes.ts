@@ -1,7 +1,7 @@
 /** `skep nodes add` and `skep nodes remove`. */
 import { Role } from '@skep/contract';
 import { type Command, Option } from 'commander';
-import { parseInteger } from '../../basics/arguments.ts';
+import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
@@ -11,11 +11,7 @@ export function addNodeCommand(perform: Perform): Command {
     .description('Add a node, and wait until it serves (bootstrap nodes join the ring one at a time)')
     .addOption(new Option('--role <role>', 'role of the new node').choices(Role.options).default('peer'))
     .option('--group <group>', 'group that the new peer joins; a cluster of programs needs one')
-    .option(
-      '--timeout <seconds>',
-      'maximum time to wait for the node (default: as for `skep up`)',
-      parseInteger(1, 86_400),
-    )
+    .addOption(timeOption('--timeout', 'maximum time to wait for the node (default: as for `skep up`)'))
     .action((flags: AddNodeFlags) => perform(flags, (context) => addNode(context, flags)));
 }
 

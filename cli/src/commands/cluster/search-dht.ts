@@ -27,6 +27,7 @@ import { type FoundTorrent, printResults } from './search-results.ts';
 export interface DhtSearchFlags {
   readonly dhtBootstrap?: readonly Address[];
   /** In seconds. */
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -73,7 +74,7 @@ async function crawl(
     throw usageError('SKEP_OFFLINE disables the public DHT. Name a node with --dht-bootstrap.');
   checkNames(context, flags.dhtBootstrap, '--dht-bootstrap');
   output.note(
-    `Searching the DHT for up to ${flags.timeout} s. This is slower than an index node and sees fewer torrents.`,
+    `Searching the DHT for up to ${flags.timeout / 1_000} s. This is slower than an index node and sees fewer torrents.`,
   );
   const node = await createNode(
     { host },
@@ -81,7 +82,7 @@ async function crawl(
   );
   try {
     const dht = node.dht!;
-    const result = await crawlDht({ host, dht }, { limitMs: flags.timeout * 1_000, onTorrent, signal });
+    const result = await crawlDht({ host, dht }, { limitMs: flags.timeout, onTorrent, signal });
     if (result.nodes > 0 || dht.stats().nodes > 0 || signal.aborted) return result;
     const tried = bootstrap.map(formatAddress).join(', ');
     throw new CliError(

@@ -1,6 +1,6 @@
 import { shellCommand } from '@skep/experiments/shell-command';
 import { type Command, Option } from 'commander';
-import { collected, parseHostAndPort, parseInteger } from '../../basics/arguments.ts';
+import { collected, parseHostAndPort, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import {
@@ -40,7 +40,7 @@ export function searchCommand(perform: Perform): Command {
         .argParser(collected(parseHostAndPort))
         .implies({ dht: true }),
     )
-    .option('--timeout <seconds>', 'with --dht, stop searching after this time', parseInteger(1, 86_400), 30)
+    .addOption(timeOption('--timeout', 'with --dht, stop searching after this time', { byDefault: '30s' }))
     .action((words: string[], flags: SearchFlags) =>
       perform(flags, async (context) => {
         const search = flags.dht ? (await import('./search-dht.ts')).searchDht : searchCluster;

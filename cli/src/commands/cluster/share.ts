@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { parseInteger } from '../../basics/arguments.ts';
+import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { type ShareFlags, share } from '../../operations/cluster/share.ts';
 import { clusterCommand } from '../../operations/daemon/connect.ts';
@@ -8,12 +8,7 @@ export function shareCommand(perform: Perform): Command {
   return clusterCommand('share')
     .description('Send a file, a folder or a torrent to every peer, and verify the copies')
     .argument('<content>', 'file, folder, magnet link, or .torrent file or URL')
-    .option(
-      '--timeout <seconds>',
-      'fail if no peer makes progress for this long',
-      parseInteger(1, 86_400),
-      120,
-    )
+    .addOption(timeOption('--timeout', 'fail if no peer makes progress for this long', { byDefault: '2m' }))
     .action((content: string, flags: ShareFlags) =>
       perform(flags, (context) => share(context, content, flags)),
     );

@@ -9,7 +9,7 @@ import {
 } from '@skep/contract';
 import { toHex } from '@skep/host/bytes';
 import type { Command } from 'commander';
-import { parseInteger } from '../../basics/arguments.ts';
+import { timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { isTransient } from '../../basics/failure.ts';
@@ -32,8 +32,10 @@ import { readScript, SCRIPT_HELP, scriptLines } from './test-script.ts';
 interface TestFlags extends ClusterFlags, AwsFlags {
   /** Runs the tests through this AWS stack's Lambda function, without `skep aws connect`. */
   readonly stack?: string;
+  /** Milliseconds. */
   readonly timeout: number;
   readonly script?: string;
+  /** Milliseconds. */
   readonly limit: number;
 }
 
@@ -44,17 +46,16 @@ export function testCommand(perform: Perform): Command {
   return withOptionalStack(clusterCommand('test', CHECK_HELP + SCRIPT_HELP))
     .description('Run self-tests on every node: ring, DHT, transfer, disk and clock, or your own script')
     .option('--script <file>', 'run this .sh, .py or .ts file instead of the built-in checks')
-    .option(
-      '--limit <seconds>',
-      'time limit of the script on each node',
-      parseInteger(1, scriptLimits.maxMs / 1_000),
-      scriptLimits.defaultMs / 1_000,
+    .addOption(
+      timeOption('--limit', 'time limit of the script on each node', {
+        byDefault: `${scriptLimits.defaultMs / 1_000}s`,
+        max: `${scriptLimits.maxMs / 1_000}s`,
+      }),
     )
-    .option(
-      '--timeout <seconds>',
-      'maximum time to wait for all results, beyond the time limit of a script',
-      parseInteger(1, 86_400),
-      120,
+    .addOption(
+      timeOption('--timeout', 'maximum time to wait for all results, beyond the time limit of a script', {
+        byDefault: '2m',
+      }),
     )
     .action((flags: TestFlags) =>
       perform(flags, async (context) => {
@@ -63,7 +64,7 @@ export function testCommand(perform: Perform): Command {
         const script =
           flags.script === undefined
             ? undefined
-            : await readScript(context.host.files, flags.script, flags.limit * 1_000);
+            : await readScript(context.host.files, flags.script, flags.limit);
         const { ok, results } = await runSelfTests(context, flags, script);
         const tookMs = context.host.clock.now() - startedMs;
         const lines = script ? scriptLines(results) : [...tableOf(results), ...remarksOn(results)];
@@ -95,7 +96,7 @@ interface TestOutcome {
 
 /** Runs the tests through the control API, or through Lambda with --stack. Prints the JSON result. */
 async function runSelfTests(context: Context, flags: TestFlags, script?: Script): Promise<TestOutcome> {
-  const timeoutMs = flags.timeout * 1_000;
+  const timeoutMs = flags.timeout;
   if (flags.stack !== undefined) {
     const deployment = await resolveDeployment(context, { ...flags, stack: flags.stack });
     const answer = await runRemoteTests(deployment, flags.cluster, timeoutMs, script);

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { absolutePath, collected, parseInteger, parseRate } from '../../basics/arguments.ts';
+import { absolutePath, collected, parseInteger, parseRate, timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { type UpFlags, up } from '../../operations/cluster/up.ts';
@@ -29,10 +29,11 @@ export function upCommand(perform: Perform): Command {
     )
     .option('--upload-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
     .option('--download-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
-    .option(
-      '--timeout <seconds>',
-      'maximum time to wait for all nodes to start (default: 120, or 1200 on kubernetes and 900 on AWS)',
-      parseInteger(1, 86_400),
+    .addOption(
+      timeOption(
+        '--timeout',
+        'maximum time to wait for all nodes to start (default: 2m, or 20m on Kubernetes and 15m on AWS)',
+      ),
     )
     .addHelpText('after', `\nOptions override the values in the spec file.\n${EXIT_CODE_HELP}`)
     .action((specPath: string | undefined, flags: UpFlags) =>

@@ -19,7 +19,7 @@ import { saving } from '../../operations/run/saving.ts';
 import { studySummaryLines } from '../../operations/study/study-summary.ts';
 
 interface ReportFlags {
-  readonly measure?: MeasureEntry['metric'][];
+  readonly metric?: MeasureEntry['metric'][];
   readonly from?: number;
   readonly until?: number;
   readonly out?: string;
@@ -32,27 +32,27 @@ export function reportCommand(perform: Perform): Command {
     .description('Print the answer of a study or a run, and write its report again')
     .argument('<dir>', "a study's folder, or a bundle", absolutePath)
     .option(
-      '--measure <name>',
+      '--metric <name>',
       "compute this metric from the saved runs, instead of the scenario's (repeatable)",
       collected(metricArgument),
     )
     .option(
       '--from <time>',
-      'with --measure: count only the observations and messages from this time on',
+      'with --metric: count only the observations and messages from this time on',
       parseTime,
     )
-    .option('--until <time>', 'with --measure: count only those before this time, such as 13s', parseTime)
+    .option('--until <time>', 'with --metric: count only those before this time, such as 13s', parseTime)
     .option(
       '--out <file>',
-      'file to write or replace (default: report.html in the folder, or with --measure, report-NAME.html)',
+      'file to write or replace (default: report.html in the folder, or with --metric, report-NAME.html)',
       absolutePath,
     )
     .option('--figures <dir>', 'also write each figure into this folder as an SVG file', absolutePath)
     .option('--json', 'print the statistics as JSON')
     .addHelpText(
       'after',
-      '\n--measure changes no verdict and no saved data. For example:\n' +
-        '  skep study report FOLDER --measure dht.lookupMs.p99 --from 3s --until 13s',
+      '\n--metric changes no verdict and no saved data. For example:\n' +
+        '  skep study report FOLDER --metric dht.lookupMs.p99 --from 3s --until 13s',
     )
     .action((path: string, flags: ReportFlags) =>
       perform(flags, async ({ output }) => {
@@ -82,12 +82,16 @@ function metricArgument(text: string): MeasureEntry['metric'] {
 }
 
 /** The question that the options ask, or undefined for the scenario's own. */
-function entriesOf({ measure, from: fromMs, until: untilMs }: ReportFlags): MeasureEntry[] | undefined {
-  if (measure === undefined && (fromMs ?? untilMs) !== undefined)
-    throw usageError('A window belongs to a metric. Add one, as in --measure app.delayMs.p95.');
+function entriesOf({
+  metric: metrics,
+  from: fromMs,
+  until: untilMs,
+}: ReportFlags): MeasureEntry[] | undefined {
+  if (metrics === undefined && (fromMs ?? untilMs) !== undefined)
+    throw usageError('A window belongs to a metric. Add one, as in --metric app.delayMs.p95.');
   if (untilMs !== undefined && untilMs <= (fromMs ?? 0))
     throw usageError('The window is empty. Make --until later than --from.');
-  return measure?.map((metric) => ({ metric, fromMs, untilMs }));
+  return metrics?.map((metric) => ({ metric, fromMs, untilMs }));
 }
 
 /** Writes a file and returns its path. Throws `CliError`. */

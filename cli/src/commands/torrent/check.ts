@@ -23,7 +23,7 @@ import { version } from '@skep/host/version';
 import { describeRemedy, installing } from '@skep/linux/computer';
 import { privateNetwork } from '@skep/linux/namespaces';
 import { Command, Option } from 'commander';
-import { absolutePath, collected, parseInteger, parseSize } from '../../basics/arguments.ts';
+import { absolutePath, collected, parseInteger, parseSize, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
@@ -40,13 +40,14 @@ interface CheckFlags {
   readonly junit?: string;
   readonly keep?: boolean;
   readonly jobs: number;
+  /** Milliseconds. */
   readonly timeout?: number;
   readonly memory?: number;
   readonly loopback?: boolean;
   readonly json?: boolean;
 }
 
-const DEFAULT_TIMEOUT_SECONDS = 30;
+const DEFAULT_TIMEOUT_MS = 30_000;
 const DEFAULT_MEMORY_BYTES = 1_024 ** 3;
 const EXAMPLE = "'./my-client $TORRENT -o $FOLDER'";
 const HELP = `
@@ -56,8 +57,8 @@ The command runs in a shell, once per case. Put it in single quotes. It receives
   $HOST, $PORT   an address to listen on, if the client seeds
 
 Examples:
-  skep check ${EXAMPLE}
-  skep check --client transmission --case tracker
+  skep torrent check ${EXAMPLE}
+  skep torrent check --client transmission --case tracker
 
 Exits with 1 if a case failed, with 9 if one was inconclusive or the check could not run, and otherwise with 0.`;
 
@@ -92,10 +93,12 @@ export function checkCommand(perform: Perform): Command {
     .option('--junit <file>', 'also write the results as JUnit XML', absolutePath)
     .option('--keep', "keep each case's torrent, download, messages and output")
     .option('--jobs <count>', 'cases that run at the same time', parseInteger(1, 64), 8)
-    .option(
-      '--timeout <seconds>',
-      `longest wait for each step of the client (default: ${DEFAULT_TIMEOUT_SECONDS})`,
-      parseInteger(3, 3_600),
+    .addOption(
+      timeOption(
+        '--timeout',
+        `longest wait for each step of the client (default: ${DEFAULT_TIMEOUT_MS / 1_000}s)`,
+        { min: '3s', max: '1h' },
+      ),
     )
     .option('--memory <size>', 'stop a client that uses more memory; Linux only (default: 1G)', parseSize)
     .option('--loopback', 'use 127.0.0.1 instead of a private network for each case')
@@ -146,7 +149,7 @@ async function check(context: Context, command: string | undefined, flags: Check
     startIn: process.cwd(),
     clientHost: network?.host ?? '127.0.0.1',
     peerHosts: peerPrefix ? [2, 3, 4].map((last) => `${peerPrefix}.${last}`) : ['127.0.0.1'],
-    timeoutMs: (flags.timeout ?? DEFAULT_TIMEOUT_SECONDS) * 1_000,
+    timeoutMs: flags.timeout ?? DEFAULT_TIMEOUT_MS,
     maxMemoryBytes: flags.memory ?? DEFAULT_MEMORY_BYTES,
     worker: [...(network?.prefix ?? []), process.execPath, builtFile('check-worker.mjs')],
     folder,
@@ -163,8 +166,12 @@ async function check(context: Context, command: string | undefined, flags: Check
       else rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
     });
 
-  const again = ['npx skep check', flags.client ? `--client ${flags.client}` : quoted(subject.command)];
-  for (const name of ['timeout', 'memory'] as const) if (flags[name]) again.push(`--${name} ${flags[name]}`);
+  const again = [
+    'npx skep torrent check',
+    flags.client ? `--client ${flags.client}` : quoted(subject.command),
+  ];
+  if (flags.timeout) again.push(`--timeout ${flags.timeout / 1_000}s`);
+  if (flags.memory) again.push(`--memory ${flags.memory}`);
   if (flags.loopback) again.push('--loopback');
   const judged = results.map((result) => ({
     ...result,
@@ -174,7 +181,7 @@ async function check(context: Context, command: string | undefined, flags: Check
   const ok = judged.every((result) => !result.isProblem);
   const durationMs = Math.round(host.clock.now() - startMs);
   printSummary(context, judged, durationMs);
-  if (flags.junit) writeJunit(flags.junit, 'skep check', judged.map(junitCaseOf));
+  if (flags.junit) writeJunit(flags.junit, 'skep torrent check', judged.map(junitCaseOf));
   const file = flags.expectedFailures;
   if (flags.update && ok)
     await host.files.writeAtomic(file!, new TextEncoder().encode(formatExpected(results)));
@@ -199,7 +206,7 @@ function choose(names: readonly string[] | undefined): readonly Case[] {
   const matches = (name: string) => cases.filter(({ id }) => id === name || id.split('/')[0] === name);
   const unknown = names?.find((name) => matches(name).length === 0);
   if (unknown !== undefined)
-    throw usageError(`There is no case ${unknown}. \`skep check --list\` shows them.`);
+    throw usageError(`There is no case ${unknown}. \`skep torrent check --list\` shows them.`);
   return names?.flatMap(matches) ?? cases;
 }
 

@@ -10,6 +10,7 @@ import {
   type HostAndPort,
   parseHostAndPort,
   parseInteger,
+  timeOption,
 } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
@@ -72,7 +73,7 @@ export function dhtCommand(perform: Perform): Command {
         collected(parseHostAndPort),
       )
       .option('--host <ip>', 'address to send from; :: is IPv4 and IPv6', parseIpLiteral)
-      .option('--timeout <seconds>', 'stop after this time', parseInteger(1, 86_400), 30);
+      .addOption(timeOption('--timeout', 'stop after this time', { byDefault: '30s' }));
   const dht = new Command('dht').description('Query the DHT');
   for (const command of [lookup, get, put, ping])
     dht.addCommand(command.option('--json', 'print the result as JSON').addHelpText('after', EXIT_CODE_HELP));

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { absolutePath, collected, parseInteger } from '../../basics/arguments.ts';
+import { absolutePath, collected, timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { type GetFlags, get } from '../../operations/torrent/get.ts';
@@ -18,7 +18,7 @@ export function getCommand(perform: Perform): Command {
     )
     .option('--overwrite', 'replace existing files that differ; parts that match are kept')
     .option('--seed', 'keep seeding after the download, until Ctrl-C')
-    .option('--timeout <seconds>', 'fail if the download takes longer than this', parseInteger(1, 31_536_000))
+    .addOption(timeOption('--timeout', 'fail if the download takes longer than this', { max: '365d' }))
     .addHelpText('after', EXIT_CODE_HELP)
     .action((texts: string[], flags: GetFlags) =>
       perform(flags, (context) => get(watchDisk(context), texts, flags)),

@@ -3,7 +3,7 @@ import { countOf } from '@skep/contract/words';
 import { toHex } from '@skep/host/bytes';
 import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/discovery/tracker';
 import { Command } from 'commander';
-import { collected, parseInteger, parseTracker } from '../../basics/arguments.ts';
+import { collected, parseTracker, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
 import { usageError } from '../../basics/failure.ts';
@@ -14,6 +14,7 @@ import { infoHashOf, readTorrentSource } from '../../operations/torrent/torrent-
 interface ScrapeFlags {
   readonly tracker?: readonly string[];
   /** In seconds. */
+  /** Milliseconds. */
   readonly timeout: number;
   readonly json?: boolean;
 }
@@ -23,7 +24,7 @@ export function scrapeCommand(perform: Perform): Command {
     .description('Ask the trackers how many seeds and leeches a torrent has')
     .argument('<torrent>', 'infohash, magnet link or .torrent file')
     .option('--tracker <url>', 'also ask this tracker; repeatable', collected(parseTracker))
-    .option('--timeout <seconds>', 'time to wait for each tracker', parseInteger(1, 600), 10)
+    .addOption(timeOption('--timeout', 'time to wait for each tracker', { byDefault: '10s', max: '10m' }))
     .option('--json', 'print the result as JSON')
     .addHelpText('after', EXIT_CODE_HELP)
     .action((text: string, flags: ScrapeFlags) =>
@@ -43,7 +44,7 @@ async function scrapeAll(
   const own = source.kind === 'magnet' ? source.magnet.trackers : source.metainfo.trackers.flat();
   const urls = [...new Set([...(flags.tracker ?? []), ...own])];
   if (urls.length === 0) throw usageError('The torrent names no tracker. Add one with --tracker.');
-  const options = { timeoutMs: flags.timeout * 1_000, signal: interrupts.signal };
+  const options = { timeoutMs: flags.timeout, signal: interrupts.signal };
   const trackers = await Promise.all(
     urls.map(async (url) => {
       const outcome = await scrape(host, url, infoHash, options).catch((error: unknown) => {

@@ -91,7 +91,7 @@ export function torrentCommand(perform: Perform): Command {
       perform(flags, (context) => showTorrent(context, text)),
     );
   return new Command('torrent')
-    .description('Create and inspect .torrent files, run a tracker, query the DHT, or search for torrents')
+    .description('Create, inspect and search for torrents, run a tracker, query the DHT, or test a client')
     .addCommand(create)
     .addCommand(show)
     .addCommand(scrapeCommand(perform))

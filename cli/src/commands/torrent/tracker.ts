@@ -4,7 +4,7 @@ import { formatAddress } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { startTracker } from '@skep/p2p-core/discovery/tracker';
 import { Command } from 'commander';
-import { collected, parseInteger, parsePort } from '../../basics/arguments.ts';
+import { collected, parsePort, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { aborted } from '../../basics/timing.ts';
@@ -14,6 +14,7 @@ import { parseIpLiteral } from './torrent-options.ts';
 interface TrackerFlags {
   readonly host: string;
   readonly port: number;
+  /** Milliseconds. */
   readonly interval: number;
   readonly allow?: readonly string[];
   readonly json?: boolean;
@@ -24,7 +25,9 @@ export function trackerCommand(perform: Perform): Command {
     .description('Run an HTTP and UDP tracker until you press Ctrl-C')
     .option('--host <ip>', 'address to listen on', parseIpLiteral, '0.0.0.0')
     .option('--port <port>', 'TCP and UDP port to listen on; 0 picks a free one', parsePort, 6969)
-    .option('--interval <seconds>', 'time between the announces of a peer', parseInteger(1, 86_400), 120)
+    .addOption(
+      timeOption('--interval', 'time between the announces of a peer', { byDefault: '2m', min: '1s' }),
+    )
     .option(
       '--allow <torrent>',
       'accept only this .torrent file, magnet link or infohash; repeatable (default: all torrents)',
@@ -42,7 +45,7 @@ async function serve({ host, output, interrupts }: Context, flags: TrackerFlags)
     { host },
     {
       listen: { host: flags.host, port: flags.port },
-      intervalSeconds: flags.interval,
+      intervalSeconds: Math.round(flags.interval / 1_000),
       allowed: sources && new Set(sources.map((source) => toHex(infoHashOf(source)))),
     },
   );

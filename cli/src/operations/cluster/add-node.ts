@@ -11,6 +11,7 @@ import { START_MS } from './up.ts';
 export interface AddNodeFlags extends ClusterFlags {
   readonly role: Role;
   readonly group?: string;
+  /** Milliseconds. */
   readonly timeout?: number;
 }
 
@@ -27,7 +28,7 @@ export async function addNode(context: Context, flags: AddNodeFlags): Promise<vo
   const wait = {
     clock: host.clock,
     signal: interrupts.signal,
-    timeoutMs: flags.timeout ? flags.timeout * 1000 : startMs,
+    timeoutMs: flags.timeout ?? startMs,
     everyMs: 500,
     awaited: () => `${slot} to start. ${advice}`,
   };

@@ -23,7 +23,7 @@ import { infoHashOf, readTorrentSource } from '../torrent/torrent-source.ts';
 
 export interface FetchFlags extends ClusterFlags {
   readonly output?: string;
-  /** Seconds. */
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -49,7 +49,7 @@ export async function fetchTorrent(context: Context, text: string, flags: FetchF
   const torrent = await chooseTorrent(context, await api.listTorrents({ params: { cluster } }), text);
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const params = { cluster, infoHash: torrent.infoHash };
-  const fetching = { ...context, api, params, board, timeoutMs: flags.timeout * 1000 };
+  const fetching = { ...context, api, params, board, timeoutMs: flags.timeout };
   const [first] = await listFiles(fetching, 0).finally(() => board.settle());
   const name = first!.path.split('/')[0]!;
   // The current folder is often the home folder. A new `.ssh` there could give the torrent's author access.

@@ -24,6 +24,7 @@ import { requireContent } from './content.ts';
 import { downloadRows, holdingOf, progressSummary, torrentErrorOf } from './downloads.ts';
 
 export interface ShareFlags extends ClusterFlags {
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -118,7 +119,7 @@ async function peersOf({ api, cluster }: Sharing): Promise<NodeView[]> {
 async function awaitCopies(
   sharing: Sharing,
   { infoHash, settings, importId = 0 }: TorrentView,
-  timeoutSeconds: number,
+  timeoutMs: number,
 ): Promise<NodeView[]> {
   const {
     host: { clock },
@@ -158,11 +159,11 @@ async function awaitCopies(
       throw failed(`${error} The peer keeps trying. Run this command again to wait for it.`);
     const progress = holdings.map((holding) => `${holding?.haveBytes} ${holding?.sha256}`).join();
     if (progress !== last.progress) last = { progress, atMs: clock.now() };
-    if (clock.now() - last.atMs < timeoutSeconds * 1000) continue;
+    if (clock.now() - last.atMs < timeoutMs) continue;
     throw new CliError(
       'timeout',
       exitCodes.timeout,
-      `No progress for ${timeoutSeconds} s: ${progressSummary(living, waiting.slice(0, 5), infoHash)}. Check \`skep nodes\`, and that ` +
+      `No progress for ${timeoutMs / 1_000} s: ${progressSummary(living, waiting.slice(0, 5), infoHash)}. Check \`skep nodes\`, and that ` +
         'the content is unchanged or has a seed. The peers keep trying; run this command again to wait for them.',
     );
   }

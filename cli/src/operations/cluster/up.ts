@@ -48,6 +48,7 @@ export interface UpFlags extends ApiFlags, RunnerFlags {
   readonly peers?: number;
   readonly uploadLimit?: number;
   readonly downloadLimit?: number;
+  /** Milliseconds. */
   readonly timeout?: number;
 }
 
@@ -90,12 +91,7 @@ export async function up(context: Context, specPath: string | undefined, flags: 
   const { connection } = target;
   const wanted = specPath === undefined ? overridesOf(flags) : spec;
   const { startMs = START_MS } = runnerAbilities[runner] ?? {};
-  const cluster = await bringUp(
-    context,
-    target,
-    { spec, wanted },
-    flags.timeout ? flags.timeout * 1000 : startMs,
-  );
+  const cluster = await bringUp(context, target, { spec, wanted }, flags.timeout ?? startMs);
   const { name } = cluster;
   const page = await pageAddress(connection, name);
   context.output.result({ api: connection.url, page: readOnlyAddress(page), cluster });

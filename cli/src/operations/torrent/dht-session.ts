@@ -12,6 +12,7 @@ import { checkNames } from './torrent-source.ts';
 export interface SessionFlags extends Pick<NodeFlags, 'dhtBootstrap' | 'json'> {
   readonly host?: string;
   /** In seconds, for the whole session. */
+  /** Milliseconds. */
   readonly timeout: number;
 }
 
@@ -47,7 +48,7 @@ export async function withDht<T>(
   );
   const dht = node.dht!;
   const overdue = Promise.withResolvers<undefined>();
-  const timer = host.clock.setTimer(flags.timeout * 1_000, () => overdue.resolve(undefined));
+  const timer = host.clock.setTimer(flags.timeout, () => overdue.resolve(undefined));
   const attempt: DhtSession['attempt'] = async <R>(operation: Operation<R>) => {
     const end = Promise.withResolvers<{ result: R }>();
     const cancel = operation((result) => end.resolve({ result }));
@@ -65,7 +66,7 @@ export async function withDht<T>(
     throw new CliError(
       'timeout',
       exitCodes.timeout,
-      `The DHT did not finish within ${flags.timeout} s. Increase --timeout.`,
+      `The DHT did not finish within ${flags.timeout / 1_000} s. Increase --timeout.`,
     );
   };
   try {

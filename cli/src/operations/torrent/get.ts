@@ -39,6 +39,7 @@ export interface GetFlags extends NodeFlags {
   readonly file?: readonly string[];
   readonly overwrite?: boolean;
   readonly seed?: boolean;
+  /** Milliseconds. */
   readonly timeout?: number;
 }
 
@@ -129,7 +130,7 @@ export async function get(
 /** Reads all arguments before any download starts, and drops repeated torrents. Rejects if the only one fails. */
 async function readSources(context: Context, texts: readonly string[], flags: GetFlags) {
   const { signal } = context.interrupts;
-  const init = { signal, ...(flags.timeout && { timeoutMs: flags.timeout * 1000 }) };
+  const init = { signal, ...(flags.timeout && { timeoutMs: flags.timeout }) };
   const sources = new Map<string, TorrentSource>();
   const unreadable: ReturnType<typeof failed>[] = [];
   for (const [at, text] of texts.entries()) {
@@ -268,7 +269,7 @@ async function waitForContent(session: Session, download: Download): Promise<Tor
   const { context, flags, board, rows } = session;
   const { host, interrupts } = context;
   const { torrent, problems } = download;
-  const giveUpAt = host.clock.now() + (flags.timeout ?? Number.POSITIVE_INFINITY) * 1000;
+  const giveUpAt = host.clock.now() + (flags.timeout ?? Number.POSITIVE_INFINITY);
   const end = torrent.waitFor('seeding').catch(() => undefined);
   for (;;) {
     const status = torrent.status();
@@ -319,7 +320,7 @@ function detailOf(status: TorrentStatus): string {
   return `${formatBytes(bytes.have)} of ${formatBytes(bytes.total)}  ↓ ${formatRate(downloadBytesPerSecond)}${eta}  ${countOf(peers.connected, 'peer')}`;
 }
 
-function timeoutError(status: TorrentStatus, problems: readonly string[], timeoutSeconds: number): CliError {
+function timeoutError(status: TorrentStatus, problems: readonly string[], timeoutMs: number): CliError {
   const { trackers, corruptBytes, downloadedBytesThisRun } = status;
   const { known, connected } = status.peers;
   const begun = { metadata: 'no metadata', checking: 'still checking the files' } as const;
@@ -329,7 +330,7 @@ function timeoutError(status: TorrentStatus, problems: readonly string[], timeou
   return new CliError(
     'timeout',
     exitCodes.timeout,
-    `Not complete after ${timeoutSeconds} s: ${have}, ${countOf(known, 'peer')} known, ${connected} connected.${reasons.join('')} Run the same command again to continue.`,
+    `Not complete after ${timeoutMs / 1_000} s: ${have}, ${countOf(known, 'peer')} known, ${connected} connected.${reasons.join('')} Run the same command again to continue.`,
     { details: { trackers, corruptBytes, downloadedBytesThisRun } },
   );
 }

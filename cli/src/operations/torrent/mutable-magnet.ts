@@ -7,7 +7,7 @@ import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { type SessionFlags, withDht } from './dht-session.ts';
 import { isMutableLink } from './torrent-source.ts';
 
-const DEFAULT_TIMEOUT_SECONDS = 60;
+const DEFAULT_TIMEOUT_MS = 60_000;
 
 /** Adds the latest infohash from the DHT to a link that has only a public key. Returns any other text unchanged. */
 export async function resolveMutableMagnet(
@@ -26,7 +26,7 @@ export async function resolveMutableMagnet(
     throw usageError('Only the DHT knows the torrent behind this link. Omit --no-dht.');
   const infoHash = await withDht(
     context,
-    { ...flags, timeout: flags.timeout ?? DEFAULT_TIMEOUT_SECONDS },
+    { ...flags, timeout: flags.timeout ?? DEFAULT_TIMEOUT_MS },
     ({ dht, run }) => run<Uint8Array | undefined>((done) => resolveMutableLink(dht, link, done)),
   );
   if (infoHash === undefined) {

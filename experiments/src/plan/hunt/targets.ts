@@ -145,7 +145,7 @@ const entryOf = (plan: HuntPlan, each: Timed): TimelineEntry =>
 /** The time at which the generated timeline and the file's own are over. */
 export function endOfTimeline(plan: HuntPlan, timeline: readonly Timed[]): number {
   return Math.max(
-    ...[0, ...plan.content.map(({ atMs }) => atMs)],
+    0,
     ...timedEntries(plan).map((entry) => timesOf(entry).at(-1)! + entryLength(plan, entry)),
     ...timeline.map((each) => each.atMs + entryLength(plan, entryOf(plan, each))),
   );

@@ -175,10 +175,10 @@ export class Timeline {
 }
 
 function stepsOf({ content, timeline }: ScenarioPlan): Step[] {
-  const additions = content.flatMap(({ name, atMs }, index) =>
+  const additions = content.flatMap(({ name }, index) =>
     timeline.some(({ addContent }) => addContent === name)
       ? []
-      : { entry: { addContent: name }, atMs, label: `content/${name}`, path: `content.${index}` },
+      : { entry: { addContent: name }, atMs: 0, label: `content/${name}`, path: `content.${index}` },
   );
   const entries = timeline.flatMap((entry, index) =>
     Array.from({ length: countActions(entry) }, (_, round) => ({
