@@ -71,6 +71,8 @@ async function main(): Promise<void> {
     log.warn('this launch was cancelled or claimed by another process');
     process.exit(ALREADY_CLAIMED_EXIT_CODE);
   }
+  // This agent shares its data folder with a user's image, which may run as any user and writes into that folder.
+  if (config.image) process.umask(0);
   const attacks = config.attack && (await import('./agent/attacking-node.ts'));
   const startStrategy =
     (config.strategy ?? config.baseStrategy) && (await import('./strategy/index.ts')).strategyStarter();

@@ -124,19 +124,20 @@ const cliLayers = [
   ['basics'],
 ];
 const inCli = (parts: readonly string[]) => inSources('cli', parts);
+const DAEMON = '^cli/src/operations/daemon/daemon\\.ts$';
 const runnerInterface = ['runners/interface', 'runners/registry'];
 
 const cliRules: IForbiddenRuleType[] = [
   ...layerRules('cli', cliLayers),
   {
     name: 'operations-use-the-runner-interface',
-    from: { path: inCli(['operations']), pathNot: [TEST_CODE, inCli(['operations/daemon'])] },
+    from: { path: inCli(['operations']), pathNot: [TEST_CODE, DAEMON] },
     to: { path: inCli(['runners']), pathNot: inCli(runnerInterface) },
   },
   {
     // On Kubernetes, the daemon is a tunnel. Asking the registry for it would make every command load all runners.
     name: 'daemon-knows-only-kubernetes',
-    from: { ...product, path: inCli(['operations/daemon']) },
+    from: { path: DAEMON },
     to: { path: inCli(['runners']), pathNot: inCli([...runnerInterface, 'runners/kubernetes']) },
   },
 ];

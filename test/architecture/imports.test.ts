@@ -64,7 +64,9 @@ it('finds imports against the layers of the command line', () => {
   plant(join(folder, 'cli/src'), {
     'commands/a.ts': "import '../operations/hunt/a.ts';",
     'operations/hunt/a.ts': "import '../../runners/aws/a.ts';",
-    'operations/daemon/a.ts': "import '../../runners/aws/a.ts';",
+    'operations/daemon/daemon.ts': "import '../../runners/aws/a.ts';",
+    'operations/daemon/start.ts': "import '../../runners/kubernetes/a.ts';",
+    'runners/kubernetes/a.ts': "import '../../basics/a.ts';",
     'runners/aws/a.ts': "import '../../basics/a.ts';",
     'runners/docker/a.ts': "import '../aws/a.ts';",
     'api/a.ts': "import type { A } from '../commands/a.ts';",
@@ -78,8 +80,9 @@ it('finds imports against the layers of the command line', () => {
   ).toEqual([
     'cli-layers: api/a.ts imports commands/a.ts',
     'cli-layers: runners/docker/a.ts imports runners/aws/a.ts',
-    'daemon-knows-only-kubernetes: operations/daemon/a.ts imports runners/aws/a.ts',
+    'daemon-knows-only-kubernetes: operations/daemon/daemon.ts imports runners/aws/a.ts',
     'no-cycles: basics/a.ts imports basics/b.ts',
+    'operations-use-the-runner-interface: operations/daemon/start.ts imports runners/kubernetes/a.ts',
     'operations-use-the-runner-interface: operations/hunt/a.ts imports runners/aws/a.ts',
   ]);
 });

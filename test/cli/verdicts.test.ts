@@ -2,7 +2,7 @@
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RunRecord } from '@skep/contract';
+import type { ExpectationOutcome, RunRecord } from '@skep/contract';
 import { runCli } from 'skep/testing';
 import { afterAll, expect, it } from 'vitest';
 
@@ -26,8 +26,17 @@ async function run(name: string, scenario: object, runner = 'process') {
   const [file] = globSync(`${path}/*/run.json`);
   expect(file, stdout + stderr).toBeDefined();
   const record: RunRecord = JSON.parse(readFileSync(file!, 'utf8'));
-  return { ...record, lines: record.expectations.map(({ outcome, detail }) => `${outcome}: ${detail}`) };
+  const lineOf = ({ outcome, detail }: ExpectationOutcome) => `${outcome}: ${detail}`;
+  /** The lines about the expectations with this name and these bounds. If there are several, the failed ones come first. */
+  const about = (title: string) =>
+    record.expectations
+      .filter(({ expectation, expected }) => [expectation, expected].join(' ').trim() === title)
+      .map(lineOf)
+      .sort();
+  return { ...record, lines: record.expectations.map(lineOf), about };
 }
+
+const matching = (...patterns: RegExp[]) => patterns.map((pattern) => expect.stringMatching(pattern));
 
 function runProgram(name: string, program: string, fields: object, count = 3) {
   writeFileSync(join(directory, `${name}.py`), `${prelude}\n${program}\ntime.sleep(99)`);
@@ -53,19 +62,22 @@ ${keepPrinting}`;
     { metric: 'app.hash.distinct', atMost: 1 },
     { metric: 'app.hash', atMost: 1 },
   ];
-  const { lines, coverage } = await runProgram('rules', program, { for: '12s', expect: { metrics } });
-  const patterns = [
-    /^failed: 500 on app-3 at [\d.]+ s, expected app.lost_writes at most 0/,
-    /^passed/,
-    /^failed: no value on app-2 /,
-    /^passed: 50 \(skipped app-2\)/,
-    /^failed: 9 on app-1 at /,
-    /^failed: no value on app-1 for over 5 s/,
-    /^failed: 2 at /,
-    /^failed: the text "a"/,
-    /^passed: no program failed/,
-  ];
-  expect(lines).toEqual(patterns.map((each) => expect.stringMatching(each)));
+  const { lines, about, coverage } = await runProgram('rules', program, { for: '12s', expect: { metrics } });
+  expect(about('app.lost_writes at most 0')).toEqual(
+    matching(/^failed: 500 on app-3 at [\d.]+ s, expected app.lost_writes at most 0/),
+  );
+  expect(about('app.lost_writes.median at most 0')).toEqual(matching(/^passed/));
+  expect(about('app.height.min at least 10')).toEqual(
+    matching(/^failed: no value on app-2 /, /^passed: 50 \(skipped app-2\)/),
+  );
+  expect(about('app.errors.max at most 0 at all times')).toEqual(matching(/^failed: 9 on app-1 at /));
+  expect(about('app.up at least 1 at all times')).toEqual(
+    matching(/^failed: no value on app-1 for over 5 s/),
+  );
+  expect(about('app.hash.distinct at most 1')).toEqual(matching(/^failed: 2 at /));
+  expect(about('app.hash at most 1')).toEqual(matching(/^failed: the text "a"/));
+  expect(about('programs')).toEqual(['passed: no program failed']);
+  expect(lines).toHaveLength(metrics.length + 1);
   expect(coverage?.['app.height.min']).toEqual({ withValue: 2, nodes: 3 });
 });
 
@@ -86,19 +98,17 @@ ${keepPrinting}`;
     { metric: 'app.saved.sum', atLeast: 7 },
     { metric: 'app.saved.sum', atLeast: 7, from: '2s', within: '2s' },
   ];
-  const { lines, metrics: measured } = await runProgram('leader', program, {
+  const { about, metrics: measured } = await runProgram('leader', program, {
     timeline,
     measure: ['app.saved.sum'],
     expect: { metrics },
   });
-  expect(lines.slice(0, 4)).toEqual(
-    [
-      /^passed: recovered after .*skipped app-1/,
-      /^failed/,
-      /^failed: 0 .*skipped app-1, app-3/,
-      /^failed: 0 /,
-    ].map((each) => expect.stringMatching(each)),
+  expect(about('app.isLeader.sum exactly 1 within 20s of the last fault’s end')).toEqual(
+    matching(/^passed: recovered after .*skipped app-1/),
   );
+  expect(about('app.isLeader.sum at least 1 within 1s of the last fault’s end')).toEqual(matching(/^failed/));
+  expect(about('app.saved.sum at least 7')).toEqual(matching(/^failed: 0 .*skipped app-1, app-3/));
+  expect(about('app.saved.sum at least 7 within 2s from 2s')).toEqual(matching(/^failed: 0 /));
   expect(measured['app.saved.sum']).toBe(7);
   expect(measured.recoveryTime).toBeGreaterThan(2_000);
 });
@@ -119,7 +129,10 @@ sometimes(number == 2, "a node leads", {})`;
 
 it('lists the assertions of the Antithesis SDK that never held', async () => {
   const { lines, assertions: seen } = await runProgram('quiet', assertions, { for: '1s' });
-  expect(lines).toEqual(['passed: no program failed', 'passed: Skep saw 3 assertions, and none failed']);
+  expect(lines.sort()).toEqual([
+    'passed: Skep saw 3 assertions, and none failed',
+    'passed: no program failed',
+  ]);
   expect(seen).toEqual([
     { message: 'sums match', place: expect.stringMatching(/quiet.py:5$/), hasHeld: true },
     { message: 'a log is compacted', place: expect.stringMatching(/quiet.py:6$/), hasHeld: false },
@@ -172,7 +185,7 @@ it('lets a fault and a script wait for the end of an election', async () => {
 it('applies the same rules to strategies in the simulator', async () => {
   const strategy = `export default ({ record, defaults }) => ({
     pickPiece(choice) { record('errors', 1); record('errors', 0); return defaults.pickPiece(choice); } });`;
-  const { lines } = await run(
+  const { about } = await run(
     'strategy',
     {
       cluster: { bootstrap: 1, peers: 2, groups: { mine: { count: 2, strategy: 'mine.ts' } } },
@@ -187,8 +200,10 @@ it('applies the same rules to strategies in the simulator', async () => {
     },
     'sim',
   );
-  expect(lines[0]).toMatch(/^failed: no value on peer-1 /);
-  expect(lines[1]).toMatch(/^failed: 1 on peer-2 .*skipped peer-1 only at times without a value/);
+  expect(about('mine.errors at most 0')).toEqual(matching(/^failed: no value on peer-1 /));
+  expect(about('mine.errors at most 0 at all times')).toEqual(
+    matching(/^failed: 1 on peer-2 .*skipped peer-1 only at times without a value/),
+  );
 });
 
 // These two tests mostly wait, so they overlap.
@@ -204,23 +219,22 @@ it.concurrent('fails a node that hangs, names one that has exited, and waits for
     { metric: 'app.early', atLeast: 1, within: '10s', missing: 'ignore' },
   ];
   const job = { command: `sleep 14; echo '{"metrics": {"checked": 1}}'` };
-  const { verdict, lines } = await runProgram('hang', program, {
+  const { verdict, about } = await runProgram('hang', program, {
     cluster: { groups: { app: { count: 3, command: [python, 'hang.py'] }, job } },
     waitFor: ['job'],
     expect: { metrics: [...metrics, { metric: 'job.checked', atLeast: 1 }] },
   });
-  expect(lines.slice(4, 6)).toEqual([
-    expect.stringMatching(/^passed: 1 /),
-    'passed: the programs have finished',
-  ]);
+  expect(about('job.checked at least 1')).toEqual(matching(/^passed: 1 /));
+  expect(about('waitFor')).toEqual(['passed: the programs have finished']);
   expect(verdict).toBe('failed');
-  for (const line of lines.slice(0, 2)) expect(line).toMatch(/^failed: only an old value on app-2 /);
-  expect(lines[2]).toMatch(/^passed: 3 .*app-3, which exited/);
-  expect(lines[3]).toMatch(/^passed: .*no longer at the end/);
+  const hangs = /^failed: only an old value on app-2 /;
+  expect(about('app.up at least 1 at all times')).toEqual(matching(hangs));
+  expect(about('app.up.sum at least 3')).toEqual(matching(hangs, /^passed: 3 .*app-3, which exited/));
+  expect(about('app.early at least 1 within 10s')).toEqual(matching(/^passed: .*no longer at the end/));
 }, 90_000);
 
 it.concurrent('dates a recovery by the line of the program, not by the next sample', async () => {
-  const { metrics, lines } = await runProgram(
+  const { metrics, about } = await runProgram(
     'quick',
     `say(up=1)\n${keepPrinting}`,
     {
@@ -230,6 +244,6 @@ it.concurrent('dates a recovery by the line of the program, not by the next samp
     },
     2,
   );
-  expect(lines[0]).toMatch(/^passed/);
+  expect(about('app.up at least 1 within 5s of the last fault’s end')).toEqual(matching(/^passed/));
   expect(metrics.recoveryTime).toBeGreaterThan(0);
 }, 90_000);

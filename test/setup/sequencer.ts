@@ -3,7 +3,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** In a fresh clone, vitest knows no durations and sorts by size. These files take much longer than their size suggests. */
 const slowFiles =
-  /test\/(aws\/(end-to-end|rolling-update)|packages\/python|api\/schemathesis|architecture\/imports)\.test\.ts$/;
+  /test\/(aws\/(builds|end-to-end|rolling-update)|packages\/python|api\/schemathesis|architecture\/imports)\.test\.ts$/;
 
 export class SlowFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

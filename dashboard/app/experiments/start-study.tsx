@@ -7,6 +7,7 @@ const runnerNames: Readonly<Record<string, string>> = {
   sim: 'The simulator',
   process: 'Real processes',
   docker: 'Containers',
+  kubernetes: 'Kubernetes pods',
   aws: 'AWS (costs money)',
 };
 
@@ -41,7 +42,7 @@ export function StartStudy({
         id,
         scenario: values.all('scenario')[0]!.replaceAll('\r\n', '\n'),
         seed: values.text('seed'),
-        runner: (values.text('runner') || undefined) as 'sim' | undefined,
+        runner: values.text('runner') || undefined,
         repeats: values.number('repeats') || undefined,
       },
     });

@@ -12,9 +12,8 @@ import { exportsOf, quote } from './shell.ts';
 /** Both containers have this folder. The Dockerfile fills it. */
 const TOOLS = '/.skep';
 
+/** The image may run as any user. The caller must let that user write to the folders in a `ProgramSpec`. */
 export function imagePrograms(): Programs {
-  // The image may run as any user, and must be able to write into the agent's folders and pipes.
-  process.umask(0);
   return guardedPrograms({
     isProxy: true,
     run(

@@ -2,9 +2,11 @@
 # Runs $SCRIPT in the container $CONTAINER, and passes on its input, its output and its exit code. The image runs
 # companion.sh, which reads the name of each job from a pipe.
 
+# The image may run as any user, and must be able to open the pipes.
+umask 0
 # The image cannot contain this pipe, because Docker 20.10 with BuildKit leaves pipes out.
 jobs=/.skep/$CONTAINER.jobs
-(umask 0 && mkfifo "$jobs" 2>/dev/null)
+mkfifo "$jobs" 2>/dev/null
 job=/.skep/job-$$
 mkdir "$job" && cd "$job" && mkfifo in out err code && printf %s "$SCRIPT" >script || exit
 echo "$job" >"$jobs"

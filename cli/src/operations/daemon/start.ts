@@ -45,9 +45,7 @@ export async function connectOrStart(
     runner === undefined ? undefined : await chosen.clusters.settings(context, flags, content);
   claimDaemon(directory);
   const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal, async () => {
-    if (requested?.kubernetes === undefined) return;
-    const { ensureRelease } = await import('../../runners/kubernetes/release.ts');
-    await ensureRelease(context, requested.kubernetes, flags, (text) => context.output.note(text));
+    if (requested !== undefined) await chosen.clusters.install?.(context, flags, requested);
   });
   const { url, token } = daemon;
   const cleanupApi = apiClient(host, url, token, interrupts.hurry, directory);

@@ -54,6 +54,8 @@ export interface Runs {
 export interface LastingClusters {
   /** Returns the settings of the control API that `skep up` starts. Nodes may read the paths in `content`. */
   settings(context: Context, flags: RunnerFlags, content: readonly string[]): Promise<RunnerChoice>;
+  /** Installs the control API, if it runs on another computer. Does nothing if it is already there. */
+  install?(context: Context, flags: RunnerFlags, choice: RunnerChoice): Promise<void>;
   /** Returns the start of a command line that runs a command beside a node's program, for `skep exec`. */
   exec(node: ExecTarget, choice: RunnerChoice): Promise<{ line: string[]; env?: NodeJS.ProcessEnv }>;
   /** Says how `skep port-forward` reaches a node's port. */

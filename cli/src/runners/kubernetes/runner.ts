@@ -46,6 +46,10 @@ export const kubernetesRunner: Runner = {
       const { resolveTarget } = await import('./target.ts');
       return { name: 'kubernetes', kubernetes: await resolveTarget(env, flags, interrupts.signal) };
     },
+    async install(context, flags, { kubernetes }) {
+      const { ensureRelease } = await import('./release.ts');
+      await ensureRelease(context, kubernetes!, flags, (text) => context.output.note(text));
+    },
     async exec({ machine, container, isTerminal }, { kubernetes }) {
       const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
       const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', container ?? 'agent', '--'];
