@@ -19,7 +19,7 @@ export const pages = globSync(
   [
     '*.md',
     'docs/**/*.md',
-    '{examples,examples/*,p2p-core,bindings/python}/README.md',
+    '{examples,examples/*,p2p-core,bindings/python,control-api,lambdas,node-agent}/README.md',
     'tools/bench/RESULTS.md',
   ],
   { cwd: root },

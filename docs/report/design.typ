@@ -97,12 +97,19 @@ can have a time to live, which a scheduled function enforces even if all other p
 
 #figure(aws-parts, kind: image, caption: [The parts of a deployment on AWS.]) <aws>
 
+#let rolled = studies.update.rows.first()
+*Rolling updates.* Each machine has a _revision_: what it was launched with. After a second `cdk deploy`, the control API replaces
+the outdated machines through the same steps as dead ones. Bootstrap nodes go one at a time with the leader last, and peers go in
+batches. The update never takes the last copy of a torrent. If a new machine fails, it stops, and CloudFormation rolls back. One
+simulated update at the estimated speeds of EC2 replaced #rolled.replaced machines in #marked("update")[#calc.round(rolled.minutes)~minutes].
+#claim(rolled.state == "complete" and rolled.failedLookups == 0)[All #rolled.lookups lookups during that time found the file.]
+
 *Tests on the nodes.* Every node can test its ring, its DHT, a transfer, its disk and its clock. A user can also send a script
 in shell, Python or TypeScript. The control API gives it to all nodes as a command, and collects one verdict. On AWS, the
 function `run-tests` starts both kinds of test.
 
 *Only emulators have tested AWS,* because we had no account. The tests run the real CDK command, functions and image, with
-containers in place of instances. They deploy a cluster, replace its nodes and its control API, and destroy it. They do not
+containers in place of instances. They deploy a cluster, replace its nodes and its control API, update it, and destroy it. They do not
 cover AWS's enforcement of permissions and security groups, its quotas, or its boot times. Docker, Compose and Kubernetes ran
 for real.
 

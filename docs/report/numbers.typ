@@ -8,7 +8,7 @@
   "clustering",
   "clients", "transfer", "swarm", "seeders-and-leeches", "seeder-dies", "leeches-die", "healing-steps", "false-alarms",
   "partition", "control-api-away", "index-heals", "reputation", "sybil-limits", "sybil-upload", "sybil-policies",
-  "sybil-connections", "dht-eclipse", "etcd", "gossipsub", "nodes",
+  "sybil-connections", "dht-eclipse", "etcd", "gossipsub", "nodes", "update",
 )
 
 /// The study's number, linked to its command in the appendix.

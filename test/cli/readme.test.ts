@@ -33,7 +33,14 @@ it("the README's hunt is the whole example that it runs", () => {
   expect(parse(shown)).toEqual(parse(read('examples/redis-sentinel/hunt.yaml')));
 });
 
-it("the README's swarm is a part of the example that it runs", () => {
-  const shown = /```yaml\n(name: gossipsub.+?)```/s.exec(readme)![1]!;
+it("the README's construct is that of the guide, which test/aws/cdk-project.test.ts deploys", () => {
+  const linesOf = (text: string) => text.split('\n').map((line) => line.trim());
+  const shown = /```ts\n(.+?)```/s.exec(readme)![1]!;
+  expect(linesOf(read('docs/how-to/use-the-cdk.md'))).toEqual(expect.arrayContaining(linesOf(shown)));
+});
+
+it("the guide's swarm is valid as printed, and is a part of the example that it runs", () => {
+  const shown = /```yaml\n(name: gossipsub.+?)```/s.exec(read('docs/how-to/measure-a-swarm.md'))![1]!;
+  expect(planStudy(shown, { seed: '1', runner: 'process', version: '' }).runs).not.toEqual([]);
   expect(parse(read('examples/gossipsub/scenario.yaml'))).toMatchObject(parse(shown));
 });
