@@ -309,7 +309,7 @@ export function findingReport(finding: Finding, facts: ReportFacts): string {
     promise,
     '## Actual result',
     fenced(detail),
-    ...(lost ? [`The final reads lack ${lost} of ${acknowledged} acknowledged values.`] : []),
+    ...(lost ? [`${lost} of ${acknowledged} acknowledged values are in none of the final reads.`] : []),
     '## How often',
     frequencyOf(finding),
   ];

@@ -820,6 +820,18 @@ describe('a hunt', () => {
     expect(findings[0]!.run.timeline.length).toBeGreaterThan(1);
   });
 
+  it('keeps the smallest trial of a failure that it meets while it shrinks another', async () => {
+    const killsIn = ({ timeline }: Trial) => faultsIn(timeline).flatMap(({ fault }) => fault.nodes).length;
+    const { findings, words, trials } = await hunted(
+      (trial) => has(trial, 'crash') && (killsIn(trial) > 3 ? lost : crashOf('store-1')),
+      { hunt: ', faults: [crash]' },
+    );
+    const first = trials.find((trial) => trial.phase === 'shrink' && killsIn(trial) <= 3)!;
+    expect(killsIn(first)).toBe(3);
+    expect(findings.map(({ reruns }) => reruns?.failed)).toEqual([5, undefined]);
+    expect(words[1]).toMatch(/^store-\d was killed at [\d.]+ s for \d+ s$/);
+  });
+
   it('tells a missing value from a broken bound', async () => {
     const missing: ExpectationOutcome = {
       ...lost,

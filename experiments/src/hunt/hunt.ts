@@ -112,6 +112,10 @@ export function repeatsFor({ reruns }: Finding): number {
 
 const hasFailed = ({ record }: TrialResult) => record.verdict === 'failed';
 
+/** Counts a fault once for each node that it hits. */
+const sizeOf = ({ timeline }: Trial) =>
+  timeline.reduce((sum, each) => sum + ('fault' in each ? each.fault.nodes.length : 1), 0);
+
 const isLoss = ({ outcome: { reason } }: Symptom) => reason?.kind === 'workload' && reason.problem === 'lost';
 
 function* chain<T>(first: Iterable<T>, second: Iterable<T>): Generator<T> {
@@ -159,6 +163,12 @@ export class Hunt {
       if (!(error instanceof BudgetSpent)) throw error;
       this.isBudgetSpent = true;
     }
+  }
+
+  /** Whether a run has failed, but without the symptom of the finding that the hunt is shrinking or repeating. */
+  failsOtherwise(run: TrialResult): boolean {
+    const finding = this.findings.find(({ isInProgress }) => isInProgress);
+    return finding !== undefined && hasFailed(run) && this.#shows(run, finding.symptom) === undefined;
   }
 
   async #hunt(): Promise<void> {
@@ -215,6 +225,7 @@ export class Hunt {
       this.results.push(run);
       for (const finding of shown) finding.alarms += 1;
     }
+    if (run.phase === 'shrink') for (const finding of shown) this.#keepIfSmaller(finding, run);
     // The later failures of a run often follow from its first one, so they count only if that one is in doubt.
     const symptoms = symptomsOf(run.record, this.targets);
     const awaited = run.phase === 'alone' ? this.#shows(run, this.#current!.symptom) : undefined;
@@ -228,6 +239,12 @@ export class Hunt {
       if (isSearch(run) && !symptom.outcome.excuse && !repeats(known) && known.alarms <= MAX_INVESTIGATIONS)
         this.#waiting.push(alarm);
     } else if (isSearch(run) || awaited || shown.length === 0) this.#raise(alarm);
+  }
+
+  /** The trials of one failure can show another. The hunt may end before it shrinks that one too. */
+  #keepIfSmaller(finding: Finding, run: TrialResult): void {
+    if (finding.isInProgress || this.#isInDoubt(run, this.#shows(run, finding.symptom)!)) return;
+    if (sizeOf(run) < sizeOf(finding.run)) this.#offer(finding, run);
   }
 
   #raise(alarm: Alarm): void {

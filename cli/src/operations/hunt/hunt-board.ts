@@ -68,14 +68,15 @@ export function createHuntBoard(
   };
   const printResult = (result: TrialResult) => {
     const { timeline, record, wasOverloaded } = result;
-    const left = isSearch(result) ? timeLeft() : '';
+    const ofOtherFailure = hunt.failsOtherwise(result) ? 'in another way' : '';
+    const remark = isSearch(result) ? timeLeft() : ofOtherFailure;
     // The summary shows such a crash, once for all its runs.
     const failedStart =
       record.failedStart && `${record.failedStart.slot} failed at its start, before any fault`;
     const { length: missed } = record.faults.filter(({ hasHappened, problem }) => problem && !hasHappened);
     const ofMissed = missed === 0 ? '' : `, but ${countOf(missed, 'fault')} did not happen`;
     const words =
-      (failedStart ?? timelineInWords(timeline, hunt.targets) + ofMissed) + (left && ` (${left})`);
+      (failedStart ?? timelineInWords(timeline, hunt.targets) + ofMissed) + (remark && ` (${remark})`);
     note(printable(`  ${labelOf(result).padEnd(10)} ${record.verdict.padEnd(7)} ${words}`));
     const problem = failedStart === undefined ? record.problem : undefined;
     for (const line of problem?.split('\n') ?? []) note(printable(`             ${line}`));
