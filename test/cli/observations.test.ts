@@ -75,6 +75,9 @@ it('saves each observation, and answers a new question without a new run', async
     'app.cpuMs.sum': 'only if the scenario names it',
     'app.okShare.p50 --until 50s': 'observations only until',
     reach: 'no messages',
+    'downloadMedian --from 1s': 'has one value for the whole run',
+    'app.height.max --until 3s': 'has one value for the whole run',
+    uploaded: 'seederUpload',
   };
   for (const [args, reason] of Object.entries(refusals))
     expect(await ask(...args.split(' '))).toMatchObject({ code: 2, stderr: expect.stringContaining(reason) });

@@ -3,9 +3,11 @@ import { dirname, join } from 'node:path';
 import {
   isRunMetric,
   type MeasureEntry,
+  mayHaveWindow,
   metricAdvice,
   nameOfEntry,
   parseMetric,
+  runMetricNames,
   studyFiles,
 } from '@skep/contract';
 import { analyse, renderCharts, renderReport } from '@skep/experiments';
@@ -76,7 +78,7 @@ export function reportCommand(perform: Perform): Command {
 }
 
 function metricArgument(text: string): MeasureEntry['metric'] {
-  if (!isRunMetric(text)) throw new InvalidArgumentError(metricAdvice(text, ['reach', 'downloadMedian']));
+  if (!isRunMetric(text)) throw new InvalidArgumentError(metricAdvice(text, runMetricNames));
   if (parseMetric(text).window) throw new InvalidArgumentError('Give the window with --from and --until.');
   return text as MeasureEntry['metric'];
 }
@@ -87,8 +89,15 @@ function entriesOf({
   from: fromMs,
   until: untilMs,
 }: ReportFlags): MeasureEntry[] | undefined {
-  if (metrics === undefined && (fromMs ?? untilMs) !== undefined)
+  const hasWindow = (fromMs ?? untilMs) !== undefined;
+  if (hasWindow && metrics === undefined)
     throw usageError('A window belongs to a metric. Add one, as in --metric app.delayMs.p95.');
+  const ofWholeRun = metrics?.find((metric) => !mayHaveWindow(parseMetric(metric)));
+  if (hasWindow && ofWholeRun !== undefined) {
+    throw usageError(
+      `${ofWholeRun} has one value for the whole run, because only messages and observations have windows. Remove --from and --until.`,
+    );
+  }
   if (untilMs !== undefined && untilMs <= (fromMs ?? 0))
     throw usageError('The window is empty. Make --until later than --from.');
   return metrics?.map((metric) => ({ metric, fromMs, untilMs }));
