@@ -48,11 +48,12 @@ describe('slow programs', () => {
     expect((await runWith({ slow: always, load }, atEnd)).verdict).toBe(verdict);
   });
 
+  // Just before the end, this starvation would cover a third of the last 10 s, which excuses any slowness.
   it.each([
-    ['only the observations of that time', { fromMs: 36_000, forMs: 3_000 }, 'inconclusive'],
+    ['only the observations of that time', { fromMs: 20_000, forMs: 3_000 }, 'inconclusive'],
     ['all observations', always, 'failed'],
   ])('with a short starvation, and a percentile in which %s are slow', async (_, slow, verdict) => {
-    const load = { fromMs: 36_000, forMs: 3_000, is: starved };
+    const load = { fromMs: 20_000, forMs: 3_000, is: starved };
     const record = await runWith({ slow, load }, { metric: 'app.getMs.p95', atMost: '200ms' });
     expect(record.verdict).toBe(verdict);
   });
