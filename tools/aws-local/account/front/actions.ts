@@ -44,6 +44,8 @@ const s3Actions: Record<string, string> = {
   GET: 'GetObject',
   HEAD: 'GetObject',
   PUT: 'PutObject',
+  // CreateMultipartUpload and CompleteMultipartUpload have no actions of their own.
+  POST: 'PutObject',
   DELETE: 'DeleteObject',
 };
 
