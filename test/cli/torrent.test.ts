@@ -82,7 +82,7 @@ describe('invalid arguments', () => {
     [['nodes', 'add', '--role', 'queen'], /Allowed choices are bootstrap, index, peer/],
     [['nodes', 'redeploy'], /Name the nodes, or use either --outdated or --cancel/],
     [['nodes', 'redeployments', 'cancel'], /missing required argument 'id'/],
-    [['aws', 'cost', '--ttl', '5'], /Use a duration such as 30m, 8h or 2d/],
+    [['aws', 'cost', '--ttl', '5'], /--ttl .* Write a time with its unit/],
     [['aws', 'cost', '--region', 'Frankfurt'], /Use a region name such as eu-central-1/],
     [['up', '--content', '.'], /--content .* `skep share PATH`/],
     [['up', '--image', 'x'], /--image requires --runner docker/],

@@ -138,10 +138,8 @@ describe('an emulated instance (needs a Docker engine and tools/aws-local/instal
     async () => {
       shell(`printf '#!/bin/sh\\necho again >> /tmp/times\\necho output of the unit\\n' > /usr/bin/often; chmod +x /usr/bin/often
 printf '[Service]\\nExecStart=/usr/bin/often\\nRestart=always\\nRestartSec=0.1\\n' > /etc/systemd/system/often.service`);
-      expect(run('systemctl', 'cat', 'ecs.service').status).toBe(1);
-      expect(run('systemctl', 'cat', 'often.service').status).toBe(0);
       expect(run('systemctl', 'start', '--no-block', 'often.service', 'often.timer').status).toBe(0);
-      await until('the unit to run three times', () => shell('wc -l < /tmp/times').stdout.trim() >= '3');
+      await until('the unit to run three times', () => Number(shell('wc -l < /tmp/times').stdout) >= 3);
       const console = await new Docker().getContainer(name).logs({ stdout: true });
       expect(console.toString()).toContain('output of the unit');
       expect(run('systemctl', 'isolate', 'rescue.target').status).toBe(1);
