@@ -17,7 +17,7 @@ import { DeployedCluster } from './deployed-cluster.ts';
 const STEP_MS = 600_000;
 const ownArchitecture = process.arch === 'arm64' ? 'arm64' : 'amd64';
 /** Its command comes from the image, and needs a file that only the image has. */
-const APP = `RUN echo '{"metrics": {"answer": 42}}' >/answer\nCMD cat /answer && sleep 600`;
+const APP = `RUN echo '{"metrics": {"answer": 42}}' >/answer\nCMD while cat /answer; do sleep 1; done`;
 const SLOW = 'RUN sleep 600';
 const SCENARIO = {
   name: 'app',
@@ -117,7 +117,7 @@ describe('a group with build on AWS', { timeout: STEP_MS }, () => {
       execFileSync('docker', ['build', '--quiet', '--tag', 'skep-test-team-base', '-'], {
         input: `FROM ${BASE_IMAGE}\nENV ANSWER=${answer}`,
       });
-    const command = `CMD echo "{\\"metrics\\": {\\"answer\\": $ANSWER}}" && sleep 600`;
+    const command = `CMD while echo "{\\"metrics\\": {\\"answer\\": $ANSWER}}"; do sleep 1; done`;
     const args = runArguments(writeProject('team', `FROM skep-test-team-base\n${command}`));
     base(1);
     expect(await onAws(args)).toMatchObject({ code: 1 });

@@ -251,7 +251,7 @@ it('runs a program from one ordinary archive, and refuses a study without it', a
     expect: { metrics },
   });
   const cwd = mkdtempSync(join(directory, 'program-'));
-  writeFileSync(join(cwd, 'app.sh'), 'echo hello; cat lib/metrics; sleep 600');
+  writeFileSync(join(cwd, 'app.sh'), 'echo hello; while cat lib/metrics; do sleep 1; done');
   const body = execSync(`mkdir lib; echo '{"metrics": {"hello": 1}}' > lib/metrics; tar czf - .`, { cwd });
   const packs = await api.storePack({ body });
 
