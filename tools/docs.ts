@@ -5,11 +5,14 @@ import { join } from 'node:path';
 import {
   type Abilities,
   ClusterFile,
+  changeTable,
   type Endpoint,
   type EndpointName,
   endpoints,
   eventTables,
+  type FieldChange,
   fileField,
+  fixedShapes,
   type Metric,
   NodeSelector,
   ProblemCode,
@@ -183,6 +186,32 @@ function refusedFields(): string {
   return [...clusters].map((kind) => wrap(item(kind), '- ')).join('\n');
 }
 
+function describeChange(change: FieldChange): string {
+  if (change.effect === 'refuse') return `**Refused.** ${change.reason}`;
+  if (change.effect === 'restart') return '**Restarts the programs in turn.** They keep their machines.';
+  if (change.effect === 'replace')
+    return `**Replaces the machines${change.nodes ? ` of ${change.nodes}` : ''} in turn.**`;
+  return change.effect === 'resize' ? '**Adds or removes nodes.**' : '**Applies at once.**';
+}
+
+function specChangeList(): string {
+  const prefixes = { cluster: '', placement: 'placement.', group: 'groups.NAME.' };
+  const rows = Object.entries(changeTable).flatMap(([object, changes]) =>
+    Object.entries(changes).map(([field, change]) => ({
+      name: code(prefixes[object as keyof typeof prefixes] + fileField(field).name),
+      text: describeChange(change),
+    })),
+  );
+  const items = [...Map.groupBy(rows, ({ text }) => text)].map(
+    ([text, fields]) => `${text} Fields: ${fields.map(({ name }) => name).join(', ')}`,
+  );
+  const isRefusal = (item: string) => Number(item.startsWith('**Refused'));
+  const sorted = items.sort((one, other) => isRefusal(one) - isRefusal(other));
+  return [...sorted, ...Object.values(fixedShapes).map(describeChange)]
+    .map((item) => wrap(item, '- '))
+    .join('\n');
+}
+
 function runnerTable(): string {
   const yesIf = (isAble: unknown) => (isAble ? 'yes' : 'no');
   const rows: { [A in keyof Abilities]: [label: string, cell?: (abilities: Abilities) => string] } = {
@@ -310,6 +339,7 @@ export async function renderReference(): Promise<Map<string, string>> {
     runners: runnerTable(),
     'refused-fields': refusedFields(),
     'cluster-spec': fieldList(ClusterFile, ['network', 'setup', 'sources', ...scenarioClusterFields()]),
+    'spec-changes': specChangeList(),
     scenario: fieldList(Scenario),
     ...Object.fromEntries(Object.entries(eventTables).map(([name, table]) => [name, eventList(table)])),
   };

@@ -53,7 +53,7 @@ function world(processOrder: (order: Order) => Partial<Order>, afterMs = 5_000) 
 describe('placeOrder', () => {
   it('waits for the result and deletes the order', async () => {
     const { components, runToCompletion, store } = world(() => ({ state: 'done', clusterUid: uid }));
-    const ask = { kind: 'create-cluster', spec } as const;
+    const ask = { kind: 'apply-spec', spec } as const;
     expect(await runToCompletion(placeOrder(components, ask, 60_000))).toMatchObject({
       state: 'done',
       clusterUid: uid,

@@ -95,7 +95,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
     const control = user.controlInstance()!.instanceId;
     const changed = writeFile({ ...oneNode, name: 'first', grace: '9s' });
     await expect(deploy(`spec=${changed}`, 'controlInstanceType=t3.medium')).rejects.toThrow(
-      'another value of grace',
+      'cannot change grace',
     );
     expect(user.controlInstance()!.instanceId).toBe(control);
   });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { startCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { redisImage } from './redis-image.ts';
 
 const TEST_MS = 1_800_000;
@@ -45,7 +46,7 @@ it('a bad command rolls back on the same machines, and new code needs a permissi
   const machines = user.machines();
 
   const bad = await deploy('redis-server --bogus', 1);
-  expect(bad.stderr).toMatch(/keeps running.*replace +no nodes.*restart +redis-1, redis-2 /s);
+  expect(bad.stderr).toMatch(/command\n +restart +redis-1, redis-2 .*\n +control API +keeps running/);
   expect(bad.stderr).toMatch(
     /keeps failing.*Bad directive.*Updated and healthy: redis-1@1\..*has rolled the stack back/s,
   );
@@ -54,4 +55,23 @@ it('a bad command rolls back on the same machines, and new code needs a permissi
   expect((await deploy('redis-server', 2)).stderr).toMatch(/groups.redis.replaceable.*Nothing was changed/);
   expect(user.machines()).toEqual(machines);
   expect(user.account.front.permissions.denials).toEqual([]);
+});
+
+it('a cluster follows its spec', { timeout: TEST_MS }, async () => {
+  const { user } = await newAccount();
+  const start = (...args: string[]) => startCli(args, user.state, user.environment);
+  async function skep(...args: string[]) {
+    const tunnel = start('aws', 'connect', '--json');
+    await tunnel.line();
+    const result = await start(...args).finished;
+    tunnel.child.kill('SIGINT');
+    await tunnel.finished;
+    return result;
+  }
+  const deploy = (...args: string[]) => start('aws', 'deploy', ...args, ...user.context).finished;
+  await expectToFollowItsSpec({ deploy, skep, code: 'build', image: redisImage(), losesDisks: true });
+  expect(JSON.parse((await skep('status', '--json')).stdout).clusters).toMatchObject([
+    { owner: 'stack', specVersion: 3 },
+  ]);
+  expect(user.machines()).toHaveLength(2);
 });

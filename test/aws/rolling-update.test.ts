@@ -83,9 +83,7 @@ afterAll(async () => {
 describe('a second deployment', { timeout: STEP_MS }, () => {
   it('replaces nothing for a new expiry', async () => {
     const before = [user.machines(), user.controlInstance()!.instanceId];
-    expect(await succeeding(deploy())).toMatch(
-      /keeps running\n +add +no nodes\n +replace +no nodes\n +remove +no nodes/,
-    );
+    expect(await succeeding(deploy())).toMatch(/keeps running\n +No node needs a change/);
     expect([user.machines(), user.controlInstance()!.instanceId]).toEqual(before);
   });
 
@@ -93,7 +91,7 @@ describe('a second deployment', { timeout: STEP_MS }, () => {
     source.runAtStart('agent', NEW_LINE);
     const output = await succeeding(deploy());
     expect(output).toMatch(
-      /control API +restarts.*replace +bootstrap-1, .*, peer-2 \(changed: Skep’s image\)/s,
+      /replace +bootstrap-1, .*, peer-2 \(changed: Skep’s image\).*control API +restarts/s,
     );
     expect(output).toContain('3 of 6 nodes are updated');
     await expectHealthy();

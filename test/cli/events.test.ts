@@ -16,6 +16,7 @@ const cluster: ClusterView = {
   name: 'bees',
   uid: '0'.repeat(32),
   state: 'active',
+  specVersion: 1,
   spec: ClusterSpec.parse({ name: 'bees' }),
   createdAtMs: 0,
   lease: { term: 0, held: false },

@@ -61,7 +61,7 @@ describe('the files of a group', { timeout: 120_000 }, () => {
     onTestFinished(async () => void (await skep('down')));
     expect(await skep('up', file)).toMatchObject({ code: 0 });
     writeFileSync(at('text'), 'edited');
-    expect((await skep('up', file)).stderr).toContain('another value of files');
+    expect((await skep('up', file, '--dry-run')).stdout).toContain('app-1 (changed: files)');
     expect(await skep('exec', 'app-1', '--', 'rm', 'text')).toMatchObject({ code: 0 });
     await skep('kill', 'app-1');
     const read = async () => (await skep('exec', 'app-1', '--', 'cat', 'text')).stdout;

@@ -232,7 +232,7 @@ it('builds for `skep up`, which notices a later change', async () => {
   const { stdout } = await runCli(['exec', 'app-1', 'cat', 'app.sh'], `${folder}-state`);
   expect(stdout).toContain('"version": 1');
   writeApp(2);
-  expect((await run(['up', at('app.yaml')])).stderr).toContain('with another value of build');
+  expect((await run(['up', at('app.yaml'), '--dry-run'])).stdout).toMatch(/replace +app-1/);
 }, 240_000);
 
 it('says how to get a program that the image of the nodes lacks', async () => {

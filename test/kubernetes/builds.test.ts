@@ -4,11 +4,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { redisImage } from '../aws/redis-image.ts';
+import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
-import { createNamespace, run } from './cluster.ts';
+import { createNamespace, loadImage, run } from './cluster.ts';
 
 const REGISTRY = '127.0.0.1:5108';
 const folder = mkdtempSync(join(tmpdir(), 'skep-registry-'));
@@ -57,6 +59,25 @@ it("runs the README's Redis scenario", { timeout: 1_200_000 }, async () => {
 it('runs images unchanged', { timeout: 1_200_000 }, () => expectImagesToRunUnchanged(runWithRegistry));
 
 it('runs gossipsub with its topology', { timeout: 1_200_000 }, () => runGossipsub(runWithRegistry));
+
+it.each(['files', 'build'] as const)(
+  'a cluster with %s follows its spec',
+  { timeout: 1_200_000 },
+  async (code) => {
+    const { name, remove } = await createNamespace();
+    const skep = (...args: string[]) => runCli(args, join(folder, name));
+    const options = ['--runner', 'kubernetes', '--namespace', name, '--registry', `${REGISTRY}/lab`];
+    const image = code === 'files' ? await loadImage(redisImage()) : redisImage();
+    onTestFinished(() => skep('down').then(remove), 300_000);
+    await expectToFollowItsSpec({
+      deploy: (...args) => skep('up', ...args, ...options),
+      skep,
+      code,
+      image,
+      losesDisks: true,
+    });
+  },
+);
 
 it('refuses a build without a registry, before it contacts the cluster', async () => {
   const scenario = join(import.meta.dirname, '../../examples/redis-sentinel/hunt.yaml');

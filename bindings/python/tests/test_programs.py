@@ -16,6 +16,14 @@ def test_the_metrics_of_programs_select_a_node() -> None:
         assert [node["slot"] for node in cluster.kill({"highest": "app.delayMs"})] == ["app-2"]
 
 
+def test_a_cluster_follows_a_new_spec() -> None:
+    with Cluster.start(groups={"app": {"command": COMMAND}}) as cluster:
+        plan = cluster.apply(dry_run=True, groups={"app": {"count": 2, "command": COMMAND}})
+        assert (plan["add"], plan["replace"], len(cluster.nodes())) == (["app-2"], [], 1)
+        assert cluster.apply(groups={"app": {"count": 2, "command": COMMAND}}) == plan
+        assert [node["state"] for node in cluster.nodes()] == ["serving", "serving"]
+
+
 def test_each_recorded_metric_is_a_column_of_the_samples(tmp_path: Path) -> None:
     (tmp_path / "run.json").write_text('{"verdict": "passed", "metrics": {}}')
     (tmp_path / "samples.ndjson").write_text(

@@ -53,7 +53,16 @@ it('starts again with the oldest event if its position no longer exists', async 
   const uid = 'b'.repeat(32);
   const spec = ClusterSpec.parse({ name: 'demo' });
   const lease = { term: 0, held: false };
-  const cluster = { name: 'demo', uid, state: 'active', spec, createdAtMs: 0, lease, nodes: [] };
+  const cluster = {
+    name: 'demo',
+    uid,
+    state: 'active',
+    specVersion: 1,
+    spec,
+    createdAtMs: 0,
+    lease,
+    nodes: [],
+  };
   const answers = [event(7), Response.json(problem, { status: 410 }), Response.json(cluster), event(1)];
   const { seen, requests } = await follow(answers, 1);
   expect(seen).toEqual([7, 1]);

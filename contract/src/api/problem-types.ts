@@ -12,6 +12,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'method-not-allowed': [405, 'Method not allowed'],
   'cluster-exists': [409, 'The cluster exists'],
   'cluster-deleting': [409, 'The cluster is being deleted'],
+  'cluster-owned': [409, 'The cluster has another owner'],
   'fault-not-possible': [409, 'This fault is not possible here'],
   'role-vacant': [409, 'No node has this role now'],
   'torrent-exists': [409, 'The torrent exists'],

@@ -9,6 +9,7 @@ export const ProblemCode = z.enum([
   'method-not-allowed',
   'cluster-exists',
   'cluster-deleting',
+  'cluster-owned',
   'node-not-found',
   'node-silent',
   'torrent-exists',

@@ -12,8 +12,8 @@ import * as z from 'zod';
 import { AgentConfig } from '../cluster/agent.ts';
 import { BuildId, BuildView, LogCursor } from '../cluster/builds.ts';
 import { MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
-import { Declaration, RunningCluster } from '../cluster/deployment-plan.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
+import { Declaration, RunningCluster } from '../cluster/plan.ts';
 import { UpdateView } from '../cluster/redeployment.ts';
 import { Revision } from '../cluster/revision.ts';
 import { Script } from '../cluster/script.ts';
@@ -107,6 +107,8 @@ export const DeployRequest = z.discriminatedUnion('action', [
   z.strictObject({
     action: z.literal('stand-up'),
     ...Declaration.shape,
+    /** A rollback keeps waiting if EC2 refuses a launch. */
+    isRollback: z.boolean().optional(),
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
   /** Starts a rolling update, and then acts like `follow-update`. */
@@ -396,8 +398,8 @@ export type LifecycleProperties = z.infer<typeof LifecycleProperties>;
  */
 export const Order = z.object({
   ask: z.discriminatedUnion('kind', [
-    /** If the cluster exists, starts the update that `planDeployment` describes. */
-    z.object({ kind: z.literal('create-cluster'), ...Declaration.shape }),
+    /** Becomes `PUT /v1/clusters/{cluster}`. */
+    z.object({ kind: z.literal('apply-spec'), ...Declaration.shape }),
     z.object({ kind: z.literal('start-update'), cluster: ClusterName, update: NewUpdate }),
     z.object({ kind: z.literal('ping') }),
     z.object({ kind: z.literal('run-tests'), cluster: ClusterName }),
@@ -406,7 +408,7 @@ export const Order = z.object({
   ]),
   askedAtMs: z.number(),
   state: z.enum(['asked', 'working', 'done', 'failed']),
-  /** The result of `create-cluster`. */
+  /** The result of `apply-spec`. */
   clusterUid: ClusterUid.optional(),
   /** The id of the update that the order has started. */
   update: z.int().optional(),

@@ -1,9 +1,9 @@
 /** The plan for an update of a stack. It must fit into the time that CloudFormation gives a custom resource. */
 import { ClusterSpec } from '../cluster/cluster.ts';
-import { type DeploymentPlan, planDeployment, type RunningCluster } from '../cluster/deployment-plan.ts';
 import { withProgramDefaults } from '../cluster/groups.ts';
+import { type ClusterPlan, type PlannedChange, planChange, type RunningCluster } from '../cluster/plan.ts';
 import type { Revision } from '../cluster/revision.ts';
-import { runnerAbilities, withRunnerDefaults } from '../cluster/runners.ts';
+import { runnerAbilities } from '../cluster/runners.ts';
 import { prefixOf } from '../cluster/slot-names.ts';
 import { batchSize } from '../cluster/update.ts';
 import type { DeclaredCluster } from './lambdas.ts';
@@ -17,21 +17,20 @@ const RESTART_MS = 60_000;
 export const MANUAL_UPDATE_ADVICE =
   'Deploy with rollingUpdate set to false (--context rollingUpdate=false), and then run `skep nodes redeploy --outdated`.';
 
-/** The estimated time of the plan's replacements and restarts. It does not include downloads. */
-function estimatedUpdateMs(
-  { nodes }: RunningCluster,
-  { spec, replace, restart, remove }: DeploymentPlan,
-): number {
+/** The estimated time of the plan's replacements, restarts and removals. It does not include downloads. */
+function estimatedUpdateMs({ nodes }: RunningCluster, { spec, plan }: PlannedChange): number {
   const countBatches = (slots: readonly string[]) => {
     let batches = 0;
     for (const [pool, { length }] of Map.groupBy(slots, prefixOf)) {
-      const size = nodes.filter(({ slot }) => prefixOf(slot) === pool && !remove.includes(slot)).length;
+      const size = nodes.filter(({ slot }) => prefixOf(slot) === pool).length;
       // The first machine of each pool goes alone.
       batches += 1 + Math.ceil((length - 1) / batchSize(spec, pool, size));
     }
     return batches;
   };
-  return countBatches(replace.map(({ slot }) => slot)) * BATCH_MS + countBatches(restart) * RESTART_MS;
+  const replacements = countBatches(plan.replace.map(({ slot }) => slot));
+  const restarts = countBatches(plan.restart.map(({ slot }) => slot));
+  return replacements * BATCH_MS + (restarts + countBatches(plan.remove)) * RESTART_MS;
 }
 
 /** Reads the spec from the properties of a custom resource. Throws if it is not valid. */
@@ -49,12 +48,16 @@ export function planStackUpdate(
   running: RunningCluster,
   declared: Omit<DeclaredCluster, 'BaseRevision'>,
   base: Revision,
-): (DeploymentPlan & { readonly estimatedMs: number }) | { readonly refusal: string } {
-  const spec = withRunnerDefaults(declaredSpec(declared), runnerAbilities.aws);
-  const plan = planDeployment(running, { spec, rollingUpdate: declared.RollingUpdate === 'true' }, base);
-  if ('refusal' in plan) return plan;
-  const estimatedMs = estimatedUpdateMs(running, plan);
+): (ClusterPlan & { readonly estimatedMs: number }) | { readonly refusal: string } {
+  const declaration = { spec: declaredSpec(declared), rollingUpdate: declared.RollingUpdate === 'true' };
+  const planned = planChange(running, declaration, { base, abilities: runnerAbilities.aws });
+  if ('refusal' in planned) return planned;
+  const { plan } = planned;
+  const estimatedMs = estimatedUpdateMs(running, planned);
   if (estimatedMs < MAX_UPDATE_WAIT_MS) return { ...plan, estimatedMs };
-  const problem = `Updating ${plan.replace.length + plan.restart.length} machines takes about ${estimatedMs / 60_000} minutes, which is too long for CloudFormation.`;
-  return { refusal: `${problem} ${MANUAL_UPDATE_ADVICE}` };
+  const updated = plan.replace.length + plan.restart.length;
+  const advice =
+    updated > 0 ? MANUAL_UPDATE_ADVICE : 'Increase maxUnavailable, or remove fewer nodes in each deployment.';
+  const problem = `Updating ${updated + plan.remove.length} machines takes about ${estimatedMs / 60_000} minutes, which is too long for CloudFormation.`;
+  return { refusal: `${problem} ${advice}` };
 }

@@ -12,7 +12,7 @@ import { InstanceCounters } from './instance.ts';
 import { CaptureSettings, EntryLogSettings, MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
 import { UpdateView } from './redeployment.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
-import { Revision, RevisionPart } from './revision.ts';
+import { Revision } from './revision.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
 import { Tags } from './tags.ts';
 import { TorrentHolding } from './torrent-holding.ts';
@@ -69,13 +69,6 @@ export const ClusterSpec = z
       'Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. ' +
         'The remaining peers form the group `others`.',
     ),
-    joined: z
-      .array(z.string())
-      .optional()
-      .describe(
-        'The group of each peer that has joined later, in order. The control API fills this in. Peers beyond ' +
-          'this list are in `others`.',
-      ),
     strategy: z
       .enum(['skep', 'textbook'])
       .optional()
@@ -277,10 +270,16 @@ export const NodeView = z
     address: Address.optional(),
     placement: MachinePlacement.optional(),
     revision: Revision.optional(),
-    outdated: z
-      .array(RevisionPart)
+    specVersion: z
+      .int()
       .optional()
-      .describe('Set if a new machine would differ in these parts of its revision.'),
+      .describe('Set if the node has the settings of an earlier version of the spec.'),
+    outdated: z
+      .array(z.string())
+      .optional()
+      .describe(
+        'Set if the node needs an update: the parts of its revision and the fields of the spec that have changed.',
+      ),
     /** `joining`: a new ring member that does not vote yet. `leaving`: the slot is being removed. */
     moving: z.enum(['joining', 'leaving']).optional(),
     /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
@@ -319,12 +318,24 @@ export const NodeView = z
   .meta({ id: 'Node', description: 'A slot and its current machine.' });
 export type NodeView = z.infer<typeof NodeView>;
 
+export const Owner = z
+  .enum(['run', 'stack', 'compose'])
+  .describe('A cluster with an owner takes a new spec only from that owner.');
+export type Owner = z.infer<typeof Owner>;
+
 export const ClusterView = z
   .object({
     name: ClusterName,
     uid: ClusterUid,
     state: z.enum(['active', 'deleting']),
     spec: ClusterSpec,
+    specVersion: z.int().describe('The version of `spec`. It starts at 1, and grows with each change.'),
+    owner: Owner.optional(),
+    roster: z
+      .array(z.string())
+      .readonly()
+      .optional()
+      .describe('The group of peer-1, peer-2 and so on. Missing as long as that follows from the spec.'),
     createdAtMs: z.number(),
     lease: LeaseView,
     reportDelayMs: z

@@ -4,13 +4,13 @@ import {
   ClusterSpec,
   clusterRefusal,
   imagesOf,
+  initialRoster,
   memberOf,
   numberInGroup,
   runnerAbilities,
   Scenario,
   scenarioIssues,
   slotName,
-  withJoinedPeer,
   withPlannedPeers,
   withProgramDefaults,
 } from '../index.ts';
@@ -21,8 +21,10 @@ const groupsOf = (spec: ClusterSpec, peers: number) =>
   Array.from({ length: peers }, (_, index) => memberOf(spec, `peer-${index + 1}`)?.group).join(' ');
 
 /** The spec after one peer has joined each of these groups. */
-const afterJoins = (spec: ClusterSpec, ...groups: (string | undefined)[]) =>
-  groups.reduce((grown, group, at) => withJoinedPeer(grown, spec.peers + at + 1, group), spec);
+const afterJoins = (spec: ClusterSpec, ...groups: (string | undefined)[]) => ({
+  ...spec,
+  roster: [...initialRoster(spec), ...groups.map((group) => group ?? 'others')],
+});
 
 it('lets the groups alternate in the last slots, and churn repeats the pattern without the attackers', () => {
   const spec = specOf({ peers: 6, groups: { a: { count: '50%' }, b: { attack: 'flood' }, c: {} } });

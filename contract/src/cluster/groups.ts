@@ -6,7 +6,7 @@ import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from
 import { type Builds, builtImageOf } from './builds.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
-import { hasOwnCommand, hasPrograms, isProgram, isTorrentPeer } from './kinds.ts';
+import { hasOwnCommand, hasPrograms, isProgram, isTorrentPeer, runsProgram } from './kinds.ts';
 import { commandFields, MaxUnavailable, nodePathOf, type Packs, programFields } from './programs.ts';
 import { numberOf, prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
@@ -164,8 +164,8 @@ export const Groups = z.record(z.string(), Group, GROUPS_HINT).superRefine((grou
 export interface Grouping {
   readonly peers: number;
   readonly groups?: Readonly<Record<string, Group>> | undefined;
-  /** The group of each peer that has joined later, in order. All peers beyond this list are in `others`. */
-  readonly joined?: readonly string[] | undefined;
+  /** The group of each peer, in the order of their creation. Later peers are in `others`. By default, `initialRoster`. */
+  readonly roster?: readonly string[] | undefined;
   readonly builds?: Builds | undefined;
   readonly upgradeImages?: Readonly<Record<string, readonly string[]>> | undefined;
 }
@@ -210,19 +210,26 @@ export function groupNames({ groups = {} }: Grouping): string[] {
 }
 
 /** Peers without a group come first, because the first peers seed. The groups alternate, and programs come last. */
-function initialMembers(spec: Grouping): Member[] {
+export function initialRoster(spec: Grouping): string[] {
   const groups = sizedGroups(spec);
-  const grouped: Member[] = [];
-  let attackers = 0;
-  for (let round = 0; groups.some(({ count }) => count > round); round++) {
-    for (const group of groups.filter(({ count }) => count > round)) {
-      const { name, attack: behaviour } = group;
-      const attack = behaviour && { behaviour, ...addressCounts(group), index: attackers++ };
-      grouped.push({ ...group, group: name, attack });
-    }
-  }
-  const others = Array<Member>(Math.max(0, spec.peers - grouped.length)).fill({ group: OTHERS });
-  return [...others, ...grouped.filter((member) => !isProgram(member)), ...grouped.filter(isProgram)];
+  const grouped: typeof groups = [];
+  for (let round = 0; groups.some(({ count }) => count > round); round++)
+    grouped.push(...groups.filter(({ count }) => count > round));
+  const others = Array<string>(Math.max(0, spec.peers - grouped.length)).fill(OTHERS);
+  const inOrder = [...grouped.filter((group) => !isProgram(group)), ...grouped.filter(isProgram)];
+  return [...others, ...inOrder.map(({ name }) => name)];
+}
+
+const knownGroupings = new WeakMap<Grouping, Grouping>();
+
+/** Joins a running cluster's spec and roster. The spec alone does not give the group of a peer that was added later. */
+export function groupingOf<Spec extends Grouping>(
+  cluster: { readonly spec: Spec } & Pick<Grouping, 'roster'>,
+): Spec {
+  const { spec, roster } = cluster;
+  if (roster === undefined) return spec;
+  if (knownGroupings.get(spec)?.roster !== roster) knownGroupings.set(spec, { ...spec, roster });
+  return knownGroupings.get(spec) as Spec;
 }
 
 /** The settings of a group that has no attackers. */
@@ -239,17 +246,24 @@ const knownRosters = new WeakMap<Grouping, { names: string[]; torrentPeers: Numb
 /** Names the peers in the order of their creation. Each group of programs counts from 1, and so do BitTorrent peers. */
 function rosterOf(spec: Grouping) {
   if (knownRosters.has(spec)) return knownRosters.get(spec)!;
-  const later = (spec.joined ?? []).map((group) => honestMember(spec, group));
   const sizes = new Map<string, number>();
   const names: string[] = [];
   const torrentPeers: Numbered[] = [];
-  for (const member of [...initialMembers(spec), ...later]) {
+  let attackers = 0;
+  for (const group of spec.roster ?? initialRoster(spec)) {
+    const member = honestMember(spec, group);
     const number = (sizes.get(member.group) ?? 0) + 1;
     sizes.set(member.group, number);
     if (isProgram(member)) {
       names.push(`${member.group}-${number}`);
     } else {
-      torrentPeers.push({ ...member, number });
+      const fields = spec.groups?.[group];
+      const attack = fields?.attack && {
+        behaviour: fields.attack,
+        ...addressCounts(fields),
+        index: attackers++,
+      };
+      torrentPeers.push({ ...member, attack, number });
       names.push(`peer-${torrentPeers.length}`);
     }
   }
@@ -276,7 +290,7 @@ export function numberInGroup(spec: Grouping, slot: string): number {
   return isTorrentPeer(slot) ? torrentPeerNamed(spec, slot).number : numberOf(slot);
 }
 
-/** The names of the initial peers, and of those in `joined`. */
+/** The names of the peers in the roster. */
 export function peerNames(spec: Grouping): readonly string[] {
   return rosterOf(spec).names;
 }
@@ -289,12 +303,15 @@ export function memberOf(spec: Grouping, slot: string): Member | undefined {
   return Object.hasOwn(spec.groups!, group) ? honestMember(spec, group) : undefined;
 }
 
-/** The spec after the peer with this ordinal has joined a group. An ordinary peer leaves it unchanged. */
-export function withJoinedPeer<Spec extends Grouping>(spec: Spec, ordinal: number, group = OTHERS): Spec {
-  if (group === OTHERS) return spec;
-  const { joined = [] } = spec;
-  const ordinaryPeers = Array<string>(ordinal - 1 - spec.peers - joined.length).fill(OTHERS);
-  return { ...spec, joined: [...joined, ...ordinaryPeers, group] };
+/** The group of a peer slot. A program keeps its group until it has left, even if the spec no longer has that group. */
+export function groupOf(spec: Grouping, slot: string): string | undefined {
+  return runsProgram(slot) ? prefixOf(slot) : memberOf(spec, slot)?.group;
+}
+
+/** The roster in which the peer with this number, from 1, is in `group`. */
+export function rosterWith(roster: readonly string[], number: number, group = OTHERS): string[] {
+  const length = Math.max(roster.length, number);
+  return Array.from({ length }, (_, at) => roster[at] ?? OTHERS).with(number - 1, group);
 }
 
 /** Explains why no peer can join this group. Without a name, the group is that of the ordinary peers. */
@@ -315,8 +332,8 @@ export function joinRefusal(spec: Grouping, name = OTHERS): string | undefined {
 
 /** The groups of the initial peers, without the attackers. The arrivals of churn repeat this pattern. */
 export function arrivalPattern(spec: Grouping): string[] {
-  const honest = initialMembers(spec).filter(({ attack }) => attack === undefined);
-  return honest.length > 0 ? honest.map(({ group }) => group) : [OTHERS];
+  const honest = initialRoster(spec).filter((group) => spec.groups?.[group]?.attack === undefined);
+  return honest.length > 0 ? honest : [OTHERS];
 }
 
 /** The upload limit of a slot's BitTorrent client, in bytes per second. 0 means none. */
@@ -384,7 +401,7 @@ export function withProgramDefaults(cluster: unknown): unknown {
 
 /** The images that the peers of a cluster run. */
 export function imagesOf(spec: Grouping): string[] {
-  const withPeers = sizedGroups(spec).filter(({ name, count }) => count > 0 || spec.joined?.includes(name));
+  const withPeers = sizedGroups(spec).filter(({ name, count }) => count > 0 || spec.roster?.includes(name));
   const later = Object.values(spec.upgradeImages ?? {}).flat();
   return [...new Set([...withPeers.flatMap(({ image }) => image ?? []), ...later])];
 }
@@ -441,12 +458,13 @@ const OBSERVATIONS_PER_SECOND = 5_000;
 
 /**
  * The number of single observations that a program may report per second. All nodes have an equal share. A small group, such
- * as one load generator beside many servers, gets the equal share of a group instead.
+ * as one load generator beside many servers, gets the equal share of a group instead. `peers` also counts the peers that
+ * have joined later.
  */
-export function observationShare(spec: Grouping, slot: string): number {
+export function observationShare(spec: Grouping, slot: string, peers = spec.peers): number {
   const groups = programGroups(spec);
   const { count = 0 } = groups.find(({ name }) => name === prefixOf(slot)) ?? {};
-  const shares = Math.min(peerNames(spec).length, count > 0 ? groups.length * count : Infinity);
+  const shares = Math.min(peers, count > 0 ? groups.length * count : Infinity);
   return OBSERVATIONS_PER_SECOND / Math.max(1, shares);
 }
 

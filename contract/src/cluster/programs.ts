@@ -183,6 +183,8 @@ export const RunProgram = z.object({
   kind: z.literal('run-program'),
   ...commandFields,
   ...programFields,
+  /** The version of the spec that these settings come from. A new version restarts the program. */
+  specVersion: z.int(),
   group: z.string(),
   /** The position of the node in its group, from 0. */
   index: z.int().min(0),
@@ -269,6 +271,7 @@ export const ProgramStatus = z
   .object({
     state: ProgramState,
     starts: z.int().min(0).describe('The number of the latest start, as in `SKEP_GENERATION`.'),
+    specVersion: z.int().optional().describe('The version of the spec with which that start began.'),
     container: z
       .string()
       .regex(/^program-\d{1,3}$/)

@@ -56,7 +56,7 @@ export const RedeploymentView = z
   .meta({ id: 'Redeployment' });
 export type RedeploymentView = z.infer<typeof RedeploymentView>;
 
-/** A rolling update, which is a series of redeployments. */
+/** A rolling update, which adds, restarts, replaces and removes nodes. */
 export const UpdateView = z
   .object({
     id: z.int().describe('Counts the updates of the cluster.'),
@@ -68,6 +68,9 @@ export const UpdateView = z
     pending: z.array(MachineName).describe('The old machines that the update has not replaced yet.'),
     starting: z.array(MachineName).describe('The new machines that are not healthy yet.'),
     done: z.array(MachineName).describe('The new machines that have become healthy.'),
+    toAdd: z.array(SlotName).describe('The nodes that the update has not added yet.'),
+    toRemove: z.array(SlotName).describe('The nodes that the update has not removed yet.'),
+    removed: z.array(SlotName).describe('The nodes that the update has told to leave.'),
     skipped: z.array(SlotName).describe('Programs that stay outdated, because they are not `replaceable`.'),
     message: z.string().optional().describe('Why the update waits, or why it has failed.'),
     log: z.string().optional().describe('The end of the log of the machine that did not become healthy.'),

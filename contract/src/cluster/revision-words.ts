@@ -1,17 +1,19 @@
 /** Describes revisions to people. This file imports only types, which keeps zod out of the dashboard. */
-import type { Revision, RevisionPart } from './revision.ts';
+import type { Revision } from './revision.ts';
 
-const partNames: Record<RevisionPart, string> = {
+const partNames: Record<string, string> = {
   image: 'Skep’s image',
   groupImage: 'the group’s image',
   instanceTypes: 'the instance types',
-  program: 'the command or env',
   ami: 'the AMI',
+  override: 'the settings that were made by hand',
+  machine: 'the slot has no machine',
 };
 
-/** For example "Skep’s image and the AMI". */
-export function describeParts(parts: readonly RevisionPart[]): string {
-  return [...new Set(parts)].map((part) => partNames[part]).join(' and ');
+/** Describes why nodes are outdated, as in "Skep’s image, env and ready". A field of the spec keeps its name. */
+export function describeParts(parts: readonly string[]): string {
+  const names = [...new Set(parts)].map((part) => partNames[part] ?? part);
+  return names.join(', ').replace(/, (?=[^,]*$)/, ' and ');
 }
 
 /** The tags of a revision's images, or the starts of their digests. */

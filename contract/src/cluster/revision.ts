@@ -14,9 +14,7 @@ export const Revision = z
 export type Revision = z.infer<typeof Revision>;
 
 const launchParts = Revision.keyof().options;
-/** `program` stands for the group's `command` and `env`, whose change needs only a restart of the program. */
-export const RevisionPart = z.enum([...launchParts, 'program']);
-export type RevisionPart = z.infer<typeof RevisionPart>;
+export type RevisionPart = keyof Revision;
 
 type InstanceTypes = Pick<Revision, 'instanceTypes'> | undefined;
 

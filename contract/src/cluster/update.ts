@@ -20,10 +20,17 @@ export function isUpdating(update: Pick<UpdateView, 'state'> | undefined): boole
   return update?.state === 'running' || update?.state === 'stopping';
 }
 
+/** The number of nodes that an update has finished, and of all that it changes. */
+export function progressOf(update: UpdateView): { finished: number; total: number } {
+  const finished = update.done.length + update.removed.length;
+  const open = [update.pending, update.starting, update.toAdd, update.toRemove].flat();
+  return { finished, total: finished + open.length };
+}
+
 /** For example "2 of 8 nodes are updated. peer-1@2 is launching." */
-export function describeProgress({ pending, starting, done, message = '' }: UpdateView): string {
-  const total = pending.length + starting.length + done.length;
-  return `${done.length} of ${total} nodes are updated. ${message}`.trim();
+export function describeProgress(update: UpdateView): string {
+  const { finished, total } = progressOf(update);
+  return `${finished} of ${total} nodes are updated. ${update.message ?? ''}`.trim();
 }
 
 /** As in a Deployment of Kubernetes. */

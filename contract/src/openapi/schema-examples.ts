@@ -74,6 +74,7 @@ export const cluster: ClusterView = {
   name: spec.name,
   uid: '9f2c41d07be84a35a6d1c08e5b7f3a92',
   state: 'active',
+  specVersion: 1,
   spec: ClusterSpec.parse(spec),
   createdAtMs: AT_MS,
   lease,
@@ -111,6 +112,9 @@ export const update: UpdateView = {
   pending: ['peer-3@1'],
   starting: ['peer-2@2'],
   done: ['peer-1@2'],
+  toAdd: [],
+  toRemove: [],
+  removed: [],
   skipped: [],
   message: 'peer-2@2 is launching.',
 };

@@ -338,8 +338,8 @@ function checkProblems(entry: TimelineEntry): Contradiction[] {
 }
 
 function topologyProblems({ cluster, network }: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
-  const { joined }: Grouping = withPlannedPeers(cluster, [entry]);
-  return [...new Set(joined)]
+  const { roster = [] }: Grouping = withPlannedPeers(cluster, [entry]);
+  return [...new Set(roster.slice(cluster.peers))]
     .flatMap((group) => graphJoinRefusal({ ...cluster, network }, group) ?? [])
     .map((message) => ({ path: [entry.join ? 'join' : 'churn'], message }));
 }

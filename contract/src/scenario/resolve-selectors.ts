@@ -1,7 +1,7 @@
 /** Resolves node selectors against the current state of a cluster. */
 
 import type { ClusterView, NodeView, TorrentView } from '../cluster/cluster.ts';
-import { memberOf } from '../cluster/groups.ts';
+import { groupingOf, groupOf } from '../cluster/groups.ts';
 import { parseMachineId } from '../cluster/identity.ts';
 import { isTorrentPeer } from '../cluster/kinds.ts';
 import { ownMetricsOf } from '../cluster/node-figures.ts';
@@ -47,7 +47,7 @@ export function leaderSlot({ lease }: Pick<ClusterView, 'lease'>): string | unde
 }
 
 /** The parts of a cluster that selectors read. */
-export interface Swarm extends Pick<ClusterView, 'nodes' | 'lease' | 'spec'> {
+export interface Swarm extends Pick<ClusterView, 'nodes' | 'lease' | 'spec' | 'roster'> {
   /** `all` means every peer that is not a seeder of that file. */
   readonly files: readonly {
     readonly seeders: readonly string[];
@@ -72,7 +72,7 @@ export function isNamed(word: NodeChoice, slot: string, swarm: Swarm): boolean {
   if (word === 'leader') return slot === leaderSlot(swarm);
   if (word === 'seeder') return swarm.files.some(({ seeders }) => seeders.includes(slot));
   if (word !== 'leech')
-    return slot === word || roleOf(slot) === word || memberOf(swarm.spec, slot)?.group === word;
+    return slot === word || roleOf(slot) === word || groupOf(groupingOf(swarm), slot) === word;
   return swarm.files.some(({ seeders, leeches }) =>
     leeches === 'all' ? isTorrentPeer(slot) && !seeders.includes(slot) : leeches.includes(slot),
   );

@@ -199,7 +199,6 @@ export const ScenarioForm = z.strictObject({
     watches: true,
     entryLog: true,
     capture: true,
-    joined: true,
   })
     .prefault({})
     .describe('Size and settings of the cluster.'),

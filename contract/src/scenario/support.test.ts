@@ -155,7 +155,6 @@ it('applies the same rules to the clusters and faults of the API', () => {
   const spec = ClusterSpec.parse({ name: 'bees', restart: 'on-failure' });
   expect(clusterRefusal(spec, runnerAbilities.docker)).toBeUndefined();
   expect(clusterRefusal({ ...spec, placement }, runnerAbilities.docker)).toMatch(/^placement: .* aws runner/);
-  expect(clusterRefusal({ ...spec, joined: ['a'] }, runnerAbilities.docker)).toContain('Remove this field');
   expect(clusterRefusal({ ...spec, restart: 'never' }, runnerAbilities.docker)).toContain('Only programs');
   const crash = (power: boolean) =>
     faultRefusal({ kind: 'crash', nodes: ['peer-1'], power }, spec, runnerAbilities.aws);

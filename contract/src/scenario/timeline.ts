@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { BuildPlan } from '../cluster/builds.ts';
-import { arrivalPattern, type Grouping, OTHERS } from '../cluster/groups.ts';
+import { arrivalPattern, type Grouping, initialRoster, OTHERS } from '../cluster/groups.ts';
 import { ProgramChange } from '../cluster/programs.ts';
 import { Script } from '../cluster/script.ts';
 import type { CustomFaultSettings } from '../faults/fault.ts';
@@ -170,7 +170,7 @@ export function withPlannedPeers<Spec extends Grouping>(
       else joined.push(entry.churn!.group ?? pattern[arrivals++ % pattern.length]!);
     }
   }
-  return { ...cluster, joined };
+  return { ...cluster, roster: [...initialRoster(cluster), ...joined] };
 }
 
 /** The shell commands of the scripts and the custom faults, in the form that groups and upgrades have. */

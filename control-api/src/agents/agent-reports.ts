@@ -3,8 +3,9 @@
  */
 import {
   type Command,
+  groupingOf,
+  groupOf,
   type MachineId,
-  memberOf,
   type NodeListParts,
   type Report,
   type ReportAnswer,
@@ -121,7 +122,7 @@ export class AgentReports {
     // Check again: the machine may have been replaced during the commits above.
     this.#machine(record, report);
     const torrents = knownTorrents(record, report, liveness.of(record.uid, report.machine)?.report);
-    const group = memberOf(record.about.spec, report.machine.slot)?.group;
+    const group = groupOf(groupingOf(record.about), report.machine.slot);
     liveness.record(record.uid, { ...report, torrents }, clusters.now(), group);
     clusters.mergeLamport(record, report.lamport);
     wakeups.wake(viewTopic(record.uid));

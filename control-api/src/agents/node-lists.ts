@@ -1,6 +1,7 @@
 /** Keeps the recent versions of each cluster's list of nodes, so that an agent can fetch only the changes. */
 import { hasPrograms, type ListedNode, listParts, type NodeListParts } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { storedSpecs } from '../decisions/decision.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { nodeList } from '../decisions/programs.ts';
 
@@ -54,7 +55,7 @@ export class NodeLists {
     const known = this.#histories.get(record);
     if (known?.peerEpoch === record.peerEpoch) return known;
     const byJson = new Map<string, ListedNode>();
-    const nodes = hasPrograms(record.about.spec) ? nodeList(record) : [];
+    const nodes = storedSpecs(record).some(hasPrograms) ? nodeList(record) : [];
     for (const node of nodes) {
       const json = JSON.stringify(node);
       byJson.set(json, known?.byJson.get(json) ?? node);

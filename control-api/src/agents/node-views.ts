@@ -1,9 +1,9 @@
 /** Describes each node, from its rows and its machine's latest report. */
-import { formatMachineId, kindOf, memberOf, type NodeView } from '@skep/contract';
+import { formatMachineId, groupingOf, groupOf, kindOf, type NodeView, partsOf } from '@skep/contract';
 import { addressOf } from '../decisions/addresses.ts';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
 import type { MachineRow, SlotRow } from '../decisions/rows.ts';
-import { outdatedPartsOf } from '../decisions/updates/update-row.ts';
+import { slotChanges } from '../decisions/updates/update-row.ts';
 import type { Liveness } from './liveness.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
 
@@ -13,7 +13,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   const report = latest?.report;
   const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
   const address = addressOf(state, slot);
-  const group = memberOf(state.about.spec, slot.slot)?.group;
+  const group = groupOf(groupingOf(state.about), slot.slot);
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
   // A serving machine without a report has been silent at least since the control API restarted.
   const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
@@ -73,11 +73,14 @@ function revisionOf(
   state: ClusterState,
   slot: SlotRow,
   machine: MachineRow,
-): Pick<NodeView, 'revision' | 'outdated'> {
-  const { revision } = machine;
-  if (revision === undefined || slot.held) return {};
-  const outdated = outdatedPartsOf(state, machine);
-  return outdated.length === 0 ? { revision } : { revision, outdated };
+): Pick<NodeView, 'revision' | 'specVersion' | 'outdated'> {
+  if (slot.held) return {};
+  const outdated = partsOf(slotChanges(state, slot));
+  return {
+    ...(machine.revision && { revision: machine.revision }),
+    ...(slot.specVersion !== state.about.specVersion && { specVersion: slot.specVersion }),
+    ...(outdated.length > 0 && { outdated }),
+  };
 }
 
 function movingOf({ ring }: ClusterState, { slot, role, leaving }: SlotRow): Pick<NodeView, 'moving'> {

@@ -12,6 +12,7 @@
 import { kindOf, memberOf, orphanMsOf, type Role, slowRetryMs, strategyLimits } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/commands.ts';
+import { specOf } from '../decisions/decision.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import type { Liveness } from './liveness.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
@@ -79,7 +80,7 @@ export class Silence {
         continue;
       // A stuck strategy blocks its agent until the call times out. Only then can the agent name the cause.
       const mayBeStuck = now - sinceMs <= timeoutMs + strategyLimits.callMs;
-      if (mayBeStuck && memberOf(record.about.spec, slot.slot)?.strategy) continue;
+      if (mayBeStuck && memberOf(specOf(record, slot), slot.slot)?.strategy) continue;
       silent.push({ slot: slot.slot, generation: slot.generation, sinceMs });
       if (!isProbed) silentUnprobed += 1;
     }

@@ -1,6 +1,7 @@
 /** Collects the pieces and transfers of the torrents that callers watch. They are too large for every report. */
 import {
   attackOf,
+  groupingOf,
   isTorrentPeer,
   type Link,
   MAX_DETAILED_TORRENTS,
@@ -147,7 +148,7 @@ function peerNamer(record: ClusterRecord): (address: string) => string {
   const attackers = new Map<number, string>();
   for (const { row, address } of addressedSlots(record)) {
     slots.set(formatAddress(address), row.slot);
-    const attack = attackOf(record.about.spec, row.slot);
+    const attack = attackOf(groupingOf(record.about), row.slot);
     if (attack) attackers.set(attack.index, row.slot);
   }
   return (address) => {

@@ -1,10 +1,15 @@
 /** An in-memory copy of one cluster's rows and their versions. Decisions read from it. */
-import { hasPrograms, type Revision, type RingConfiguration, type Tags } from '@skep/contract';
+import {
+  type ClusterSpec,
+  hasPrograms,
+  type Revision,
+  type RingConfiguration,
+  type Tags,
+} from '@skep/contract';
 import type { Change, ClusterState } from '../decisions/decision.ts';
 import { hasSlowerPeer, isAwaited } from '../decisions/programs.ts';
 import {
   type AboutRow,
-  type DeclarationRow,
   type EffectRow,
   type FaultRow,
   type LeaseRow,
@@ -12,6 +17,7 @@ import {
   type MetainfoPartRow,
   machineKey,
   type RedeploymentRow,
+  type RemovedSlotRow,
   SINGLE,
   type SlotRow,
   type TableName,
@@ -29,7 +35,8 @@ const tableNames: readonly TableName[] = [
   'ring',
   'baseRevision',
   'update',
-  'declaration',
+  'earlierSpecs',
+  'removedSlots',
   'slots',
   'machines',
   'redeployments',
@@ -44,8 +51,8 @@ const tableNames: readonly TableName[] = [
 const tablesWithoutCommands: ReadonlySet<TableName> = new Set([
   'lease',
   'baseRevision',
-  'update',
-  'declaration',
+  'earlierSpecs',
+  'removedSlots',
   'effects',
   'redeployments',
   'testResults',
@@ -97,8 +104,11 @@ export class ClusterRecord implements ClusterState {
   get update(): UpdateRow | undefined {
     return this.#maps.update.get(SINGLE);
   }
-  get declaration(): DeclarationRow | undefined {
-    return this.#maps.declaration.get(SINGLE);
+  get earlierSpecs(): ReadonlyMap<string, ClusterSpec> {
+    return this.#maps.earlierSpecs;
+  }
+  get removedSlots(): ReadonlyMap<string, RemovedSlotRow> {
+    return this.#maps.removedSlots;
   }
   get slots(): ReadonlyMap<string, SlotRow> {
     return this.#maps.slots;
@@ -211,6 +221,8 @@ export class ClusterRecord implements ClusterState {
   /** Most commits only change the lease, effects or `eventsTaken`. These do not affect commands. */
   #affectsCommands({ table, id, value }: Change): boolean {
     if (tablesWithoutCommands.has(table)) return false;
+    // New programs wait for the nodes that a running update has not added yet.
+    if (table === 'update') return value?.batch !== undefined && value.state !== this.update?.state;
     if (table === 'slots' && value?.tags) return withoutTags(value) !== withoutTags(this.slots.get(id));
     if (table !== 'machines') return true;
     const before = this.#maps.machines.get(id);

@@ -6,7 +6,7 @@ import { ADMIN_TOKEN, createWorld, type World } from '../testing/world.ts';
 import { Orders } from './orders.ts';
 
 const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
-const create = { kind: 'create-cluster', spec } as const;
+const create = { kind: 'apply-spec', spec } as const;
 const test = { kind: 'run-tests', cluster: 'bees' } as const;
 
 let world: World;
@@ -28,7 +28,6 @@ function startOrders(): Orders {
       clock: world.host.clock,
       store: world.store,
       client: world.client(ADMIN_TOKEN),
-      declare: world.api.declare,
     },
     { onError: (message) => errors.push(message) },
   );
@@ -68,7 +67,7 @@ describe('an order to create a cluster', () => {
     await submit('c', { ...create, spec: { ...spec, graceMs: 9_000 } });
     expect(await outcome('c')).toMatchObject({
       state: 'failed',
-      message: expect.stringMatching(/another value of grace\. .*choose another name/),
+      message: expect.stringMatching(/cannot change grace .*another name/),
     });
     expect(await uids()).toEqual([clusterUid]);
   });
@@ -221,7 +220,7 @@ describe('an order to run the tests', () => {
     const run = { id: 'f'.repeat(16), state: 'done', startedAtMs: 1, untilMs: 2, nodes: 1_000, results };
     const client = { ...world.client(ADMIN_TOKEN), runTests: async () => run, getTests: async () => run };
     orders = new Orders(
-      { clock: world.host.clock, store: world.store, client: client as never, declare: world.api.declare },
+      { clock: world.host.clock, store: world.store, client: client as never },
       { onError: () => undefined },
     );
     orders.start();

@@ -17,7 +17,6 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import type { Clock, Timer } from '@skep/host';
 import { sleep } from '@skep/host/timing';
-import { ProblemError } from '../decisions/problem-error.ts';
 import { commitLimits, type Json, type Row, type Store } from '../ports/store.ts';
 
 export interface OrdersComponents {
@@ -25,8 +24,6 @@ export interface OrdersComponents {
   readonly store: Store;
   /** An admin client of this control API. */
   readonly client: ApiClient;
-  /** See `ControlApi.declare`. */
-  readonly declare: (declaration: Declaration) => Promise<number | undefined>;
 }
 
 export interface OrdersOptions {
@@ -128,7 +125,7 @@ export class Orders {
     const { revision } = this.#options;
     if (ask.kind === 'ping') return { state: 'done', ...(revision && { revision }) };
     try {
-      if (ask.kind === 'create-cluster') return await this.#create(ask);
+      if (ask.kind === 'apply-spec') return await this.#apply(ask);
       if (ask.kind !== 'start-update') return await this.#test(ask);
       const { id } = await this.#components.client.startUpdate({
         params: { cluster: ask.cluster },
@@ -136,27 +133,21 @@ export class Orders {
       });
       return { state: 'done', update: id };
     } catch (error) {
-      const isRefusal =
-        error instanceof ProblemError ||
-        (error instanceof ApiError && error.problem?.code !== 'store-unavailable');
-      if (!isRefusal) throw error;
+      if (!(error instanceof ApiError) || error.problem?.code === 'store-unavailable') throw error;
+      // The name is free again when the old cluster is gone.
+      if (ask.kind === 'apply-spec' && error.problem?.code === 'cluster-deleting')
+        return { state: 'working' };
       return { state: 'failed', message: error.message };
     }
   }
 
-  async #create(declaration: Declaration): Promise<Outcome> {
-    const { client, declare } = this.#components;
-    const { spec } = declaration;
-    try {
-      const { uid } = await client.createCluster({ body: spec });
-      return { state: 'done', clusterUid: uid };
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.problem?.code !== 'cluster-exists') throw error;
-      const all = await client.listClusters({ query: { nodes: 'none' } });
-      const known = all.find(({ name }) => name === spec.name);
-      if (known?.state !== 'active') return { state: 'working' };
-      return defined({ state: 'done' as const, clusterUid: known.uid, update: await declare(declaration) });
-    }
+  async #apply({ spec, owner, declaredAtMs, rollingUpdate = true }: Declaration): Promise<Outcome> {
+    const { cluster, update } = await this.#components.client.applySpec({
+      params: { cluster: spec.name },
+      query: { owner, declaredAtMs, rollingUpdate: `${rollingUpdate}` },
+      body: spec,
+    });
+    return defined({ state: 'done' as const, clusterUid: cluster!.uid, update: update?.id });
   }
 
   async #test(ask: Extract<Order['ask'], { kind: 'run-tests' | 'run-script' }>): Promise<Outcome> {

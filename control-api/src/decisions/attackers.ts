@@ -1,6 +1,6 @@
 /** Derives the commands of peers in a cluster with attackers. */
 
-import { attackOf, type Command, hasGroupWith } from '@skep/contract';
+import { attackOf, type Command, groupingOf, hasGroupWith } from '@skep/contract';
 import { addressedSlots } from './addresses.ts';
 import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
@@ -10,7 +10,7 @@ export function attackCommands(
   state: ClusterState,
   self: SlotRow,
 ): Extract<Command, { kind: 'attack' | 'measure-attack' }>[] {
-  const { spec } = state.about;
+  const spec = groupingOf(state.about);
   if (!hasGroupWith(spec, 'attack')) return [];
   const attacks = ({ slot }: SlotRow) => attackOf(spec, slot) !== undefined;
   const others = addressedSlots(state).filter(({ row }) => row.slot !== self.slot);

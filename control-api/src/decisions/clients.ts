@@ -11,7 +11,7 @@ import {
   uploadLimitOf,
 } from '@skep/contract';
 import { addressedSlots, addressOf, isKept } from './addresses.ts';
-import type { ClusterState } from './decision.ts';
+import { type ClusterState, specOf } from './decision.ts';
 import type { SlotRow } from './rows.ts';
 
 /** The commands of a mix of clients, without their passkeys. */
@@ -31,7 +31,7 @@ export function trackerCommands(state: ClusterState): PublicClientCommand[] {
 
 /** The command that starts a peer's client. There is none while the tracker's address is not known. */
 export function clientCommands(state: ClusterState, slot: SlotRow, host: string): PublicClientCommand[] {
-  const { spec } = state.about;
+  const spec = specOf(state, slot);
   if (!hasGroupWith(spec, 'client')) return [];
   const { client = 'skep', command, image, env } = memberOf(spec, slot.slot)!;
   const first = state.slots.get(state.ring.members[0]!.slot)!;

@@ -2,6 +2,9 @@
 import {
   type ClusterSpec,
   countTorrentPeers,
+  numberOf,
+  type Owner,
+  prefixOf,
   programGroups,
   type RingConfiguration,
   type Role,
@@ -30,10 +33,22 @@ export function decideCreateCluster(
   uid: string,
   addresses: readonly SlotPlace[],
   now: number,
+  owner?: Owner,
 ): Decided<undefined> {
   const left = [...addresses];
   const slotsOf = (role: Role, count: number) =>
-    left.splice(0, count).map((each, index) => newSlot(spec, role, index + 1, each));
+    left.splice(0, count).map((addresses, index): SlotRow => {
+      const ordinal = index + 1;
+      return {
+        slot: slotName(spec, role, ordinal),
+        role,
+        ordinal,
+        addresses,
+        generation: 1,
+        specVersion: 1,
+        batch: 0,
+      };
+    });
   const slots = [
     ...slotsOf('bootstrap', spec.bootstrap),
     ...slotsOf('index', spec.index),
@@ -47,9 +62,13 @@ export function decideCreateCluster(
         name: spec.name,
         uid,
         spec,
+        specVersion: 1,
+        ...(owner && { owner }),
         state: 'active',
         createdAtMs: now,
         nextPeer: spec.peers + 1,
+        lastNumbers: Object.fromEntries(slots.map(({ slot }) => [prefixOf(slot), numberOf(slot)])),
+        lastBatch: 0,
       }),
       put.lease({ term: 0, untilMs: now }),
       put.ring(firstRing(slots)),
@@ -69,13 +88,9 @@ export function decideCreateCluster(
   };
 }
 
-export function newSlot(spec: ClusterSpec, role: Role, ordinal: number, addresses: SlotPlace): SlotRow {
-  return { slot: slotName(spec, role, ordinal), role, ordinal, addresses, generation: 1 };
-}
-
 /** The rows of a new slot: the slot itself, its first machine and the launch effect. */
 export function firstMachine(spec: ClusterSpec, slot: SlotRow, now: number): Change[] {
-  const machine = { slot: slot.slot, generation: 1, attempt: 1 };
+  const machine = { slot: slot.slot, generation: slot.generation, attempt: 1 };
   const placement = placementFor(spec, slot, machine.attempt);
   return [
     put.slot(slot),

@@ -16,7 +16,7 @@ import { addressOf, isKept } from './addresses.ts';
 import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext, withinReach } from './conditions.ts';
-import type { ClusterState } from './decision.ts';
+import { type ClusterState, specOf } from './decision.ts';
 import { serveIndexCommand, useIndexCommands } from './index-nodes.ts';
 import { metainfoOf } from './metainfo-parts.ts';
 import { type ProgramCommand, programCommands } from './programs.ts';
@@ -137,8 +137,8 @@ function bootstrapAddresses(state: ClusterState, slot: SlotRow) {
 }
 
 /** A ping cannot pass a NAT. At an address that the runner reuses, another machine could answer it. */
-function needsHeartbeats({ about }: ClusterState, { slot, role, addresses }: SlotRow): boolean {
-  return role !== 'bootstrap' && (isBehindNat(about.spec, slot) || !isKept(addresses));
+function needsHeartbeats(state: ClusterState, row: SlotRow): boolean {
+  return row.role !== 'bootstrap' && (isBehindNat(specOf(state, row), row.slot) || !isKept(row.addresses));
 }
 
 /** A bootstrap node receives heartbeats on the UDP port that has the number of its health port. */

@@ -10,6 +10,7 @@ import {
   type Conditions,
   type Fault,
   type FaultNode,
+  groupingOf,
   isPathFault,
   isProgramFault,
   latencyBetweenMs,
@@ -51,11 +52,11 @@ export function baseConditions(
   { controlApiHosts, modelsNetwork }: NetworkContext,
 ): Conditions {
   if (modelsNetwork) return {};
-  const link = linkOf(network, state.about.spec, slot.slot);
+  const link = linkOf(network, groupingOf(state.about), slot.slot);
   const { jitterMs, lossRate } = network;
   const pathTo = (delayMs?: number): Path => defined({ delayMs: delayMs || undefined, jitterMs, lossRate });
   const toControlApi = bothWays(
-    pathTo(latencyBetweenMs(network, state.about.spec, slot.slot, CONTROL_API_NODE)),
+    pathTo(latencyBetweenMs(network, groupingOf(state.about), slot.slot, CONTROL_API_NODE)),
   );
   const isInGraph = graphOf(state)?.includes(slot.slot);
   const uniform = typeof network.latencyMs === 'number' && !isInGraph;
@@ -91,7 +92,7 @@ function pathsByLatency(network: NetworkSpec, state: ClusterState, slot: SlotRow
     const host = row && hostOf(state, row);
     if (other === slot.slot || host === undefined) continue;
     const latencyMs =
-      edges?.get(other)?.latencyMs ?? latencyBetweenMs(network, state.about.spec, slot.slot, other);
+      edges?.get(other)?.latencyMs ?? latencyBetweenMs(network, groupingOf(state.about), slot.slot, other);
     const hosts = byLatency.get(latencyMs);
     if (hosts === undefined) byLatency.set(latencyMs, [host]);
     else hosts.push(host);

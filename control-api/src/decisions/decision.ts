@@ -3,9 +3,12 @@
  * `Clusters.transact` commits the result by compare-and-set, and repeats the decision after a conflict.
  */
 import {
+  type ClusterSpec,
+  groupingOf,
   groupNames,
   isLargeCluster,
   type JournalEvent,
+  numberOf,
   type ProblemCode,
   prefixOf,
   type Revision,
@@ -16,7 +19,6 @@ import {
 import { commitLimits } from '../ports/store.ts';
 import {
   type AboutRow,
-  type DeclarationRow,
   type EffectRow,
   effectKey,
   type FaultRow,
@@ -26,6 +28,7 @@ import {
   machineKey,
   metainfoPartKey,
   type RedeploymentRow,
+  type RemovedSlotRow,
   SINGLE,
   type SlotRow,
   type TableName,
@@ -49,7 +52,9 @@ export interface ClusterState {
   /** The launcher's part of the revision that new machines get. Missing if the launcher has none. */
   readonly baseRevision?: Revision | undefined;
   readonly update?: UpdateRow | undefined;
-  readonly declaration?: DeclarationRow | undefined;
+  /** By version: the specs that slots still run, and the one before the current one. */
+  readonly earlierSpecs: ReadonlyMap<string, ClusterSpec>;
+  readonly removedSlots: ReadonlyMap<string, RemovedSlotRow>;
   readonly slots: ReadonlyMap<string, SlotRow>;
   readonly machines: ReadonlyMap<string, MachineRow>;
   readonly redeployments: ReadonlyMap<string, RedeploymentRow>;
@@ -116,7 +121,12 @@ export const put = {
   ring: (value: RingConfiguration): Change => ({ table: 'ring', id: SINGLE, value }),
   baseRevision: (value: Revision): Change => ({ table: 'baseRevision', id: SINGLE, value }),
   update: (value: UpdateRow): Change => ({ table: 'update', id: SINGLE, value }),
-  declaration: (value: DeclarationRow): Change => ({ table: 'declaration', id: SINGLE, value }),
+  earlierSpec: (version: number, value: ClusterSpec): Change => ({
+    table: 'earlierSpecs',
+    id: String(version),
+    value,
+  }),
+  removedSlot: (value: RemovedSlotRow): Change => ({ table: 'removedSlots', id: value.slot, value }),
   slot: (value: SlotRow): Change => ({ table: 'slots', id: value.slot, value }),
   machine: (value: MachineRow): Change => ({
     table: 'machines',
@@ -151,6 +161,16 @@ export function currentMachine(state: ClusterState, slot: SlotRow): MachineRow {
   return machine;
 }
 
+/** The spec whose settings a slot has, together with the roster. During an update, that may be an earlier one. */
+export function specOf({ about, earlierSpecs }: ClusterState, { specVersion }: SlotRow): ClusterSpec {
+  return groupingOf({ spec: earlierSpecs.get(String(specVersion)) ?? about.spec, roster: about.roster });
+}
+
+/** The current spec, and the earlier ones that are still stored. */
+export function storedSpecs({ about, earlierSpecs }: ClusterState): ClusterSpec[] {
+  return [about.spec, ...earlierSpecs.values()];
+}
+
 /** The keys of a machine's pending launch effects, for all attempts. */
 export function pendingLaunches(state: ClusterState, machine: MachineRow): readonly string[] {
   return [...state.effects]
@@ -161,11 +181,11 @@ export function pendingLaunches(state: ClusterState, machine: MachineRow): reado
     .map(([key]) => key);
 }
 
-/** Sorts slots by role and ordinal. Programs come last, in the order of their groups. */
-export function inSlotOrder({ about }: ClusterState): (one: SlotRow, other: SlotRow) => number {
-  const prefixes = [...Role.options, ...groupNames(about.spec)];
+/** Sorts slots by role and number. Programs come last, in the order of their groups. */
+export function inSlotOrder(state: ClusterState): (one: SlotRow, other: SlotRow) => number {
+  const prefixes = [...Role.options, ...storedSpecs(state).flatMap(groupNames)];
   const rankOf = ({ slot }: SlotRow) => prefixes.indexOf(prefixOf(slot));
-  return (one, other) => rankOf(one) - rankOf(other) || one.ordinal - other.ordinal;
+  return (one, other) => rankOf(one) - rankOf(other) || numberOf(one.slot) - numberOf(other.slot);
 }
 
 /** Only these machines wait when the control API is overloaded. */

@@ -2,7 +2,6 @@
 import { type Address, formatMachineId, MAX_BLOCKED, type ServeIndex, type UseIndex } from '@skep/contract';
 import { addressedSlots, addressOf } from './addresses.ts';
 import { type ClusterState, currentMachine, type Decision, put, refuse } from './decision.ts';
-import { takeOrdinal } from './healing/ring-change.ts';
 import type { MachineRow, SlotRow } from './rows.ts';
 
 export interface IndexNode {
@@ -19,7 +18,7 @@ export function isServing(node: IndexNode): node is ServingIndexNode {
 
 /** The current machine of each index slot. Looks slots up by name, to avoid a scan of thousands of peers. */
 export function indexNodes(state: ClusterState): IndexNode[] {
-  const length = takeOrdinal(state.about, 'index').ordinal - 1;
+  const length = state.about.lastNumbers.index ?? 0;
   return Array.from({ length }, (_, at) => state.slots.get(`index-${at + 1}`))
     .filter((slot) => slot !== undefined)
     .map((slot) => ({

@@ -2,11 +2,10 @@
  * Authenticates a joining agent. The first join binds the agent's token to the machine. A join with the same
  * token is a retry and succeeds. A different token is rejected, because the join secret may have been stolen.
  */
-import { formatMachineId, type JoinRequest, roleOf, slotName } from '@skep/contract';
+import { formatMachineId, type JoinRequest, numberOf, prefixOf, runsProgram } from '@skep/contract';
 import { completeRing } from './addresses.ts';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import { reached } from './healing/redeployment-progress.ts';
-import { takeOrdinal } from './healing/ring-change.ts';
 import { type MachineRow, machineKey } from './rows.ts';
 
 /** `secretMatches`: whether the join secret is valid for this slot, generation and attempt. */
@@ -25,10 +24,9 @@ export function decideJoin(
 function isNewerThanRows(state: ClusterState, { machine, attempt }: JoinRequest): boolean {
   const slot = state.slots.get(machine.slot);
   if (slot === undefined) {
-    const role = roleOf(machine.slot);
-    const { ordinal: next } = takeOrdinal(state.about, role);
-    const usedNames = Array.from({ length: next - 1 }, (_, at) => slotName(state.about.spec, role, at + 1));
-    return !usedNames.includes(machine.slot);
+    if (runsProgram(machine.slot))
+      return machine.generation > (state.removedSlots.get(machine.slot)?.generation ?? 0);
+    return numberOf(machine.slot) > (state.about.lastNumbers[prefixOf(machine.slot)] ?? 0);
   }
   const known = state.machines.get(machineKey(machine.slot, machine.generation));
   return known === undefined ? machine.generation >= slot.generation : attempt > known.attempt;

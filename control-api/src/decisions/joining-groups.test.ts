@@ -1,5 +1,5 @@
 /** Nodes that join a group of a running cluster. */
-import { isBehindNat } from '@skep/contract';
+import { groupingOf, isBehindNat } from '@skep/contract';
 import { expect, it } from 'vitest';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { apply, serving, T0 } from '../testing/serving-cluster.ts';
@@ -37,7 +37,7 @@ it('remembers the group of a BitTorrent peer', () => {
   const state = serving({ peers: 6, groups: { ...programs, home: { nat: 'symmetric' } } });
   const slots = [undefined, 'store', 'home', undefined].map((group) => join(state, group).slot);
   expect(slots).toEqual(['peer-3', 'store-4', 'peer-4', 'peer-5']);
-  expect(slots.filter((slot) => isBehindNat(state.about.spec, slot))).toEqual(['peer-4']);
+  expect(slots.filter((slot) => isBehindNat(groupingOf(state.about), slot))).toEqual(['peer-4']);
 });
 
 it('starts a new node like the node of its group that was upgraded last', () => {

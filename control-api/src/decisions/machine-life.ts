@@ -6,7 +6,15 @@
  */
 import type { LaunchedMachine } from '../ports/launcher.ts';
 import { completeRing } from './addresses.ts';
-import { type Change, type ClusterState, type Decided, pendingLaunches, put, remove } from './decision.ts';
+import {
+  type Change,
+  type ClusterState,
+  type Decided,
+  pendingLaunches,
+  put,
+  remove,
+  specOf,
+} from './decision.ts';
 import { holdRefusedSlot, isNewSlot } from './growth.ts';
 import { reached, resetForRetry } from './healing/redeployment-progress.ts';
 import { describePlacement, placementFor } from './placement.ts';
@@ -145,7 +153,8 @@ export function decideNextAttempt(
 ): Decided<undefined> {
   const { slot, generation, attempt } = machine;
   const redeployment = state.redeployments.get(machineKey(slot, generation));
-  const placement = placementFor(state.about.spec, state.slots.get(slot)!, attempt + 1);
+  const row = state.slots.get(slot)!;
+  const placement = placementFor(specOf(state, row), row, attempt + 1);
   const { name: _name, host: _host, revision: _revision, placement: failed, ...kept } = machine;
   return {
     answer: undefined,

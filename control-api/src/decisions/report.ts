@@ -108,6 +108,7 @@ export function decideReport(
     put.machine({
       ...machine,
       state: becomes,
+      ...(becomes === 'serving' && { hasServed: true }),
       eventsTaken,
       ...(last && { eventAtMs, eventLamport: Math.min(last.lamport, report.lamport) }),
       ...(takesTags && { eventLamport: report.lamport }),

@@ -6,7 +6,8 @@ import type {
   MachinePlacement,
   NewUpdate,
   NodeState,
-  OldProgram,
+  Owner,
+  Permissions,
   ProgramChange,
   RedeploymentView,
   Revision,
@@ -15,7 +16,6 @@ import type {
   Script,
   Seed,
   SelfTestResult,
-  Sizes,
   Tags,
   TorrentSettings,
   UpdateView,
@@ -27,21 +27,32 @@ import type { Actor, LeaseHolder } from './actor.ts';
 export interface AboutRow {
   readonly name: string;
   readonly uid: string;
+  /** The latest declared spec, with the runner's defaults. For the settings of one node, use `specOf`. */
   readonly spec: ClusterSpec;
+  readonly specVersion: number;
+  readonly owner?: Owner;
+  /** The latest deployment: the time that identifies it, and its update if it needed one. */
+  readonly deployment?: { readonly declaredAtMs: number; readonly update?: number };
+  /** The group of each BitTorrent peer. Missing as long as that follows from the spec. */
+  readonly roster?: readonly string[];
   readonly state: 'active' | 'deleting';
   readonly createdAtMs: number;
   /** The ordinal of the next slot with the role `peer`, which programs have too. Ordinals are never reused. */
   readonly nextPeer: number;
-  /** Missing before the first bootstrap slot is added. */
-  readonly nextBootstrap?: number;
-  /** Missing before the first index slot is added. */
-  readonly nextIndex?: number;
+  /** By pool: the highest number that a slot has had. */
+  readonly lastNumbers: Readonly<Record<string, number>>;
+  /** The highest `batch` so far. */
+  readonly lastBatch: number;
   /** Missing before the first fault. */
   readonly nextFault?: number;
   /** The number of addresses that moves have used. Missing before the first move. */
   readonly moves?: number;
   /** For each group, the settings of the node that was upgraded last. A node that joins starts with them. */
   readonly upgrades?: readonly { readonly group: string; readonly program: ProgramChange }[];
+  /** A later spec has undone the `program` of these slots. Each keeps those settings until an update reaches it. */
+  readonly undoneOverrides?: readonly string[];
+  /** The edges with which a random topology has started. Missing as long as they follow from the spec. */
+  readonly firstEdges?: readonly Edge[];
   /** The edges that a random topology has got since the start. */
   readonly addedEdges?: readonly Edge[];
   readonly workload?: WorkloadState;
@@ -73,8 +84,12 @@ export interface SlotRow {
   readonly generation: number;
   /** The bootstrap slots through which this slot's node joins the DHT. Missing means all of them. */
   readonly bootstrap?: readonly string[];
-  /** Set if the peer has joined together with earlier ones: the ordinal of the first of them. */
-  readonly joinedWith?: number;
+  /** The version of the spec whose settings the slot's machines get. Healing never changes it. */
+  readonly specVersion: number;
+  /** Set for a node from `skep nodes add`, until a higher count adopts it. */
+  readonly isAddedByHand?: true;
+  /** Numbers the sets of slots that were created together. The first slots of a cluster have 0. */
+  readonly batch: number;
   /** The settings in which the slot's program differs from its group. */
   readonly program?: ProgramChange;
   /** The latest tags of the slot's program. Commands use `ClusterState.publishedTags`. */
@@ -84,6 +99,9 @@ export interface SlotRow {
   /** The slot is being removed, so it gets no more launches or redeployments. */
   readonly leaving?: true;
 }
+
+/** A program's slot that has left. If its name returns, it continues with the next generation. */
+export type RemovedSlotRow = Pick<SlotRow, 'slot' | 'generation'>;
 
 /** One generation of a slot. */
 export interface MachineRow {
@@ -108,6 +126,8 @@ export interface MachineRow {
   readonly eventAtMs?: number;
   /** The launcher has confirmed that no attempt of this machine is running or can still start. */
   readonly gone: boolean;
+  /** This machine or an earlier one of the slot has served. */
+  readonly hasServed?: true;
   /** The machine starts with an empty disk instead of its predecessor's data. */
   readonly emptyDisk?: true;
   /** Placement of the current attempt. */
@@ -128,8 +148,10 @@ export interface RedeploymentRow extends Omit<RedeploymentView, 'askedBy'> {
 export interface StartingMachine {
   /** For example `peer-1@2`. */
   readonly name: string;
-  /** Set if only the program restarts: the id of the fault that stops it. */
-  readonly stopFault?: string;
+  /** Set if only the program restarts. */
+  readonly isRestart?: true;
+  /** Set for a program that was not ready before its update. Other groups do not wait for it. */
+  readonly wasDown?: true;
   /** The start of its time limit. */
   readonly sinceMs: number;
   /** The downloaded bytes at that time. */
@@ -144,34 +166,27 @@ export interface StartingMachine {
 }
 
 /** The cluster's latest rolling update. */
-export interface UpdateRow extends Omit<UpdateView, 'starting'> {
-  /** Missing if a deployment has started the update. */
+export interface UpdateRow extends Omit<UpdateView, 'starting' | 'toAdd'>, Permissions {
+  /** Missing if a spec has started the update. */
   readonly request?: NewUpdate;
-  /** The update replaces every outdated machine of these pools. Empty if it has a fixed list of machines. */
-  readonly pools: readonly string[];
   readonly starting: readonly StartingMachine[];
   /** Slots whose new machine has died after it had become healthy. */
   readonly diedOnce: readonly string[];
-  /** The nodes that a deployment must still add, and the slots that it must still remove. */
-  readonly add: Sizes;
-  readonly remove: readonly string[];
+  /** The slots that the update must still add. See `PlannedChange`. */
+  readonly additions: Readonly<Record<string, readonly string[]>>;
+  /** The `batch` of those slots. */
+  readonly batch?: number;
+  /** The groups that get their new nodes before all other work, because they had no ready node. */
+  readonly firstGroups: readonly string[];
+  readonly toAdopt: readonly string[];
+  /** The latest removed slots, until they are gone and the rest of their pool has stayed ready for a while. */
+  readonly leaving: readonly string[];
+  /** The start of that time. */
+  readonly survivedSinceMs?: number;
   /** When the update last made progress, or stopped. */
   readonly changedAtMs: number;
   /** Set if the update has stopped by itself. `machine` is the one that did not become healthy. */
   readonly failure?: { readonly machine?: string };
-}
-
-/** What deployments have made of the cluster. Missing until one changes it. */
-export interface DeclarationRow {
-  /** Identifies the latest deployment. */
-  readonly declaredAtMs: number;
-  /** The id of its update, if it needed one. */
-  readonly update?: number;
-  readonly sizes: Sizes;
-  /** The slots that deployments have added. Only these and the initial ones leave when a size shrinks. */
-  readonly addedSlots: readonly string[];
-  /** The machines whose programs still have the settings of an earlier deployment. */
-  readonly oldPrograms: readonly { readonly machines: readonly string[]; readonly program: OldProgram }[];
 }
 
 export interface TorrentRow {
@@ -250,7 +265,8 @@ export interface Tables {
   ring: RingConfiguration;
   baseRevision: Revision;
   update: UpdateRow;
-  declaration: DeclarationRow;
+  earlierSpecs: ClusterSpec;
+  removedSlots: RemovedSlotRow;
   slots: SlotRow;
   machines: MachineRow;
   redeployments: RedeploymentRow;

@@ -10,6 +10,7 @@ import {
   type Command,
   clusterKindOf,
   combinedOutcome,
+  groupingOf,
   isBehindNat,
   kindOf,
   type MachineId,
@@ -199,7 +200,8 @@ export function selfTestCommand(
   const { id, machines } = row;
   let step = 1;
   const next = () => machines[(place + step) % machines.length]!;
-  while (step < machines.length && isBehindNat(state.about.spec, parseMachineId(next())!.slot)) step += 1;
+  while (step < machines.length && isBehindNat(groupingOf(state.about), parseMachineId(next())!.slot))
+    step += 1;
   const partner = state.machines.get(next());
   const home = partner && state.slots.get(partner.slot);
   const address = home && addressOf(state, { ...home, generation: partner.generation });

@@ -12,10 +12,10 @@ import { type ClusterState, type DecidedEvent, inSlotOrder } from './decision.ts
 import type { AboutRow } from './rows.ts';
 
 function buildGraph({ about, slots }: ClusterState) {
-  const { spec, uid, addedEdges = [] } = about;
+  const { spec, uid, firstEdges, addedEdges = [] } = about;
   const { groups, random } = topologyOf(spec)!;
   const seed = spec.seed ?? uid;
-  const edges = [...initialEdges(spec, seed), ...addedEdges];
+  const edges = [...(firstEdges ?? initialEdges(spec, seed)), ...addedEdges];
   const includes = (slot: string) => groups.includes(prefixOf(slot));
   const outside = [...slots.keys()].filter((slot) => !includes(slot));
   return { seed, degree: random, edges, neighbours: neighboursByNode(edges), includes, outside };
@@ -29,6 +29,12 @@ export function graphOf(state: ClusterState) {
   const { about } = state;
   if (about.spec.network?.topology && !graphs.has(about)) graphs.set(about, buildGraph(state));
   return graphs.get(about);
+}
+
+/** The value of `firstEdges` for a new spec. Other counts or another seed would otherwise give a new random graph. */
+export function firstEdgesFor({ spec, uid, firstEdges }: AboutRow): readonly Edge[] | undefined {
+  if (topologyOf(spec)?.random === undefined) return undefined;
+  return firstEdges ?? initialEdges(spec, spec.seed ?? uid);
 }
 
 const stays = ({ slots }: ClusterState, slot: string) => slots.has(slot) && !slots.get(slot)!.leaving;

@@ -10,7 +10,7 @@ import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { rowsTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { type ClusterState, currentMachine, type Decision } from '../decisions/decision.ts';
+import { type ClusterState, currentMachine, type Decision, specOf } from '../decisions/decision.ts';
 import { decideDelete, isEnded } from '../decisions/deletion.ts';
 import { decideDone } from '../decisions/faults.ts';
 import { waitsForHealing } from '../decisions/growth.ts';
@@ -186,6 +186,7 @@ export class Reconciler {
     }
     const machine = this.#ref(record, effect);
     const { emptyDisk, placement } = record.machines.get(machineKey(effect.slot, effect.generation)) ?? {};
+    const spec = specOf(record, record.slots.get(effect.slot)!);
     try {
       const launched = await this.#limited(() =>
         this.#launchWithRevision({
@@ -193,7 +194,7 @@ export class Reconciler {
           config: this.#options.configFor(record, machine),
           ephemeral: record.about.spec.ephemeral,
           ...(emptyDisk ? { emptyDisk } : {}),
-          ...defined({ placement, choices: record.about.spec.placement }),
+          ...defined({ placement, choices: spec.placement }),
         }),
       );
       if (this.#stopped || record.ended) return;
@@ -207,7 +208,7 @@ export class Reconciler {
       if (code === 'called-off' || code === 'no-capacity') {
         // No machine was created. If capacity is short, back off only after trying every placement, which is
         // when `round` is a whole number.
-        const round = effect.attempt / (code === 'no-capacity' ? placementCount(record.about.spec) : 1);
+        const round = effect.attempt / (code === 'no-capacity' ? placementCount(spec) : 1);
         const delayMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
         const lacksRoom = code === 'no-capacity' && Number.isInteger(round);
         await this.#transact(record, (state, now) =>

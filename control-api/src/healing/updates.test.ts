@@ -1,6 +1,5 @@
 import {
   ClusterSpec,
-  type Declaration,
   formatMachineId,
   isUpdating,
   type NewUpdate,
@@ -55,11 +54,10 @@ async function serving(fields: object, behaviour: Behaviour = () => false) {
     if (behaviour === 'crash') return world.launcher.crash(agent.launched.machine);
     if (behaviour === 'silent') return;
     const { slot } = agent.id;
-    const { faults = [], env } = commands.get(slot) ?? {};
-    const appliedFaults = faults.filter(({ isActive }) => !isActive).map(({ id }) => id);
+    const { specVersion, env } = commands.get(slot) ?? {};
     const state = env?.MODE === 'bad' ? ('failed' as const) : ('ready' as const);
     const program = runsProgram(slot) && {
-      program: { state, starts: 1 + appliedFaults.length, appliedFaults, metrics: {} },
+      program: { state, starts: specVersion ?? 1, specVersion, appliedFaults: [], metrics: {} },
     };
     await agent.join();
     const fields = {
@@ -121,10 +119,14 @@ async function serving(fields: object, behaviour: Behaviour = () => false) {
       await cluster.start(image, body);
       return cluster.finish();
     },
-    async deploy(changes: object, more: Partial<Declaration> = {}) {
+    async deploy(changes: object, query: { rollingUpdate?: 'false'; declaredAtMs?: number } = {}) {
       await cluster.pass(1);
-      const id = await world.api.declare({ spec: specWith(changes), rollingUpdate: true, ...more });
-      return id === undefined ? undefined : cluster.finish();
+      const { update } = await api.applySpec({
+        params,
+        query: { ...query, owner: 'stack' },
+        body: specWith(changes),
+      });
+      return update && cluster.finish();
     },
     machines: async () =>
       (await world.nodes('bees'))
@@ -150,7 +152,7 @@ async function serving(fields: object, behaviour: Behaviour = () => false) {
     },
     baseRevision: async () => ({ image: cluster.image }),
   });
-  const { uid } = await api.createCluster({ body: specWith() });
+  const { uid } = await api.createCluster({ query: { owner: 'stack' }, body: specWith() });
   await cluster.pass(2);
   return cluster;
 }
@@ -350,16 +352,16 @@ describe('a rolling update', () => {
 });
 
 describe('a deployment', () => {
-  it('applies only the change of a size', async () => {
+  it('keeps the nodes that an operator has added, until a higher count adopts them', async () => {
     const cluster = await serving({ peers: 2 });
     for (const role of ['peer', 'index'] as const) await cluster.api.addNode({ params, body: { role } });
     expect(await cluster.deploy({})).toBeUndefined();
     await cluster.deploy({ peers: 3, bootstrap: 3 });
     expect(await cluster.machines()).toBe(
-      'bootstrap-1@1 bootstrap-2@1 bootstrap-3@1 index-1@1 peer-1@1 peer-2@1 peer-3@1 peer-4@1',
+      'bootstrap-1@1 bootstrap-2@1 bootstrap-3@1 index-1@1 peer-1@1 peer-2@1 peer-3@1',
     );
     await cluster.deploy({ peers: 1 });
-    expect(await cluster.machines()).toBe('bootstrap-1@1 index-1@1 peer-1@1 peer-3@1');
+    expect(await cluster.machines()).toBe('bootstrap-1@1 index-1@1 peer-1@1');
   });
 
   it('resizes groups by their shares and their counts', async () => {
@@ -377,7 +379,7 @@ describe('a deployment', () => {
   it('changes the instance types, unless it leaves that to the operator', async () => {
     const cluster = await serving({ peers: 1, placement: { instanceTypes: ['t4g.small'] } });
     const changes = { placement: { instanceTypes: ['c7g.large'] } };
-    expect(await cluster.deploy(changes, { rollingUpdate: false })).toBeUndefined();
+    expect(await cluster.deploy(changes, { rollingUpdate: 'false' })).toBeUndefined();
     expect(await cluster.outdated()).toEqual(['bootstrap-1', 'peer-1']);
     await cluster.deploy(changes);
     expect((await cluster.world.nodes('bees')).map(({ placement }) => placement?.instanceType)).toEqual([
@@ -392,7 +394,7 @@ describe('a deployment', () => {
     cluster.image = 'bad';
     expect(await cluster.deploy({ peers: 1, index: 1 })).toMatchObject({ state: 'failed' });
     cluster.image = 'v1';
-    expect(await cluster.deploy({}, { isRollback: true })).toMatchObject({ state: 'complete' });
+    expect(await cluster.deploy({})).toMatchObject({ state: 'complete' });
     expect(await cluster.machines()).toMatch(
       /^bootstrap-1@1 bootstrap-2@\d bootstrap-3@1 peer-1@1 peer-2@1$/,
     );
@@ -429,7 +431,7 @@ describe('a deployment', () => {
     expect(await cluster.outdated()).toEqual([]);
     await cluster.deploy(programs({ image: 'store:2', replaceable: true }));
     expect(await images()).toEqual(['store:2', 'store:2']);
-    await cluster.deploy({}, { isRollback: true });
+    await cluster.deploy({});
     expect(await images()).toEqual(['store:1', 'store:1']);
   });
 
@@ -462,17 +464,18 @@ describe('a deployment', () => {
 
   it('gives a bad env to one program only, and restores that on its machine', async () => {
     const cluster = await serving(programs({ env: { MODE: 'old' } }));
-    const modes = () => [...cluster.commands.values()].map(({ env, faults }) => [env!.MODE, faults.length]);
+    const modes = () =>
+      [...cluster.commands.values()].map(({ env, specVersion }) => [env!.MODE, specVersion]);
     expect(await cluster.deploy(programs({ env: { MODE: 'bad' } }))).toMatchObject({ state: 'failed' });
     expect(await cluster.update('v1')).toMatchObject({ state: 'failed' });
     expect(modes()).toEqual([
-      ['bad', 1],
-      ['old', 0],
+      ['bad', 2],
+      ['old', 1],
     ]);
-    expect(await cluster.deploy({}, { isRollback: true })).toMatchObject({ state: 'complete' });
+    expect(await cluster.deploy({})).toMatchObject({ state: 'complete' });
     expect(modes()).toEqual([
-      ['old', 2],
-      ['old', 0],
+      ['old', 3],
+      ['old', 1],
     ]);
     expect(await cluster.machines()).toBe('store-1@1 store-2@1');
   });
@@ -488,7 +491,7 @@ describe('a deployment', () => {
 
   it('can leave a restart to the operator, which keeps a machine with an old image of Skep', async () => {
     const cluster = await serving(programs());
-    await cluster.deploy(programs({ command: 'serve' }), { rollingUpdate: false });
+    await cluster.deploy(programs({ command: 'serve' }), { rollingUpdate: 'false' });
     expect(await cluster.outdated()).toEqual(['store-1', 'store-2']);
     expect(await cluster.update('v2')).toMatchObject({
       done: ['store-1@1', 'store-2@1'],
@@ -506,7 +509,7 @@ describe('a deployment', () => {
 
   it('does not ask an outdated machine to start an image that it does not have', async () => {
     const cluster = await serving(programs());
-    await cluster.deploy(programs({ image: 'store:2' }), { rollingUpdate: false });
+    await cluster.deploy(programs({ image: 'store:2' }), { rollingUpdate: 'false' });
     await cluster.pass(1);
     expect(cluster.commands.get('store-1')).toMatchObject({ image: 'store:1' });
   });

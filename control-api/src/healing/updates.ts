@@ -1,12 +1,5 @@
 /** Drives rolling updates: it passes the reports and the launcher's revision to the decisions in decisions/updates/. */
-import {
-  type Declaration,
-  isUpdating,
-  type NewNode,
-  type NewUpdate,
-  outdatedParts,
-  withRunnerDefaults,
-} from '@skep/contract';
+import { isUpdating, type NewUpdate, outdatedParts, roleOf } from '@skep/contract';
 import { agentLinesOf } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
@@ -15,13 +8,16 @@ import type { Liveness } from '../agents/liveness.ts';
 import { maxReportGapMs } from '../agents/reachability.ts';
 import { allocate } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { type Clusters, gone } from '../clusters/clusters.ts';
+import type { Clusters } from '../clusters/clusters.ts';
 import { readMachineLog } from '../clusters/machine-log.ts';
 import { put } from '../decisions/decision.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { UpdateRow } from '../decisions/rows.ts';
-import { decideDeclare, decideUpdateOutdated, decideUpdateSelected } from '../decisions/updates/requests.ts';
-import { decideFailUpdate, decideGrow, decideUpdateStep, type StepInput } from '../decisions/updates/step.ts';
+import { type Applied, type ApplyRequest, decideApply } from '../decisions/updates/apply.ts';
+import { decideUpdateOutdated, decideUpdateSelected } from '../decisions/updates/requests.ts';
+import { decideGrow } from '../decisions/updates/resize.ts';
+import type { Addition, StepInput } from '../decisions/updates/situation.ts';
+import { decideFailUpdate, decideUpdateStep } from '../decisions/updates/step.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import type { Healing } from './healing.ts';
 
@@ -84,19 +80,17 @@ export class Updates {
     await this.#refreshRevision(record);
     return clusters.transact(record, (state, now) =>
       slots === undefined
-        ? decideUpdateOutdated(state, request, now)
+        ? decideUpdateOutdated(state, { request, losesDisks }, now)
         : decideUpdateSelected(state, { request, slots, losesDisks }, now),
     );
   }
 
-  /** Applies a deployment to its cluster. Resolves with the id of its update, if it needs one. Rejects with ProblemError. */
-  async declare(declaration: Declaration): Promise<number | undefined> {
-    const { clusters, launcher } = this.#components;
-    const spec = withRunnerDefaults(declaration.spec, launcher.abilities);
-    const record = clusters.byName(spec.name);
-    if (record === undefined) throw gone(spec.name);
+  /** Stores a spec, and starts the update that it needs. Rejects with ProblemError. */
+  async apply(record: ClusterRecord, request: ApplyRequest): Promise<Applied> {
     await this.#refreshRevision(record);
-    return clusters.transact(record, (state, now) => decideDeclare(state, { ...declaration, spec }, now));
+    return this.#components.clusters.transact(record, (state, now) =>
+      decideApply(state, request, this.#input(record, now), now),
+    );
   }
 
   #tick(): void {
@@ -168,11 +162,12 @@ export class Updates {
     };
   }
 
-  async #grow(record: ClusterRecord, { id }: UpdateRow, node: NewNode): Promise<void> {
+  async #grow(record: ClusterRecord, { id }: UpdateRow, addition: Addition): Promise<void> {
     const { clusters } = this.#components;
     try {
-      const [addresses] = await allocate(this.#components, [node], record.about.spec, record.uid);
-      await clusters.transact(record, (state, now) => decideGrow(state, node, addresses!, now));
+      const slots = [{ role: roleOf(addition.slot) }];
+      const [addresses] = await allocate(this.#components, slots, record.about.spec, record.uid);
+      await clusters.transact(record, (state, now) => decideGrow(state, addition, addresses!, now));
     } catch (error) {
       if (!(error instanceof ProblemError)) throw error;
       await clusters.transact(record, (state, now) =>

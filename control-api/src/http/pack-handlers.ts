@@ -1,13 +1,17 @@
 /** The handlers that take the files of groups from users, and give them to the nodes. */
 import { hasEnded, type Packs } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { storedSpecs } from '../decisions/decision.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { PackStore } from '../ports/packs.ts';
 import { badRequest } from '../seedbox/sources.ts';
 import { NO_STORAGE } from './file-handlers.ts';
 import type { HandlerComponents, Handlers } from './handler-types.ts';
 
-const idsOf = ({ about }: ClusterRecord) => Object.values(about.spec.packs ?? {}).map(({ id }) => id);
+const idsOf = (record: ClusterRecord) =>
+  storedSpecs(record)
+    .flatMap(({ packs = {} }) => Object.values(packs))
+    .map(({ id }) => id);
 
 /** Rejects with ProblemError if a request names a pack that is not stored. */
 export async function requirePacks(store: PackStore | undefined, packs: Packs = {}): Promise<void> {

@@ -37,13 +37,16 @@ export function clusterView(
   now: number,
   nodes = nodeViews(state, liveness, now),
 ): ClusterView {
-  const { name, uid, state: stage, spec, createdAtMs } = state.about;
+  const { name, uid, state: stage, spec, specVersion, owner, roster, createdAtMs } = state.about;
   const reportDelayMs = isLargeCluster(spec, state.slots.size) ? liveness.delayMs : 0;
   return {
     name,
     uid,
     state: stage,
     spec,
+    specVersion,
+    ...(owner && { owner }),
+    ...(roster && { roster }),
     createdAtMs,
     lease: leaseView(state.lease, now),
     ...(reportDelayMs > 0 && { reportDelayMs }),

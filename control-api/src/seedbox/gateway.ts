@@ -2,7 +2,7 @@
  * Moves files into clusters and out of them. It starts a seedbox on first use. That seedbox has no DHT and no
  * trackers, and accepts no connections, so it reaches only the peers that the gateway names.
  */
-import { isBehindNat, isTorrentPeer, type NodeView } from '@skep/contract';
+import { groupingOf, isBehindNat, isTorrentPeer, type NodeView } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { fromBase64 } from '@skep/host/bytes';
 import { type Backoff, backoffMs, KeyedQueue, sleep } from '@skep/host/timing';
@@ -162,7 +162,7 @@ export class Gateway {
       return void (await seedbox.set(infoHash, { ...settings, stopped: true }));
     for (const record of records) {
       const nodes = nodeViews(record, liveness, clusters.now());
-      const reachable = nodes.filter(({ slot }) => !isBehindNat(record.about.spec, slot));
+      const reachable = nodes.filter(({ slot }) => !isBehindNat(groupingOf(record.about), slot));
       const peers = peersToCall(reachable, infoHash, isImport);
       torrent.addPeers(
         peers.flatMap(({ address }) => address ?? []),

@@ -41,16 +41,21 @@ export class LiveSource implements Source {
   /** The control API's clock minus `performance.now`. */
   #offsetMs: number | undefined;
   #heardAtMs = performance.now();
+  #specVersion: number;
   #lastSequence = 0;
   #lastSampleMs = 0;
   #redrawTimer: ReturnType<typeof setTimeout> | undefined;
 
   /** `simulation` is the clock of a simulated cluster. It may stand still, and its connection is never lost. */
-  constructor({ name, uid, createdAtMs, spec }: ClusterView, simulation?: Pick<Source, 'nowMs'>) {
+  constructor(
+    { name, uid, createdAtMs, spec, specVersion }: ClusterView,
+    simulation?: Pick<Source, 'nowMs'>,
+  ) {
     this.simulation = simulation;
     this.recording = new Recording({ name, startMs: createdAtMs, spec });
     this.#params = { cluster: name };
     this.#uid = uid;
+    this.#specVersion = specVersion;
     void this.#follow();
   }
 
@@ -143,6 +148,15 @@ export class LiveSource implements Source {
     this.recording.addEvent({ ...event, atMs: happenedAtMs });
     if (kind === 'fault-injected') this.#bareFaults.add(event.data.fault);
     if (kind === 'torrent-added' && this.#offsetMs !== undefined) void this.refreshTorrents().catch(() => {});
+    if (kind === 'spec-changed' && event.data.version > this.#specVersion)
+      void this.#readSpec().catch(() => {});
+  }
+
+  async #readSpec(): Promise<void> {
+    const { spec, specVersion } = await api.getCluster({ params: this.#params });
+    this.recording.spec = spec;
+    this.#specVersion = specVersion;
+    this.#redrawSoon();
   }
 
   /** The words of a fault depend on fields that the journal lacks. This records them as a run does. */

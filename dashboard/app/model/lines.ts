@@ -162,8 +162,10 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
 function replacementWordsOf(event: StoryEvent, context: Context): Words | undefined {
   const { kind, slot, generation, data, atMs } = event;
   switch (kind) {
+    case 'spec-changed':
+      return ['new', `The cluster got version ${data.version} of its spec.`];
     case 'update-started':
-      return ['new', `Rolling update ${data.update} will replace ${countOf(data.machines, 'machine')}.`];
+      return ['new', `Rolling update ${data.update} will change ${countOf(data.machines, 'node')}.`];
     case 'update-ended':
       if (data.state === 'failed')
         return ['dead', `Rolling update ${data.update} has stopped. ${data.message}`];

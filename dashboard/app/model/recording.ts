@@ -54,7 +54,7 @@ export class Recording {
   /** Infinite for a live cluster. */
   readonly endMs: number;
   /** Known for a live cluster. */
-  readonly spec: ClusterSpec | undefined;
+  spec: ClusterSpec | undefined;
   /** The newest state of a live cluster's nodes. */
   readonly nodes = new Map<string, NodeView>();
   readonly torrents = new Map<string, RecordedTorrent>();

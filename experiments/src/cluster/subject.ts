@@ -11,6 +11,7 @@ import {
   type ClusterView,
   type Fault,
   type Grouping,
+  initialRoster,
   OTHERS,
   type ProgramChange,
   type RunRecord,
@@ -19,7 +20,6 @@ import {
   scriptTitle,
   slotName,
   type WorkloadState,
-  withJoinedPeer,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
@@ -70,7 +70,7 @@ export class Subject {
   /** Resolves to the slot of the peer that was requested last, once it is added. */
   #newestPeer = Promise.resolve('');
   /** Includes the peers that have left. */
-  #peerCount = 0;
+  #roster: string[] = [];
   #arrivals = 0;
   #groups: Grouping = { peers: 0 };
 
@@ -80,11 +80,11 @@ export class Subject {
   }
 
   async create(spec: Omit<ClusterSpec, 'name'>): Promise<void> {
-    this.#peerCount = spec.peers;
+    this.#roster = initialRoster(spec);
     this.#groups = spec;
     await this.#retry('create the cluster', async () => {
       await this.#parts.api
-        .createCluster({ body: { name: this.#cluster, ...spec } })
+        .createCluster({ query: { owner: 'run' }, body: { name: this.#cluster, ...spec } })
         .catch(ignoreCodes('cluster-exists'));
     });
   }
@@ -155,9 +155,8 @@ export class Subject {
       ...(startsWith && { startsWith }),
     };
     this.#newestPeer = this.#newestPeer.then(async () => {
-      this.#peerCount += 1;
-      this.#groups = withJoinedPeer(this.#groups, this.#peerCount, group);
-      const name = slotName(this.#groups, 'peer', this.#peerCount);
+      this.#roster.push(group ?? OTHERS);
+      const name = slotName({ ...this.#groups, roster: this.#roster }, 'peer', this.#roster.length);
       let attempts = 0;
       await this.#retry('add a peer', async () => {
         const nodes = attempts++ === 0 ? [] : await api.listNodes({ params });

@@ -4,6 +4,7 @@ import {
   type ChokeReason,
   type ClusterView,
   type GroupMetricName,
+  groupingOf,
   groupNames,
   memberOf,
   type RunningClient,
@@ -61,7 +62,7 @@ export class GroupWatch {
 
   /** Counts who holds the upload slots. Only some samples have that detail. */
   countSlots(samples: readonly RunSample[]): void {
-    const { spec } = this.#sources.view;
+    const spec = groupingOf(this.#sources.view);
     for (const { group = '', torrents } of samples) {
       const slots = this.#groups.get(group)?.slots;
       const served = torrents.flatMap(
@@ -107,11 +108,8 @@ export class GroupWatch {
   }
 
   #each() {
-    const {
-      view: { spec },
-      downloads,
-      attacks,
-    } = this.#sources;
+    const { view, downloads, attacks } = this.#sources;
+    const spec = groupingOf(view);
     const all = [...downloads, ...attacks.riderDownloads].flatMap(({ leeches, start: { content } }) =>
       leeches.map(({ slot, finished }) => ({ slot, infoHash: content.infoHash, tookMs: finished?.tookMs })),
     );

@@ -2,6 +2,7 @@
 
 import {
   clusterKindOf,
+  groupingOf,
   hasGroupWith,
   type MessageMetricName,
   memberOf,
@@ -56,7 +57,7 @@ export function measurementsOf(monitor: Monitor): Measurements {
     downloads: downloads.map((tracker) => tracker.summary()),
     peers: traffic.slots.map((slot) => ({
       slot,
-      ...defined({ group: memberOf(monitor.view.spec, slot)?.group }),
+      ...defined({ group: memberOf(groupingOf(monitor.view), slot)?.group }),
       seeder: downloads.some(({ start }) => start.seeders.includes(slot)),
       uploadedBytes: traffic.total('uploadedBytes', (each) => each === slot),
       downloadedBytes: traffic.total('downloadedBytes', (each) => each === slot),
@@ -88,7 +89,7 @@ export function measurementsOf(monitor: Monitor): Measurements {
 
 function regionsOf({ view, audit }: Monitor): RunRecord['regions'] {
   const slots = [...view.nodes.map(({ slot }) => slot), ...audit.departed];
-  const entries = slots.map((slot) => [slot, regionIn(view.spec, slot)]);
+  const entries = slots.map((slot) => [slot, regionIn(groupingOf(view), slot)]);
   return entries.some(([, region]) => region) ? Object.fromEntries(entries) : undefined;
 }
 
@@ -114,7 +115,7 @@ export function runMetricsOf(monitor: Monitor): RunRecord['metrics'] {
     return Number.isFinite(median) ? median : undefined;
   };
   const hasCustomSeeder = downloads.some(({ start }) =>
-    start.seeders.some((slot) => memberOf(monitor.view.spec, slot)?.client === 'custom'),
+    start.seeders.some((slot) => memberOf(groupingOf(monitor.view), slot)?.client === 'custom'),
   );
   const healedAfterMs = monitor.healing.healedAfterMs(monitor.now());
   return defined({

@@ -60,6 +60,7 @@ function view(nodes: NodeView[], holder = 'bootstrap-1@1'): ClusterView {
     name: 'test',
     uid: 'c'.repeat(32),
     state: 'active',
+    specVersion: 1,
     spec: { name: 'test', ...spec },
     createdAtMs: 0,
     lease: { term: 1, holder, held: holder !== '' },

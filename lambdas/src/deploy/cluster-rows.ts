@@ -12,7 +12,9 @@ export async function readUpdate(store: Store, uid: string): Promise<UpdateView 
 /** Throws `StoreError`. */
 export async function readRunningCluster(store: Store, uid: string): Promise<RunningCluster> {
   // The machines come last, so that each slot's machine is among them.
-  return runningCluster(await readTables(store, uid, ['about', 'declaration', 'slots', 'machines']));
+  return runningCluster(
+    await readTables(store, uid, ['about', 'earlierSpecs', 'update', 'slots', 'machines']),
+  );
 }
 
 async function readTables(store: Store, uid: string, tables: readonly TableName[]): Promise<ClusterRecord> {

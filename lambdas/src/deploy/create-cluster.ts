@@ -38,7 +38,7 @@ const POLL_MS = 2_000;
  */
 export async function createCluster(
   components: OrderComponents & { readonly agreements: LaunchAgreements },
-  declaration: Declaration,
+  { isRollback, ...declaration }: Declaration & { readonly isRollback?: boolean | undefined },
   waitMs: number,
 ): Promise<z.infer<typeof StandUpAnswer>> {
   const { clock, store, agreements } = components;
@@ -48,7 +48,7 @@ export async function createCluster(
     throw new Error('The deployment is being destroyed, so it starts no cluster.');
   let order: Order;
   try {
-    order = await placeOrder(components, { kind: 'create-cluster', ...declaration }, waitMs);
+    order = await placeOrder(components, { kind: 'apply-spec', ...declaration }, waitMs);
   } catch (error) {
     if (!(error instanceof OrderError) || error.code !== 'not-in-time') throw error;
     return { cluster: spec.name, complete: false, slots: [], message: error.message };
@@ -63,7 +63,7 @@ export async function createCluster(
     if (await agreements.isClosed(uid)) throw new Error(`Cluster ${spec.name} was deleted while it started.`);
     // An update may be the cure for an earlier refusal, so only the machines that it has started count.
     const started = slots.filter((slot) => update?.starting.includes(formatMachineId(slot)) ?? true);
-    if (!declaration.isRollback) await checkRefusals(agreements, uid, started);
+    if (!isRollback) await checkRefusals(agreements, uid, started);
     const isUpdated = update === undefined || update.state === 'complete';
     const hasStopped = !isUpdated && !isUpdating(update);
     const complete = isUpdated && slots.length > 0 && slots.every(({ state }) => state === 'serving');

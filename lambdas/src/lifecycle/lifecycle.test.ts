@@ -1,4 +1,4 @@
-import { ClusterSpec, runnerAbilities, sizesOf, withRunnerDefaults } from '@skep/contract';
+import { ClusterSpec, runnerAbilities, withRunnerDefaults } from '@skep/contract';
 import { FunctionError } from '@skep/control-api/launchers/aws-functions';
 import { createVirtualHost } from '@skep/control-api/testing';
 import type { Http, HttpInit } from '@skep/host';
@@ -276,14 +276,23 @@ describe('the cluster resource', () => {
 
 describe('a rolling update', () => {
   const event = { RequestType: 'Update', PhysicalResourceId: uid } as const;
-  const running = { id: 1, state: 'running', pending: ['peer-1@1'], starting: ['bootstrap-1@2'], done: [] };
+  const running = {
+    id: 1,
+    state: 'running',
+    pending: ['peer-1@1'],
+    starting: ['bootstrap-1@2'],
+    done: [],
+    toAdd: [],
+    toRemove: [],
+    removed: [],
+  };
   const updating = (update: object) => ({ ...serving, complete: false, update: { ...running, ...update } });
   const slowly = () => ({ withinMs: 855_000, callsTakeTime: true, listed: Array(9).fill(uid) });
 
   it('is awaited by several invocations, which send one response', async () => {
     const { answer, calls, invocations, responses } = await serve(
       event,
-      (_, count) => (count < 35 ? updating({}) : serving),
+      (_, count) => (count < 35 ? updating({}) : { ...serving, cluster: undefined }),
       slowly(),
     );
     expect([answer.Status, invocations, responses.length]).toEqual(['SUCCESS', 3, 1]);
@@ -329,7 +338,7 @@ describe('a rolling update', () => {
     [3, { image: 'store:2' }, {}, 'true', 'groups.store.replaceable'],
     [3, { image: 'store:2' }, {}, 'false', 'SUCCESS'],
     [3, { image: 'store:2', replaceable: true }, {}, 'true', 'SUCCESS'],
-    [3, { scrape: ':80/metrics', metrics: { up: 'up' } }, {}, 'true', 'another value of groups.store.scrape'],
+    [3, { scrape: ':80/metrics', metrics: { up: 'up' } }, {}, 'true', 'SUCCESS'],
     [30, { replaceable: true }, {}, 'true', 'SUCCESS'],
     [30, { replaceable: true }, { image: 'v2' }, 'true', 'about 90 minutes'],
     [30, { replaceable: true, maxUnavailable: 5 }, { image: 'v2' }, 'true', 'SUCCESS'],
@@ -353,6 +362,9 @@ describe('a rolling update', () => {
       const nodes = Array.from({ length: count }, (_, at) => ({
         slot: `store-${at + 1}`,
         isDeclared: true,
+        specVersion: 1,
+        machine: 'up',
+        hasOverride: false,
         revision: { ...baseRevision, groupImage: 'store:1' },
       }));
       const after = {
@@ -362,7 +374,10 @@ describe('a rolling update', () => {
       };
       const { answer } = await serve(
         { ...event, OldResourceProperties: check({}), ResourceProperties: check(after) },
-        () => ({ baseRevision, cluster: { spec, sizes: sizesOf(spec), nodes } }),
+        () => ({
+          baseRevision,
+          cluster: { spec, specVersion: 1, earlierSpecs: {}, lastNumbers: {}, openPools: [], nodes },
+        }),
         { parts: { isRollingBack: async () => false, findOutput: async () => 'deploy-function' } },
       );
       expect(answer.Reason ?? answer.Status).toContain(expected);

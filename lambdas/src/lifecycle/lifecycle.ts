@@ -16,8 +16,8 @@ import {
   LifecycleProperties,
   MANUAL_UPDATE_ADVICE,
   MAX_UPDATE_WAIT_MS,
-  outdatedNodes,
   PingAnswer,
+  planOutdated,
   StandUpAnswer,
   TeardownAnswer,
   type UpdateView,
@@ -309,6 +309,7 @@ async function applyCluster(
   const spec = declaredSpec({ Spec, Groups });
   const declaration = {
     spec,
+    owner: 'stack' as const,
     rollingUpdate: RollingUpdate === 'true',
     isRollback: await isRollback(components, event),
     declaredAtMs: event.StartedAtMs,
@@ -396,8 +397,13 @@ async function listOutdated(
     request,
     DescribeAnswer,
   );
-  const outdated = cluster === undefined ? [] : outdatedNodes(cluster, baseRevision);
-  return shortList(outdated.map(({ slot }) => slot)) || 'none';
+  if (cluster === undefined) return 'none';
+  const { stayOutdated } = planOutdated(
+    cluster,
+    { spec: cluster.spec, base: baseRevision },
+    { pools: [], losesDisks: true },
+  );
+  return shortList(stayOutdated.map(({ slot }) => slot)) || 'none';
 }
 
 async function tearDown(

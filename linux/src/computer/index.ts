@@ -11,3 +11,4 @@ export {
   isInContainer,
   USE_THE_CONTAINER,
 } from './remedies.ts';
+export { giveTo, runTool } from './tools.ts';

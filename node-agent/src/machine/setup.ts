@@ -117,7 +117,8 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
   const disk = powerCuts && loopDisk(`${dataDirectory}/disk`, access);
   const parts = { ...common, programs, groupPrograms: programs, disk };
   if (user === undefined) return parts;
-  await giveTo(user, dataDirectory);
+  // The slot's previous machine may have had another user.
+  await giveTo(user, dataDirectory, '--recursive');
   const unpackForUser: typeof unpack = async (pack, id, folder) => {
     await unpack(pack, id, folder);
     await giveTo(user, folder, '--recursive');

@@ -23,11 +23,11 @@ export function startFolder(context: MachineContext, { packs, directory }: Comma
   return context.config.image ? undefined : directory;
 }
 
-/** Call this once per machine. Rejects if a download fails too often, or with the signal's reason. */
+/** Call this only while the program is down. Rejects if a download fails too often, or with the signal's reason. */
 export async function fetchFiles(context: MachineContext, { packs }: Command, signal: AbortSignal) {
   if (packs === undefined) return;
   const { host, shareFiles } = context;
-  // The slot's previous machine may have left a copy. Removing it can fail if an image's user owns a file in it.
+  // An earlier version or machine may have left a copy. Removing it can fail if an image's user owns a file in it.
   await host.files.remove(folderOf(context)).catch(() => undefined);
   const downloadTo = (folder: string) => download(context, packs, folder, signal);
   if (shareFiles === undefined) await downloadTo(folderOf(context));

@@ -8,7 +8,7 @@ export type LifeCommand = Pick<
   RunProgram,
   'faults' | 'ready' | 'scrape' | 'restartsOnFailure' | 'minDownMs'
 > &
-  Partial<Pick<ListedProgram, 'hasActiveFaults' | 'nodes'>>;
+  Partial<Pick<ListedProgram, 'hasActiveFaults' | 'nodes' | 'specVersion'>>;
 
 /** Work on the program's processes or files. It takes time, and ends with the input `task-done`. */
 export type Task =

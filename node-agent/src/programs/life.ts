@@ -6,7 +6,8 @@
  *              ▲                    │ a fault, an exit or a failure
  *              └────────────────────┘
  *
- * A running program can also be paused. Each launch begins a new *start*, which has its own number.
+ * A running program can also be paused. Each launch begins a new *start*, which has its own number. A new version of the
+ * spec stops the program, fetches its files, and launches it again.
  *
  * Work on processes and files is a *task*. Only one task runs at a time, so that a signal cannot overtake a launch.
  * Whenever no task runs, `#chooseTask` compares what is with what should be, and begins the next one.
@@ -94,7 +95,14 @@ export class ProgramLife {
     applied: [] as string[],
   };
   /** `failures` counts the failed starts since the program was last ready. */
-  readonly #history: { start: number; failures: number; hasBeenReady: boolean };
+  readonly #history: {
+    start: number;
+    failures: number;
+    hasBeenReady: boolean;
+    specVersion?: number | undefined;
+  };
+  /** The version of the spec for which the files were last fetched. */
+  #fetchedVersion: number | undefined;
   #closing: { readonly graceMs: number; isDone: boolean } | undefined;
 
   constructor({ firstStart, scrapeEveryMs }: LifeOptions) {
@@ -147,10 +155,17 @@ export class ProgramLife {
     return isStillEnding || this.state === 'exited' || this.state === 'failed';
   }
 
-  status(): Pick<ProgramStatus, 'state' | 'starts' | 'appliedFaults' | 'waitsFor'> {
+  status(): Pick<ProgramStatus, 'state' | 'starts' | 'specVersion' | 'appliedFaults' | 'waitsFor'> {
     const phase = this.#phase;
     const waitsFor = phase.name === 'running' && phase.state === 'starting' ? phase.waitsFor : undefined;
-    return { state: this.state, starts: this.start, appliedFaults: this.#faults.applied, waitsFor };
+    const { specVersion } = this.#history;
+    return {
+      state: this.state,
+      starts: this.start,
+      specVersion,
+      appliedFaults: this.#faults.applied,
+      waitsFor,
+    };
   }
 
   #summary(): string {
@@ -277,9 +292,22 @@ export class ProgramLife {
       this.#begin({ task: { kind: 'stop', graceMs: 0 } }, outputs);
     } else if (this.#closing !== undefined) this.#close(nowMs, this.#closing, outputs);
     else if (this.#command === undefined) return;
-    else if (phase.name === 'new') this.#begin({ task: { kind: 'fetch-files' } }, outputs);
+    else if (phase.name === 'new' || this.#command.specVersion !== this.#fetchedVersion)
+      this.#takeVersion(nowMs, outputs);
     else if (this.#faults.waiting.length > 0) this.#applyFault(nowMs, this.#faults.waiting.shift()!, outputs);
     else this.#recover(nowMs, phase, outputs);
+  }
+
+  /** Like a new machine, a new version starts without the faults and the failures of the old one. */
+  #takeVersion(nowMs: number, outputs: LifeOutput[]): void {
+    this.#faults.holding = [];
+    this.#history.failures = 0;
+    if (this.#phase.name === 'running') {
+      this.#stop(nowMs, { state: 'restarting', graceMs: PROGRAM_STOP_MS }, outputs);
+      return;
+    }
+    this.#fetchedVersion = this.#command!.specVersion;
+    this.#begin({ task: { kind: 'fetch-files' } }, outputs);
   }
 
   #close(nowMs: number, closing: { readonly graceMs: number; isDone: boolean }, outputs: LifeOutput[]): void {
@@ -341,6 +369,7 @@ export class ProgramLife {
 
   #launch(nowMs: number, outputs: LifeOutput[]): void {
     this.#history.start += 1;
+    this.#history.specVersion = this.#fetchedVersion;
     this.#phase = {
       name: 'running',
       state: 'starting',

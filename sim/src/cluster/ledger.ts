@@ -2,7 +2,13 @@
  * A copy of the control API's rows, built by observing commits. If a cluster is deleted and created again, it
  * gets a new uid. Accessors refer to the newest cluster unless they take a uid.
  */
-import type { Address, ClusterSpec, Revision, RingConfiguration } from '@skep/contract';
+import {
+  type Address,
+  type ClusterSpec,
+  groupingOf,
+  type Revision,
+  type RingConfiguration,
+} from '@skep/contract';
 import type {
   EffectRow,
   LeaseRow,
@@ -118,7 +124,8 @@ export class Ledger {
     const changes: RowChange[] = [];
     for (const { key, put, remove } of writes) {
       const [, uid = '', table, ...rest] = key.split('/');
-      if (table === 'about' && put !== undefined) this.spec = (put as unknown as { spec: ClusterSpec }).spec;
+      if (table === 'about' && put !== undefined)
+        this.spec = groupingOf(put as unknown as { spec: ClusterSpec });
       if (table === undefined || !Object.hasOwn(this.#rows, table)) continue;
       if (put === undefined && remove === undefined) continue;
       const rows = this.#rowsOf(uid)[table as keyof Tables] as Map<string, unknown>;

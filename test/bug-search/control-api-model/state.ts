@@ -81,7 +81,7 @@ export function withVm(state: ModelState, vm: Vm): ModelState {
 export function canonical(state: ModelState): string {
   const { about, lease, ring } = state;
   return [
-    `${about.state}${about.nextBootstrap ?? 0}`,
+    `${about.state}${about.lastNumbers.bootstrap ?? 0}`,
     `${lease.term}${formatActor(lease.holder)}${isHeld(lease, NOW) ? '!' : ''}`,
     encoded(ring),
     table(state.slots),

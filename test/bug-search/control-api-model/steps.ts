@@ -421,7 +421,7 @@ export class Steps {
     };
     const move: Move = { kind: 'rows' };
     const present = [...slots.values()].filter(({ role, leaving }) => role === 'bootstrap' && !leaving);
-    const begun = (about.nextBootstrap ?? about.spec.bootstrap + 1) - about.spec.bootstrap - 1;
+    const begun = about.lastNumbers.bootstrap! - about.spec.bootstrap;
     if (present.length < max && begun < added) {
       const node = { role: 'bootstrap' } as const;
       const addresses = addressesOf(about.spec.bootstrap + begun + 100);

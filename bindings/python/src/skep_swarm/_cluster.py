@@ -82,6 +82,33 @@ class Cluster:
         """Returns the spec, the lease and the nodes."""
         return cast(models.Cluster, self._request("GET", ""))
 
+    def apply(
+        self, *, dry_run: bool = False, timeout: float | None = None, **spec: Unpack[models.ClusterFile]
+    ) -> models.ClusterPlan:
+        """Makes the cluster meet a spec, waits for the rolling update, and returns the plan.
+
+        The keywords are the whole spec, as in `start`. A field that you leave out returns to its default.
+        It removes nodes without asking. With `dry_run`, it only returns the plan.
+        """
+        # The `skep` command has filled these in from files, which the control API cannot read.
+        stored = self.status()["spec"].items()
+        kept = {name: value for name, value in stored if name in ("directory", "packs", "builds", "sources")}
+        answer: models.AppliedSpec = self._request("PUT", "", {**kept, **spec}, dryRun=to_json(dry_run))
+        if "update" in answer:
+            self._wait_for_update(answer["update"]["id"], timeout)
+        return answer["plan"]
+
+    def _wait_for_update(self, number: int, timeout: float | None) -> None:
+        for _ in poll(timeout, f"rolling update {number}"):
+            update: models.Update = self._request("GET", "/update")
+            if update["id"] != number:
+                raise SkepError(f"Rolling update {update['id']} has taken over.", "update-replaced")
+            if update["state"] == "complete":
+                return
+            if update["state"] in ("failed", "cancelled"):
+                reason = f"{update.get('message', 'It was cancelled.')}\n{update.get('log', '')}".strip()
+                raise SkepError(f"Rolling update {number} has stopped. {reason}", "update-stopped")
+
     def nodes(self, role: models.Role | None = None) -> list[models.Node]:
         """Lists all nodes, or those with one role."""
         if role not in (None, "bootstrap", "index", "peer"):

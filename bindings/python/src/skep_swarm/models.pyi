@@ -567,6 +567,10 @@ class ProgramStatus(TypedDict):
     """
     The number of the latest start, as in `SKEP_GENERATION`.
     """
+    specVersion: NotRequired[int]
+    """
+    The version of the spec with which that start began.
+    """
     container: NotRequired[str]
     """
     The container of that start, if an upgrade has changed the image.
@@ -1070,6 +1074,18 @@ class Update(TypedDict):
     done: list[str]
     """
     The new machines that have become healthy.
+    """
+    toAdd: list[SlotName]
+    """
+    The nodes that the update has not added yet.
+    """
+    toRemove: list[SlotName]
+    """
+    The nodes that the update has not removed yet.
+    """
+    removed: list[SlotName]
+    """
+    The nodes that the update has told to leave.
     """
     skipped: list[SlotName]
     """
@@ -1821,11 +1837,13 @@ class Node(TypedDict):
     address: NotRequired[Address]
     placement: NotRequired[MachinePlacement]
     revision: NotRequired[Revision]
-    outdated: NotRequired[
-        list[Literal['image', 'groupImage', 'instanceTypes', 'ami', 'program']]
-    ]
+    specVersion: NotRequired[int]
     """
-    Set if a new machine would differ in these parts of its revision.
+    Set if the node has the settings of an earlier version of the spec.
+    """
+    outdated: NotRequired[list[str]]
+    """
+    Set if the node needs an update: the parts of its revision and the fields of the spec that have changed.
     """
     moving: NotRequired[Literal['joining', 'leaving']]
     held: NotRequired[Literal[True]]
@@ -2297,10 +2315,6 @@ class ClusterSpec(TypedDict):
     """
     Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. The remaining peers form the group `others`.
     """
-    joined: NotRequired[list[str]]
-    """
-    The group of each peer that has joined later, in order. The control API fills this in. Peers beyond this list are in `others`.
-    """
     strategy: NotRequired[Literal['skep', 'textbook']]
     """
     The rules of all honest peers that run Skep, and the base of each group’s strategy. `textbook` is BitTorrent without Skep’s additions. By default, `skep`.
@@ -2464,6 +2478,18 @@ class Cluster(TypedDict):
     uid: str
     state: Literal['active', 'deleting']
     spec: ClusterSpec
+    specVersion: int
+    """
+    The version of `spec`. It starts at 1, and grows with each change.
+    """
+    owner: NotRequired[Literal['run', 'stack', 'compose']]
+    """
+    A cluster with an owner takes a new spec only from that owner.
+    """
+    roster: NotRequired[list[str]]
+    """
+    The group of peer-1, peer-2 and so on. Missing as long as that follows from the spec.
+    """
     createdAtMs: float
     lease: Lease
     reportDelayMs: NotRequired[int]

@@ -18,7 +18,7 @@ import { deploymentDefaults, deploymentSize } from '../../runners/aws/cost/deplo
 import { nativeArchitecture } from '../../runners/aws/deploy-options.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
-import { describePlan, firstPlan, type Plan, planUpdate } from '../../runners/aws/plan.ts';
+import { describeDeployment, firstPlan, type Plan, planUpdate } from '../../runners/aws/plan.ts';
 import { pushedDigest, pushToEcr, repositoryOf } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
 import { changeStack } from '../../runners/aws/stack-change.ts';
@@ -113,7 +113,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     const template = localBuild ? await synthesize(await contexts.forPlan()) : checked;
     plan = await planUpdate(template, target, declaredSpec);
   }
-  for (const line of describePlan(plan)) output.note(line);
+  for (const line of describeDeployment(plan)) output.note(line);
   if (replace !== undefined) {
     const wanted = declared === undefined ? 'no cluster' : `the cluster ${declared}`;
     output.note(

@@ -13,9 +13,9 @@ import {
   unitOf,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { shellCommand } from '@skep/experiments/shell-command';
 import { formatDuration, printable } from '../../basics/terminal/format.ts';
-import type { ApiFlags, ClusterFlags } from '../../operations/daemon/connect.ts';
+import { redeployAdvice } from '../../operations/cluster/update.ts';
+import type { ApiFlags } from '../../operations/daemon/connect.ts';
 
 const MAX_SHOWN_NODES = 4;
 
@@ -52,11 +52,4 @@ export function describeOutdated({ name, nodes, update }: ClusterView, flags: Ap
   if (outdated.length === 0) return undefined;
   const parts = describeParts(outdated.flatMap((node) => node.outdated ?? []));
   return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${redeployAdvice('--outdated', { ...flags, cluster: name })}\`.`;
-}
-
-/** A command `skep nodes redeploy` that reaches the same cluster as the user's own command. */
-export function redeployAdvice(argument: string, { cluster, api, tokenFile }: ClusterFlags): string {
-  const options = Object.entries({ '--cluster': cluster, '--api': api, '--token-file': tokenFile });
-  const given = options.flatMap(([name, value]) => (value === undefined ? [] : [name, value]));
-  return shellCommand(['skep', 'nodes', 'redeploy', argument, ...given]);
 }

@@ -1,5 +1,5 @@
 /** Finds the node that `skep exec` or `skep port-forward` enters. */
-import { type ClusterView, memberOf, programContainer, runsProgram } from '@skep/contract';
+import { type ClusterView, programContainer, runsProgram } from '@skep/contract';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import type { ExecTarget } from '../../runners/interface/runner.ts';
@@ -30,7 +30,7 @@ export function programTarget(cluster: ClusterView, slot: string): ExecTarget {
     ...node,
     machine: node.machine,
     clusterUid: cluster.uid,
-    container: memberOf(cluster.spec, slot)?.image && (node.program.container ?? programContainer()),
+    container: node.revision?.groupImage && (node.program.container ?? programContainer()),
     isTerminal: Boolean(process.stdin.isTTY && process.stdout.isTTY),
   };
 }

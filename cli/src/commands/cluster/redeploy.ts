@@ -1,25 +1,17 @@
 /** `skep nodes redeploy` starts, follows and cancels a rolling update. */
-import {
-  type ApiClient,
-  describeProgress,
-  describeStop,
-  isUpdating,
-  MaxUnavailable,
-  NodeSelector,
-  prefixOf,
-  type UpdateView,
-} from '@skep/contract';
+import { isUpdating, MaxUnavailable, NodeSelector, prefixOf, type UpdateView } from '@skep/contract';
 import { countOf, shortList } from '@skep/contract/words';
-import { sleep } from '@skep/host/timing';
 import { type Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
-import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError, isTransient, usageError } from '../../basics/failure.ts';
-import { createBoard } from '../../basics/terminal/board.ts';
-import { formatDuration, printable } from '../../basics/terminal/format.ts';
-import { until } from '../../basics/timing.ts';
+import { usageError } from '../../basics/failure.ts';
+import { formatDuration } from '../../basics/terminal/format.ts';
+import {
+  followUpdate,
+  redeployAdvice,
+  type UpdateTarget,
+  updateFailure,
+} from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { redeployAdvice } from './live-state.ts';
 import { awaitingElection, parseInFileForm, selectNodes } from './selection.ts';
 
 interface RedeployFlags extends ClusterFlags {
@@ -29,14 +21,6 @@ interface RedeployFlags extends ClusterFlags {
   readonly force?: true;
 }
 
-interface Target {
-  readonly api: ApiClient;
-  readonly cluster: string;
-}
-
-const POLL_MS = 500;
-/** On AWS, a new control API needs minutes to start. */
-const OUTAGE_MS = 600_000;
 const REDEPLOY_HELP = `
 [nodes] is all, or a selector as in a scenario. Examples:
   skep nodes redeploy --outdated
@@ -87,15 +71,12 @@ async function redeploy(context: Context, text: string | undefined, flags: Redep
     context.output.line(`Rolling update ${begun.id} has already ended. Its state is ${begun.state}.`);
     return;
   }
-  const update = await follow(context, target, begun).finally(() => {
-    if (context.interrupts.signal.aborted)
-      context.output.note(`The update goes on. To stop it, run \`${redeployAdvice('--cancel', flags)}\`.`);
-  });
-  if (update.state !== (flags.cancel ? 'cancelled' : 'complete')) throw failureOf(context, update);
+  const update = await followUpdate(context, target, begun, flags);
+  if (update.state !== (flags.cancel ? 'cancelled' : 'complete')) throw updateFailure(context, update);
   report(context, update, flags);
 }
 
-async function replaceAtOnce(context: Context, target: Target, selector: NodeSelector): Promise<void> {
+async function replaceAtOnce(context: Context, target: UpdateTarget, selector: NodeSelector): Promise<void> {
   const { api, cluster } = target;
   if (selector === 'all')
     throw usageError('--force would stop the whole cluster at once. Name the nodes, or remove --force.');
@@ -105,66 +86,6 @@ async function replaceAtOnce(context: Context, target: Target, selector: NodeSel
   context.output.line(
     `Launching ${shortList(views.map(({ id }) => id))}. Check the progress with \`skep nodes redeployments\`.`,
   );
-}
-
-/** Shows the update's progress, and resolves when it has ended. */
-async function follow(context: Context, target: Target, begun: UpdateView): Promise<UpdateView> {
-  const { host, output, interrupts } = context;
-  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
-  const printed = new Set<string>();
-  const printOnce = (line: string) => {
-    if (!printed.has(line)) board.print(line);
-    printed.add(line);
-  };
-  try {
-    for (let update = begun; ; update = await readUpdate(context, target, printOnce)) {
-      if (update.id !== begun.id)
-        throw new CliError(
-          'update-replaced',
-          exitCodes.failed,
-          `Rolling update ${update.id} has taken over. See \`skep status\`.`,
-        );
-      const { pending, starting, done, message } = update;
-      for (const name of done) printOnce(`${name} is healthy.`);
-      for (const name of starting) printOnce(`Starting ${name}.`);
-      if (update.state === 'running' && starting.length === 0 && message)
-        printOnce(`Waiting. ${printable(message)}`);
-      const total = pending.length + starting.length + done.length;
-      if (total > 0)
-        board.show([{ label: 'update', fraction: done.length / total, detail: describeProgress(update) }]);
-      if (!isUpdating(update)) return update;
-      await sleep(host.clock, POLL_MS, interrupts.signal);
-    }
-  } finally {
-    board.settle();
-  }
-}
-
-/** Waits for a control API that restarts, because the update survives that. */
-function readUpdate(
-  { host, interrupts }: Context,
-  { api, cluster }: Target,
-  note: (line: string) => void,
-): Promise<UpdateView> {
-  const timing = { clock: host.clock, signal: interrupts.signal, timeoutMs: OUTAGE_MS, everyMs: POLL_MS };
-  return until({ ...timing, awaited: () => 'the control API to respond' }, () =>
-    api.getUpdate({ params: { cluster } }).catch((error) => {
-      if (!isTransient(error)) throw error;
-      note('The control API does not respond. The update goes on when it is back.');
-      return undefined;
-    }),
-  );
-}
-
-/** Prints the log of the failed machine, and returns the error that follows it. */
-function failureOf({ output }: Context, update: UpdateView): CliError {
-  const { log, ...withoutLog } = update;
-  if (log !== undefined) {
-    output.note('The log of the failed machine ends with:');
-    for (const line of log.trimEnd().split('\n')) output.note(`  ${printable(line)}`);
-  }
-  const message = `${printable(describeStop(withoutLog))} It has left ${countOf(update.pending.length, 'old machine')} alone.`;
-  return new CliError('update-stopped', exitCodes.failed, message, { details: { update } });
 }
 
 function report({ output }: Context, update: UpdateView, flags: ClusterFlags): void {

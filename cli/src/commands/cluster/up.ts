@@ -7,9 +7,14 @@ import { withApiOptions } from '../../operations/daemon/connect.ts';
 import { DEFAULT_CLUSTER_NAME } from '../../operations/scenario/spec-file.ts';
 import { withRunnerOptions } from '../../runners/registry.ts';
 
+const UP_HELP = `
+If the cluster exists, Skep shows a plan and performs a rolling update. To go back, apply the earlier file.
+Options override the values in the spec file. Without a file, an option changes only its own field.
+`;
+
 export function upCommand(perform: Perform): Command {
   return withRunnerOptions(withApiOptions(new Command('up')), 'up')
-    .description('Create a cluster or start an existing one, with a local control API if needed')
+    .description('Create, start or update a cluster, with a local control API if needed')
     .argument(
       '[spec]',
       'cluster spec, or a scenario whose cluster and network to use (YAML file)',
@@ -29,13 +34,15 @@ export function upCommand(perform: Perform): Command {
     )
     .option('--upload-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
     .option('--download-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
+    .option('--dry-run', 'show the plan, and change no cluster')
+    .option('-y, --yes', 'remove nodes without asking')
     .addOption(
       timeOption(
         '--timeout',
-        'maximum time to wait for all nodes to start (default: 2m, or 20m on Kubernetes and 15m on AWS)',
+        'maximum time to wait for all nodes to start (default: 2m, 20m on Kubernetes, 15m on AWS, and none for an update)',
       ),
     )
-    .addHelpText('after', `\nOptions override the values in the spec file.\n${EXIT_CODE_HELP}`)
+    .addHelpText('after', `${UP_HELP}${EXIT_CODE_HELP}`)
     .action((specPath: string | undefined, flags: UpFlags) =>
       perform(flags, (context) => up(context, specPath, flags)),
     );

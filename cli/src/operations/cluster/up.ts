@@ -1,10 +1,11 @@
-/** The work of `skep up`. */
-import { isDeepStrictEqual } from 'node:util';
+import { dirname } from 'node:path';
 import {
   type ApiClient,
+  type AppliedSpec,
+  type ClusterPlan,
   type ClusterSpec,
   type ClusterView,
-  fileField,
+  emptyPlan,
   hasPrograms,
   type NodeView,
   prefixOf,
@@ -12,7 +13,8 @@ import {
   type Session,
   withNodePaths,
 } from '@skep/contract';
-import { countOf } from '@skep/contract/words';
+import { defined } from '@skep/contract/unknown-values';
+import { countOf, shortList } from '@skep/contract/words';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { isRefused, refusalCheck } from '../../api/refusals.ts';
 import { buildRemotely } from '../../api/remote-build.ts';
@@ -22,7 +24,9 @@ import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { type BoardRow, createBoard } from '../../basics/terminal/board.ts';
+import { confirm } from '../../basics/terminal/confirm.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import { describePlan } from '../../basics/terminal/plan.ts';
 import { until } from '../../basics/timing.ts';
 import type { RunnerFlags } from '../../runners/interface/flags.ts';
 import { localPlatform, type Platform } from '../../runners/interface/platform.ts';
@@ -33,12 +37,11 @@ import { connectOrStart, type Target } from '../daemon/start.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
+import { followUpdate, updateFailure } from './update.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;
 export const START_MS = 120_000;
-/** The fields of a spec that Skep derives from other fields of the user's file. */
-const fieldsInFile: Record<string, string> = { packs: 'files', builds: 'build' };
 
 export interface UpFlags extends ApiFlags, RunnerFlags {
   readonly content?: readonly string[];
@@ -48,11 +51,13 @@ export interface UpFlags extends ApiFlags, RunnerFlags {
   readonly peers?: number;
   readonly uploadLimit?: number;
   readonly downloadLimit?: number;
+  readonly dryRun?: true;
+  readonly yes?: true;
   /** Milliseconds. */
   readonly timeout?: number;
 }
 
-/** Starts a cluster, with a control API if needed, and prints their addresses. */
+/** Starts or updates a cluster, with a control API if needed, and prints their addresses. */
 export async function up(context: Context, specPath: string | undefined, flags: UpFlags): Promise<void> {
   // A new control API starts only after the build, so that a failed build leaves nothing behind.
   const given = flags.api === undefined ? undefined : await connectOrStart(context, flags);
@@ -86,15 +91,26 @@ export async function up(context: Context, specPath: string | undefined, flags: 
       plan.packs && { packs: plan.packs },
       plan.builds && { builds: plan.builds },
     );
+    // Other computers lack this folder. The same file in another clone must not look like a change there.
+    if (!runnerAbilities[runner]?.isLocal && spec.directory === dirname(specPath)) delete spec.directory;
   }
   const target = given ?? (await connectOrStart(context, flags));
   const { connection } = target;
-  const wanted = specPath === undefined ? overridesOf(flags) : spec;
   const { startMs = START_MS } = runnerAbilities[runner] ?? {};
-  const cluster = await bringUp(context, target, { spec, wanted }, flags.timeout ?? startMs);
+  const request = { spec, flags, hasFile: specPath !== undefined, timeoutMs: flags.timeout ?? startMs };
+  const { plan, cluster } = await bringUp(context, target, request).catch(async (error) => {
+    await target.abandon();
+    throw error;
+  });
+  if (cluster === undefined) {
+    await target.abandon();
+    context.output.result({ plan });
+    context.output.line('This was a dry run. Nothing was changed.');
+    return;
+  }
   const { name } = cluster;
   const page = await pageAddress(connection, name);
-  context.output.result({ api: connection.url, page: readOnlyAddress(page), cluster });
+  context.output.result({ api: connection.url, page: readOnlyAddress(page), plan, cluster });
   context.output.line(
     `Cluster ${name} is up: ${countOf(cluster.nodes.filter(isServing).length, 'node')} serving`,
   );
@@ -115,38 +131,94 @@ function platformOfApi(
   };
 }
 
-/**
- * Creates the cluster from `spec` unless it exists, and waits until all nodes are serving. `wanted` has the fields
- * that the user has set. After Ctrl-C, tries to delete a cluster that it has created.
- */
-async function bringUp(
+interface UpRequest {
+  /** The file or the defaults, with the options. */
+  readonly spec: ClusterSpec;
+  readonly flags: UpFlags;
+  readonly hasFile: boolean;
+  /** The time for the nodes to start. */
+  readonly timeoutMs: number;
+}
+
+/** `cluster` is missing after a dry run. */
+type UpResult = Pick<AppliedSpec, 'plan' | 'cluster'>;
+
+/** Creates, starts or changes the cluster, and waits until all nodes are serving. */
+async function bringUp(context: Context, target: Target, request: UpRequest): Promise<UpResult> {
+  const { spec, flags, hasFile, timeoutMs } = request;
+  const { api } = target.connection;
+  const clusters = await api.listClusters({});
+  const { name, ...options } = defined(overridesOf(flags));
+  // Like other commands, `skep up` means the only cluster, unless a file or an option names one.
+  const isUnnamed = !hasFile && name === undefined && clusters.length === 1;
+  const known = isUnnamed ? clusters[0] : clusters.find((cluster) => cluster.name === spec.name);
+  if (known?.state !== 'active') {
+    if (flags.dryRun) return { plan: await showPlan(context, api, spec) };
+    return create(context, target, request);
+  }
+  const wanted = hasFile ? spec : { ...known.spec, ...options };
+  const hasSpec = hasFile || Object.keys(options).length > 0;
+  let plan = hasSpec ? await showPlan(context, api, wanted) : emptyPlan;
+  if (flags.dryRun) return { plan };
+  if (plan.remove.length > 0)
+    await confirm(context, {
+      text: `Remove ${shortList(plan.remove)} from ${known.name}?`,
+      yes: flags.yes ?? false,
+    });
+  if (hasFile) await sendPacks(context, api, wanted.packs);
+  await restartDeadNodes(context, api, known.name, plan);
+  if (hasSpec) plan = await change(context, api, { spec: wanted, flags }, known.specVersion);
+  return { plan, cluster: await awaitServing(context, target.connection, known.name, timeoutMs) };
+}
+
+async function showPlan({ output }: Context, api: ApiClient, spec: ClusterSpec): Promise<ClusterPlan> {
+  const { plan, cluster } = await api.applySpec({
+    params: { cluster: spec.name },
+    query: { dryRun: 'true' },
+    body: spec,
+  });
+  output.note(`Cluster ${spec.name} ${cluster ? 'already exists' : 'does not exist yet'}.`);
+  for (const line of describePlan(plan)) output.line(line);
+  return plan;
+}
+
+/** Applies the spec, and follows its update. `ifVersion` is the version for which the user has seen the plan. */
+async function change(
   context: Context,
-  { connection, cleanupApi, abandon }: Target,
-  { spec, wanted }: { spec: ClusterSpec; wanted: Partial<ClusterSpec> },
-  timeoutMs: number,
-): Promise<ClusterView> {
+  api: ApiClient,
+  { spec, flags }: Pick<UpRequest, 'spec' | 'flags'>,
+  ifVersion: number,
+): Promise<ClusterPlan> {
+  const cluster = spec.name;
+  const { plan, update } = await api.applySpec({ params: { cluster }, query: { ifVersion }, body: spec });
+  if (update === undefined) return plan;
+  const ended = await followUpdate(context, { api, cluster }, update, { ...flags, cluster });
+  if (ended.state === 'complete') return plan;
+  throw updateFailure(
+    context,
+    ended,
+    ' Run this command again with a corrected spec, or with the earlier one to go back.',
+  );
+}
+
+/** After Ctrl-C, tries to delete the new cluster. */
+async function create(
+  context: Context,
+  { connection, cleanupApi }: Target,
+  { spec, timeoutMs }: UpRequest,
+): Promise<UpResult> {
   const { host, interrupts, output } = context;
   const { api } = connection;
-  let isRequested = false;
+  await sendPacks(context, api, spec.packs);
   try {
-    const clusters = await api.listClusters({});
-    const fields = Object.entries(wanted).filter(([, value]) => value !== undefined);
-    // Like other commands, a plain `skep up` means the only cluster, even if it has another name.
-    const known =
-      fields.length === 0 && clusters.length === 1
-        ? clusters[0]
-        : clusters.find(({ name }) => name === spec.name);
-    if (known?.state === 'active') {
-      requireSameSpec(known, fields);
-      await restartDeadNodes(context, api, known);
-      return await awaitServing(context, connection, known.name, timeoutMs);
-    }
-    await sendPacks(context, api, spec.packs);
-    isRequested = known?.name !== spec.name;
-    await api.createCluster({ body: spec });
-    return await awaitServing(context, connection, spec.name, timeoutMs);
+    const { plan } = await api.applySpec({
+      params: { cluster: spec.name },
+      query: { ifVersion: 0 },
+      body: spec,
+    });
+    return { plan, cluster: await awaitServing(context, connection, spec.name, timeoutMs) };
   } catch (error) {
-    if (interrupts.signal.aborted && isRequested) {
+    if (interrupts.signal.aborted) {
       output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to exit without waiting.`);
       const { clock } = host;
       const limits = { clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
@@ -154,34 +226,28 @@ async function bringUp(
         output.note(`skep: ${spec.name} still exists. Remove it with \`skep down ${spec.name}\`.`);
       });
     }
-    await abandon();
     throw error;
   }
 }
 
-/** Throws `CliError` if an existing cluster would ignore one of the fields. */
-function requireSameSpec({ name, spec }: ClusterView, fields: readonly [string, unknown][]): void {
-  const other = fields.filter(([key, value]) => !isDeepStrictEqual(value, spec[key as keyof ClusterSpec]));
-  if (other.length === 0) return;
-  throw new CliError(
-    'cluster-exists',
-    exitCodes.refused,
-    `Cluster ${name} already exists with another value of ${other.map(([key]) => fieldsInFile[key] ?? fileField(key).name).join(', ')}. ` +
-      `Start it as it is with \`skep up --name ${name}\`, or choose another --name for a new cluster.`,
-  );
-}
-
-/** After a reboot all nodes are dead. Healing would be slow because of its budget, and may skip some roles. */
+/**
+ * After a reboot all nodes are dead. Healing would be slow because of its budget, and may skip some roles. The plan's update
+ * takes care of the nodes that it replaces or removes.
+ */
 async function restartDeadNodes(
   { output }: Context,
   api: ApiClient,
-  { name, nodes }: ClusterView,
+  cluster: string,
+  plan: ClusterPlan,
 ): Promise<void> {
-  output.note(`Cluster ${name} already exists. Starting the nodes that are not running.`);
-  const dead = nodes.filter(
-    (node) => (node.state === 'dead' || isRefused(node)) && node.moving !== 'leaving',
-  );
-  await Promise.all(dead.map(({ slot }) => api.redeployNode({ params: { cluster: name, slot } })));
+  const planned = new Set([...plan.remove, ...plan.replace.map(({ slot }) => slot)]);
+  const dead = (await api.listNodes({ params: { cluster } }))
+    .filter((node) => (node.state === 'dead' || isRefused(node)) && node.moving !== 'leaving')
+    .map(({ slot }) => slot)
+    .filter((slot) => !planned.has(slot));
+  if (dead.length > 0)
+    output.note(`Starting the nodes of ${cluster} that are not running: ${shortList(dead)}.`);
+  await Promise.all(dead.map((slot) => api.redeployNode({ params: { cluster, slot } })));
 }
 
 /** Maps flags to spec fields. A field is undefined if its flag is not set. */
@@ -227,7 +293,7 @@ async function awaitServing(
         const cluster = await api.getCluster({ params: { cluster: name } });
         waiting = cluster.nodes
           .filter((node) => !node.held && !isServing(node))
-          .map((node) => `${node.slot} (${node.state})`);
+          .map((node) => `${node.slot} (${node.program?.state ?? node.state})`);
         board.show(servingRows(cluster));
         const request = { params: { cluster: name }, query: { after, limit: 1_000 } };
         await checkRefusals(cluster.nodes);
@@ -236,7 +302,7 @@ async function awaitServing(
           if (event.kind !== 'program-failed' || event.atMs < startedAtMs) continue;
           board.settle();
           for (const line of event.data.message.split('\n')) output.note(printable(line));
-          const message = `A program failed. Remove the cluster with \`skep down ${name}\`, and correct the program.`;
+          const message = `A program failed. Correct it and run this command again, or remove the cluster with \`skep down ${name}\`.`;
           throw new CliError('program-failed', exitCodes.failed, message);
         }
         return waiting.length === 0 ? cluster : undefined;
@@ -248,8 +314,11 @@ async function awaitServing(
 }
 
 /** A control API that has just started knows only the stored state. Only a report proves that the node runs. */
-const isServing = ({ state, silent, heardAgoMs }: NodeView): boolean =>
-  state === 'serving' && silent !== true && heardAgoMs !== undefined;
+const isServing = ({ state, silent, heardAgoMs, program }: NodeView): boolean =>
+  state === 'serving' &&
+  silent !== true &&
+  heardAgoMs !== undefined &&
+  ['ready', 'exited', undefined].includes(program?.state);
 
 /** Returns one progress row for each role and each group of programs. */
 function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {

@@ -1,29 +1,23 @@
 /** The plan that `skep aws deploy` shows before it asks: what happens to the control API and to the nodes. */
 import {
+  type ClusterPlan,
   type ClusterSpec,
   DeclaredCluster,
   DescribeAnswer,
-  describeParts,
-  OTHERS,
-  type OutdatedNode,
+  emptyPlan,
+  planCreation,
   planStackUpdate,
-  type Sizes,
-  sizesOf,
 } from '@skep/contract';
-import { countOf, shortList } from '@skep/contract/words';
+import { countOf } from '@skep/contract/words';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { describePlan } from '../../basics/terminal/plan.ts';
 import type { AwsAccount } from './account.ts';
 import type { Template } from './cdk.ts';
 import type { StackChange } from './stack-change.ts';
 
-export interface Plan {
+export interface Plan extends ClusterPlan {
   readonly controlApi: 'starts' | 'restarts' | 'keeps running';
-  readonly add: Sizes;
-  readonly replace: readonly OutdatedNode[];
-  readonly restart: readonly string[];
-  readonly remove: readonly string[];
-  readonly stayOutdated: readonly OutdatedNode[];
   /** The estimated time of the replacements. */
   readonly estimatedMs: number;
 }
@@ -32,15 +26,7 @@ const DESCRIBE_MS = 60_000;
 
 /** The plan for a new stack. `spec` is undefined if it declares no cluster. */
 export function firstPlan(spec: ClusterSpec | undefined): Plan {
-  return {
-    controlApi: 'starts',
-    add: spec ? sizesOf(spec) : {},
-    replace: [],
-    restart: [],
-    remove: [],
-    stayOutdated: [],
-    estimatedMs: 0,
-  };
+  return { ...(spec ? planCreation(spec) : emptyPlan), controlApi: 'starts', estimatedMs: 0 };
 }
 
 /** Compares the new template with the deployed stack and its nodes. Rejects with `CliError` if the stack would refuse it. */
@@ -71,14 +57,16 @@ export async function planUpdate(
   const afterUpdate = keepsSettings ? 'keeps running' : 'restarts';
   const controlApi = isRunning ? afterUpdate : 'starts';
 
-  if (cluster === undefined || ClusterName?.Value !== outputs.ClusterName)
-    return { ...firstPlan(spec), controlApi, remove: cluster?.nodes.map(({ slot }) => slot) ?? [] };
+  if (cluster === undefined || ClusterName?.Value !== outputs.ClusterName) {
+    const remove = cluster?.nodes.map(({ slot }) => slot) ?? [];
+    const notes = cluster ? [`Cluster ${cluster.spec.name} is deleted, with the disks of its nodes.`] : [];
+    return { ...firstPlan(spec), controlApi, remove, notes };
+  }
   const declared = declaredIn(template, { image, ami }, change);
   const plan = planStackUpdate(cluster, declared, declared.BaseRevision);
   if ('refusal' in plan)
     throw new CliError('update-not-possible', exitCodes.refused, `${plan.refusal} Nothing was changed.`);
-  const { add, replace, restart, remove, stayOutdated, estimatedMs } = plan;
-  return { controlApi, add, replace, restart, remove, stayOutdated, estimatedMs };
+  return { ...plan, controlApi };
 }
 
 /** `resolved` has the values that the template only refers to. */
@@ -114,31 +102,12 @@ async function declaredAmi(account: AwsAccount, template: Template): Promise<str
   return Parameters[0]?.Value;
 }
 
-export function describePlan({
-  controlApi,
-  add,
-  replace,
-  restart,
-  remove,
-  stayOutdated,
-  estimatedMs,
-}: Plan): string[] {
-  const added = Object.entries(add)
-    .filter(([, count]) => count > 0)
-    .map(([key, count]) => countOf(count, key === OTHERS ? 'peer' : `${key} node`));
-  const rows = [
+export function describeDeployment({ controlApi, estimatedMs, ...plan }: Plan): string[] {
+  return describePlan(plan, [
     ['control API', controlApi === 'restarts' ? 'restarts, while the nodes keep running' : controlApi],
-    ['add', added.join(', ') || 'no nodes'],
-    ['replace', replace.length === 0 ? 'no nodes' : describeOutdated(replace)],
-    ['remove', remove.length === 0 ? 'no nodes' : `${shortList(remove)} (the disks are deleted)`],
-  ];
-  if (restart.length > 0)
-    rows.push(['restart', `${shortList(restart)} (new command or env; the disks stay)`]);
-  if (stayOutdated.length > 0) rows.push(['stay outdated', describeOutdated(stayOutdated)]);
-  if (estimatedMs > 0) rows.push(['time', `about ${estimatedMs / 60_000} minutes for the rolling update`]);
-  return ['Plan:', ...rows.map(([label, text]) => `  ${label!.padEnd(14)}${text}`)];
-}
-
-function describeOutdated(nodes: readonly OutdatedNode[]): string {
-  return `${shortList(nodes.map(({ slot }) => slot))} (changed: ${describeParts(nodes.flatMap(({ parts }) => parts))})`;
+    [
+      'time',
+      estimatedMs > 0 ? `about ${countOf(estimatedMs / 60_000, 'minute')} for the rolling update` : '',
+    ],
+  ]);
 }

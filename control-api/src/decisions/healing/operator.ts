@@ -9,6 +9,7 @@ import {
   refuse,
   remove,
 } from '../decision.ts';
+import { withCurrentSpec } from '../programs.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
 import { type RedeploymentInput, replace } from './redeployment.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
@@ -59,7 +60,10 @@ function holdEmpty(state: ClusterState, slot: SlotRow, machine: MachineRow, now:
 
 export type RedeployNodeInput = Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'>;
 
-/** Replaces a slot's machine, dead or alive. This does not count against the redeployment budget. */
+/**
+ * Replaces a slot's machine. A living node gets the current spec, and a dead one keeps its settings, as in healing. This does
+ * not count against the redeployment budget.
+ */
 export function decideRedeployNode(
   state: ClusterState,
   input: RedeployNodeInput,
@@ -87,5 +91,6 @@ export function decideRedeployNode(
     reason: 'requested by an operator',
     term: lease.term,
   } as const;
-  return replace(state, slot, machine, { ...input, ...by }, now);
+  const next = machine.state === 'dead' ? slot : withCurrentSpec(state, slot);
+  return replace(state, next, machine, { ...input, ...by }, now);
 }

@@ -24,6 +24,7 @@ import {
   type Refused,
   refuse,
   remove,
+  specOf,
 } from '../decision.ts';
 import { placementFor } from '../placement.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
@@ -230,7 +231,7 @@ export function replace(
     attempts: 1,
     times: { askedMs: askedSinceMs(machine, now), acceptedMs: now },
   };
-  const placement = placementFor(state.about.spec, slot, next.attempt);
+  const placement = placementFor(specOf(state, slot), slot, next.attempt);
   const { held: _, ...filled } = slot;
   const drainUntilMs = !dead && input.heard ? now + input.drainMs : now;
   return {
@@ -244,6 +245,7 @@ export function replace(
         sinceMs: now,
         eventsTaken: 0,
         gone: false,
+        ...(machine.hasServed && { hasServed: true }),
         ...(input.emptyDisk ? { emptyDisk: true } : {}),
         ...(placement === undefined ? {} : { placement }),
       }),

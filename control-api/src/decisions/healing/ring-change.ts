@@ -20,18 +20,26 @@ import {
   edgesForLeave,
   formatMachineId,
   graphJoinRefusal,
+  initialRoster,
+  isProgram,
+  isTorrentPeer,
+  isUpdating,
   joinRefusal,
   MAX_BOOTSTRAP,
   type MachineId,
   type NewNode,
+  numberOf,
+  prefixOf,
+  programGroups,
   type Report,
   type RingConfiguration,
-  type Role,
-  withJoinedPeer,
+  roleOf,
+  rosterWith,
+  runsProgram,
 } from '@skep/contract';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
 import { isKept, keptRingAddress } from '../addresses.ts';
-import { firstMachine, newSlot } from '../cluster-creation.ts';
+import { firstMachine } from '../cluster-creation.ts';
 import {
   type Change,
   type ClusterState,
@@ -59,14 +67,14 @@ export type RingReports = (
 
 const nothing: Decided<undefined> = { answer: undefined };
 
-/** Adds a slot. A bootstrap slot joins the ring immediately, as a learner. */
+/** Adds a slot that the spec does not count. It gets a name that no slot has had. */
 export function decideAddNode(
   state: ClusterState,
   node: NewNode,
   addresses: SlotPlace,
   now: number,
 ): Decision<SlotRow> {
-  const { about, ring } = state;
+  const { about } = state;
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be added`);
   }
@@ -89,30 +97,57 @@ export function decideAddNode(
       'node-not-found',
       `Only a peer can start with another peer of ${about.name}. Check startsWith.`,
     );
+  const isProgramNode = programGroups(about.spec).some(({ name }) => name === node.group);
+  const upgrade = about.upgrades?.find(({ group }) => group === node.group);
+  const fields = {
+    slot: unusedName(state, isProgramNode ? node.group! : node.role),
+    group: node.group,
+    addresses,
+    batch: companion?.batch ?? about.lastBatch + 1,
+    isAddedByHand: true as const,
+    ...(upgrade && { program: upgrade.program }),
+    ...(node.bootstrap && { bootstrap: node.bootstrap }),
+  };
+  return decideAddSlot(state, fields, now);
+}
+
+/** Also avoids the names that a running update will add. */
+function unusedName({ about, update }: ClusterState, pool: string): string {
+  const planned = isUpdating(update) ? Object.values(update!.additions).flat() : [];
+  const numbers = planned.filter((slot) => prefixOf(slot) === pool).map(numberOf);
+  return `${pool}-${Math.max(about.lastNumbers[pool] ?? 0, ...numbers) + 1}`;
+}
+
+type NewSlotFields = Omit<SlotRow, 'role' | 'ordinal' | 'generation' | 'specVersion'> & {
+  readonly group: string | undefined;
+};
+
+/** Adds a slot with the current spec. A bootstrap slot joins the ring immediately, as a learner. */
+export function decideAddSlot(
+  state: ClusterState,
+  { group, ...fields }: NewSlotFields,
+  now: number,
+): Decision<SlotRow> {
+  const { about, ring } = state;
+  const { slot: name, addresses } = fields;
   // Another request may have been given the same addresses before either was committed.
   if ([...state.slots.values()].some((slot) => overlap(slot.addresses, addresses))) {
     return refuse('no-free-address', 'Another request took the address. Try again.');
   }
-  if (node.role !== 'bootstrap') {
-    const { ordinal, next } = takeOrdinal(about, node.role);
-    const spec = withJoinedPeer(about.spec, ordinal, node.group);
-    const upgrade = about.upgrades?.find(({ group }) => group === node.group);
-    const slot: SlotRow = {
-      ...newSlot(spec, node.role, ordinal, addresses),
-      ...(companion && { joinedWith: companion.joinedWith ?? companion.ordinal }),
-      ...(upgrade && { program: upgrade.program }),
-      ...(node.bootstrap === undefined ? {} : { bootstrap: node.bootstrap }),
-    };
-    const { addedEdges, events = [] } = rewire(state, slot.slot, edgesForJoin) ?? {};
-    return {
-      answer: slot,
-      changes: [
-        put.about({ ...next, spec, ...(addedEdges && { addedEdges }) }),
-        ...firstMachine(spec, slot, now),
-      ],
-      events: [{ kind: 'node-added', slot: slot.slot, generation: 1, data: {} }, ...events],
-    };
-  }
+  const role = roleOf(name);
+  const ordinal = role === 'peer' ? about.nextPeer : numberOf(name);
+  const generation = (state.removedSlots.get(name)?.generation ?? 0) + 1;
+  const slot: SlotRow = { ...fields, role, ordinal, generation, specVersion: about.specVersion };
+  const rewired = rewire(state, name, edgesForJoin);
+  const changes = [
+    put.about({ ...withSlot(about, slot, group), ...(rewired && { addedEdges: rewired.addedEdges }) }),
+    ...firstMachine(about.spec, slot, now),
+  ];
+  const events: DecidedEvent[] = [
+    { kind: 'node-added', slot: name, generation, data: {} },
+    ...(rewired?.events ?? []),
+  ];
+  if (role !== 'bootstrap') return { answer: slot, changes, events };
   const inProgress = changing(state);
   if (inProgress !== undefined) return inProgress;
   if (ring.members.length >= MAX_BOOTSTRAP) {
@@ -121,8 +156,6 @@ export function decideAddNode(
       `${about.name} already has the maximum of ${ring.members.length} bootstrap slots`,
     );
   }
-  const { ordinal, next: numbered } = takeOrdinal(about, 'bootstrap');
-  const slot = newSlot(about.spec, 'bootstrap', ordinal, addresses);
   const member: Member = {
     slot: slot.slot,
     generation: 1,
@@ -133,32 +166,29 @@ export function decideAddNode(
   const next = { version: ring.version + 1, members: [...ring.members, member] };
   return {
     answer: slot,
-    changes: [put.about(numbered), ...firstMachine(about.spec, slot, now), put.ring(next)],
-    events: [
-      { kind: 'node-added', slot: slot.slot, generation: 1, data: {} },
-      ringChanged(next, member, 'admitted'),
-    ],
+    changes: [...changes, put.ring(next)],
+    events: [...events, ringChanged(next, member, 'admitted')],
   };
 }
 
-/** Returns the next unused ordinal of a role, and the `about` row with its counter advanced. */
-export function takeOrdinal(
-  about: AboutRow,
-  role: Role,
-): { readonly ordinal: number; readonly next: AboutRow } {
-  const { spec } = about;
-  switch (role) {
-    case 'bootstrap': {
-      const ordinal = about.nextBootstrap ?? spec.bootstrap + 1;
-      return { ordinal, next: { ...about, nextBootstrap: ordinal + 1 } };
-    }
-    case 'index': {
-      const ordinal = about.nextIndex ?? spec.index + 1;
-      return { ordinal, next: { ...about, nextIndex: ordinal + 1 } };
-    }
-    case 'peer':
-      return { ordinal: about.nextPeer, next: { ...about, nextPeer: about.nextPeer + 1 } };
-  }
+/** Counts a new slot, and records the group of a BitTorrent peer. */
+function withSlot(about: AboutRow, { slot, role, batch }: SlotRow, group: string | undefined): AboutRow {
+  const pool = prefixOf(slot);
+  const roster = isTorrentPeer(slot) ? torrentRoster(about) : undefined;
+  return {
+    ...about,
+    nextPeer: role === 'peer' ? about.nextPeer + 1 : about.nextPeer,
+    lastNumbers: { ...about.lastNumbers, [pool]: Math.max(about.lastNumbers[pool] ?? 0, numberOf(slot)) },
+    lastBatch: Math.max(about.lastBatch, batch),
+    ...(roster && { roster: rosterWith(roster, numberOf(slot), group) }),
+  };
+}
+
+/** The group of each BitTorrent peer. Undefined if they have no groups. */
+export function torrentRoster({ spec, roster }: AboutRow): readonly string[] | undefined {
+  const { groups = {} } = spec;
+  if (Object.values(groups).every(isProgram)) return undefined;
+  return roster ?? initialRoster(spec).filter((group) => !isProgram(groups[group] ?? {}));
 }
 
 /** Starts removing a slot. Its machine gets `drainMs` to exit. Idempotent. */
@@ -316,13 +346,17 @@ function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow)
 
 function deleteSlot(state: ClusterState, { slot, generation }: SlotRow): Decided<undefined> {
   const machines = [...state.machines].filter(([, machine]) => machine.slot === slot);
-  if (machines.length >= MAX_CHANGES) {
+  if (machines.length + 2 > MAX_CHANGES) {
     const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, MAX_CHANGES);
     return { answer: undefined, changes: old.map(([key]) => remove('machines', key)) };
   }
   return {
     answer: undefined,
-    changes: [remove('slots', slot), ...machines.map(([key]) => remove('machines', key))],
+    changes: [
+      remove('slots', slot),
+      ...machines.map(([key]) => remove('machines', key)),
+      ...(runsProgram(slot) ? [put.removedSlot({ slot, generation })] : []),
+    ],
     events: [{ kind: 'node-removed', slot, generation, data: {} }],
   };
 }

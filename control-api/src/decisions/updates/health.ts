@@ -2,9 +2,12 @@
 import {
   attackOf,
   formatMachineId,
+  groupingOf,
   isTorrentPeer,
   type MachineId,
+  prefixOf,
   type Report,
+  runsProgram,
   type TorrentHolding,
 } from '@skep/contract';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decision.ts';
@@ -21,7 +24,7 @@ export interface Reports {
 }
 
 /**
- * - `down`: the machine has exited, or has never served. Its replacement costs nothing.
+ * - `down`: the machine has exited, or has never served.
  * - `unhealthy`: it runs, but does not do its job.
  * - `unknown`: it may be well, as after a restart of the control API. An update never acts on that.
  * - `downloading`: a peer that serves, but lacks a torrent that it can get.
@@ -83,6 +86,20 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
 
 const ready: Judgement = { health: 'ready', status: 'must serve for a while' };
 
+/** Whether the node is known not to do its job. */
+export const isFailing = ({ health }: JudgedNode): boolean => health === 'down' || health === 'unhealthy';
+
+/** Whether the node is known to do its job. */
+export const isWell = ({ health }: JudgedNode): boolean => health === 'ready' || health === 'downloading';
+
+/** Whether the node is down, and is no program that has once been ready. Such a program may return with its data. */
+export function hasNothingToLose({ health, machine }: JudgedNode): boolean {
+  return health === 'down' && !(runsProgram(machine.slot) && machine.hasServed);
+}
+
+export const poolOf = ({ name }: { readonly name: string }): string => prefixOf(name);
+export const describeNode = ({ name, status }: JudgedNode): string => `${name} ${status}.`;
+
 /** Whether the machine has joined, and has not begun to end. */
 export function isUp({ state }: MachineRow): boolean {
   return state === 'joined' || state === 'serving';
@@ -121,7 +138,7 @@ function judgePeer(
 ): Judgement {
   const { slot } = node.slot;
   // An attacker may never finish a download.
-  if (attackOf(about.spec, slot)) return ready;
+  if (attackOf(groupingOf(about), slot)) return ready;
   for (const torrent of torrents.values()) {
     const holding = holdingOf(node, torrent);
     if (!isAssigned(torrent, slot) || torrent.settings?.stopped || isComplete(holding)) continue;

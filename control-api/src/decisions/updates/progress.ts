@@ -4,7 +4,7 @@ import { defined } from '@skep/contract/unknown-values';
 import type { ClusterState } from '../decision.ts';
 import type { MachineRow, StartingMachine, UpdateRow } from '../rows.ts';
 import type { JudgedNode } from './health.ts';
-import { remedyOf, slotOfMachine, stopped, watched } from './update-row.ts';
+import { remedyOf, slotChanges, slotOfMachine, staysEmpty, stopped, watched } from './update-row.ts';
 
 export interface Timing {
   /** How long a new machine must be ready to count as healthy. */
@@ -43,10 +43,10 @@ export function withProgress(
   return { ...sorted, starting, done, changedAtMs };
 }
 
-/** Until a program has stopped, its health says nothing about its new settings. */
-function afterRestart({ stopFault }: StartingMachine, node: JudgedNode): JudgedNode {
-  if (stopFault === undefined || node.report?.program?.appliedFaults.includes(stopFault)) return node;
-  return { ...node, health: 'unknown', status: 'has not restarted its program' };
+/** Until a program has restarted, its health says nothing about its new settings. */
+function afterRestart({ isRestart }: StartingMachine, node: JudgedNode): JudgedNode {
+  if (!isRestart || node.report?.program?.specVersion === node.slot.specVersion) return node;
+  return { ...node, report: undefined, health: 'unknown', status: 'has not restarted its program' };
 }
 
 /** Follows the changes that the update has not made itself: healing, removed slots and a newer revision. */
@@ -59,19 +59,22 @@ function withCurrentMachines(
   const wasPending = new Map(update.pending.map((name) => [slotOfMachine(name), name]));
   const wasStarting = new Map(update.starting.map((entry) => [slotOfMachine(entry.name), entry]));
   const wasDone = new Map(update.done.map((name) => [slotOfMachine(name), name]));
-  const removed = new Set(update.remove);
+  const removed = new Set(update.toRemove);
   const needsUpdate = (machine: MachineRow | undefined) =>
     machine !== undefined && remedyOf(state, update, machine) !== undefined;
   const pending: string[] = [];
   const starting: StartingMachine[] = [];
   const done: string[] = [];
   const diedOnce = [...update.diedOnce];
-  const sort = ({ slot: { slot, held }, machine, name }: JudgedNode): void => {
+  const sort = ({ slot: row, machine, name }: JudgedNode): void => {
+    const { slot } = row;
     const entry = wasStarting.get(slot);
     const old = wasPending.get(slot);
     const finished = wasDone.get(slot);
-    const isSelected = old === name && (update.pools.length === 0 || held);
-    if (isSelected || (!held && needsUpdate(machine))) {
+    // Healing keeps a slot's settings, so a healed machine may still need its replacement.
+    const isDue = old === name || (old !== undefined && slotChanges(state, row).length > 0);
+    const isSelected = isDue && (update.pools.length === 0 || staysEmpty(state, row, machine));
+    if (isSelected || needsUpdate(machine)) {
       pending.push(name);
     } else if (entry !== undefined) {
       // The failure of an older revision says nothing about the current one.
@@ -90,9 +93,9 @@ function withCurrentMachines(
     }
   };
   for (const node of nodes) if (!removed.has(node.slot.slot)) sort(node);
-  const remove = nodes.map(({ slot }) => slot.slot).filter((slot) => removed.has(slot));
+  const toRemove = nodes.map(({ slot }) => slot.slot).filter((slot) => removed.has(slot));
   // After an outage, healing may have replaced more machines than one row can list. The update then judges a part of them.
-  return { ...update, pending, starting: starting.slice(0, 2 * MAX_STARTING), done, diedOnce, remove };
+  return { ...update, pending, starting: starting.slice(0, 2 * MAX_STARTING), done, diedOnce, toRemove };
 }
 
 function withSignsOfLife(
@@ -124,8 +127,8 @@ function failureOf(
   timing: Timing,
 ): string | undefined {
   const { machine, slot, report } = node;
-  const { name, stopFault } = entry;
-  const subject = stopFault === undefined ? `The new machine ${name}` : name;
+  const { name, isRestart } = entry;
+  const subject = isRestart ? name : `The new machine ${name}`;
   if (node.name !== name || machine.state === 'dead') {
     const reason = state.machines.get(name)?.reason ?? state.redeployments.get(node.name)?.reason;
     return `${subject} has ended (${reason}).`;

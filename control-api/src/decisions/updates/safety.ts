@@ -74,7 +74,7 @@ function mayHavePieces(node: JudgedNode, torrent: TorrentRow): boolean {
 /** Explains why the update could only finish by deleting the last copy of a torrent. It then stops as early as possible. */
 export function lastCopyRefusal(copies: readonly Copies[], update: UpdateRow): string | undefined {
   const pending = new Set(update.pending);
-  const removed = new Set(update.remove);
+  const removed = new Set(update.toRemove);
   const isRemoved = ({ slot }: JudgedNode) => removed.has(slot.slot);
   for (const { torrent, assigned, holders } of copies) {
     const [holder] = holders;

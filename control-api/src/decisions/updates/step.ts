@@ -1,62 +1,52 @@
 /**
- * Takes the next step of a rolling update. Each step updates or removes at most one machine, in the same commit as the
+ * Takes the next step of a rolling update. Each step adds, updates or removes at most one machine, in the same commit as the
  * update's row. So a control API that restarts simply goes on.
  *
- * 1. Old machines that are not healthy go first.
+ * 1. New groups start, and old machines that are not healthy get their update.
  * 2. The other machines follow pool by pool: the bootstrap nodes with the leader last, the index nodes, the BitTorrent peers,
  *    and each group of programs. The first machine of a pool goes alone. All of them wait while the cluster heals.
- * 3. A deployment removes nodes only after a new machine has become healthy, and adds nodes at the end. So a bad image costs
- *    only one machine.
+ * 3. The pools grow.
+ * 4. Surplus nodes leave when all other work has succeeded, because a rollback could not bring their data back.
  */
 import {
-  type Abilities,
   batchSize,
   clusterKindOf,
-  type Fault,
   formatTime,
   isUpdating,
   MAX_STARTING,
-  type NewNode,
-  OTHERS,
+  partsOf,
   prefixOf,
-  roleOf,
-  sizeKeyOf,
+  replacementRefusal,
+  runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { formatActor } from '../actor.ts';
-import { type Change, type ClusterState, type Decided, type Decision, put } from '../decision.ts';
-import { decideInjectFault } from '../faults.ts';
+import { type ClusterState, type Decided, put } from '../decision.ts';
 import { isHeld } from '../healing/lease.ts';
 import { replace } from '../healing/redeployment.ts';
-import { decideAddNode, decideRemoveNode, type RingReports } from '../healing/ring-change.ts';
-import type { SlotPlace, UpdateRow } from '../rows.ts';
-import { isUp, type JudgedNode, judgeNodes, type Reports } from './health.ts';
-import { isLate, type Timing, withProgress } from './progress.ts';
-import { type Copies, countCopies, lastCopyRefusal, riskToRing, riskToTorrents } from './safety.ts';
-import { ended, remedyOf, stopped, watched } from './update-row.ts';
-
-export interface StepInput extends Pick<Timing, 'minReadyMs' | 'deadlineMs'> {
-  readonly reports: Reports;
-  readonly abilities: Abilities | undefined;
-  /** See `RedeploymentInput`. */
-  readonly drainMs: number;
-  readonly reportedTerm: number;
-}
-
-/** `again`: another step may be possible at once. A node: the caller must find its addresses, and call `decideGrow`. */
-type Next = 'again' | NewNode | undefined;
-
-interface Situation {
-  readonly state: ClusterState;
-  readonly update: UpdateRow;
-  readonly nodes: readonly JudgedNode[];
-  readonly copies: readonly Copies[];
-  readonly input: StepInput;
-  readonly now: number;
-}
-
-/** A decision, a sentence that says why the update must wait, or undefined if there is no such work. */
-type Step = Decided<Next> | string | undefined;
+import { withCurrentSpec } from '../programs.ts';
+import type { StartingMachine, UpdateRow } from '../rows.ts';
+import {
+  describeNode,
+  hasNothingToLose,
+  isFailing,
+  isWell,
+  type JudgedNode,
+  judgeNodes,
+  poolOf,
+} from './health.ts';
+import { isLate, withProgress } from './progress.ts';
+import { addNext, adoptNext, growNext, removeNext, removeUseless, withFinishedRemovals } from './resize.ts';
+import { countCopies, lastCopyRefusal, riskToRing, riskToTorrents } from './safety.ts';
+import {
+  firstStep,
+  MACHINES_START,
+  type Next,
+  type Situation,
+  type Step,
+  type StepInput,
+} from './situation.ts';
+import { ended, isAdded, remedyOf, save, slotChanges, staysEmpty, stopped, watched } from './update-row.ts';
 
 export function decideUpdateStep(state: ClusterState, input: StepInput, now: number): Decided<Next> {
   const stored = state.update;
@@ -64,18 +54,24 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
     return { answer: undefined };
   const timing = { ...input, sinceMs: input.reports.sinceMs, now };
   const nodes = judgeNodes(state, input.reports, now);
-  const update = withProgress(state, stored, nodes, timing);
-  if (update.failure) return save(state, update);
-  const copies = input.abilities?.losesDisks ? countCopies(state, nodes, update) : [];
-  const situation = { state, update, nodes, copies, input, now };
+  const sorted = withProgress(state, stored, nodes, timing);
+  if (sorted.failure) return save(state, sorted);
+  const copies = input.abilities?.losesDisks ? countCopies(state, nodes, sorted) : [];
+  const toRemove = new Set(sorted.toRemove);
+  const { surplus = [], staying = [] } = Object.groupBy(nodes, ({ slot }) =>
+    toRemove.has(slot.slot) ? 'surplus' : 'staying',
+  );
+  const facts = { state, nodes, surplus, staying, copies, input, now };
+  const update = withFinishedRemovals({ ...facts, update: sorted });
+  const situation = { ...facts, update };
   const isRunning = update.state === 'running';
-  const refusal = isRunning ? lastCopyRefusal(copies, update) : undefined;
+  const refusal = isRunning ? (lastCopyRefusal(copies, update) ?? diskRefusal(situation)) : undefined;
   if (refusal !== undefined) return save(state, stopped(update, refusal, now));
 
   const step = isRunning ? nextStep(situation) : undefined;
   if (typeof step === 'object') return step;
   const awaited = nodes.find(({ name }) => name === update.starting[0]?.name);
-  if (awaited !== undefined) return save(state, { ...update, message: describe(awaited) });
+  if (awaited !== undefined) return save(state, { ...update, message: describeNode(awaited) });
   if (step === undefined) return ended(update, isRunning ? 'complete' : 'cancelled', now);
   if (!isLate(update.changedAtMs, timing)) return save(state, { ...update, message: step });
   return save(
@@ -84,34 +80,57 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   );
 }
 
-function nextStep(situation: Situation): Step {
-  const removal = removeNext(situation);
-  if (typeof removal === 'object') return removal;
-  return replaceNext(situation) ?? removal ?? addNext(situation) ?? awaitLastMachines(situation);
+/** A plan may replace a program without `replaceable` while it has no machine. It may have got one since then. */
+function diskRefusal({ state, update, staying }: Situation): string | undefined {
+  if (update.pools.length === 0 || !update.losesDisks) return undefined;
+  const kept = staying.filter(
+    (node) => !update.pools.includes(poolOf(node)) && !remedyOf(state, update, node.machine),
+  );
+  return replacementRefusal(
+    kept.map(({ slot }) => ({ slot: slot.slot, parts: partsOf(slotChanges(state, slot)) })),
+  );
 }
 
-function replaceNext(situation: Situation): Step {
-  const { state, update, nodes } = situation;
-  const names = new Set(update.pending);
-  const pending = nodes.filter(({ name }) => names.has(name));
-  if (pending.length === 0) return undefined;
-  const isSafe = (node: JudgedNode) => riskOf(situation, node) === undefined;
-  const goesFirst = (node: JudgedNode) =>
-    node.health === 'down' || (node.health === 'unhealthy' && roomIn(situation, poolOf(node)) > 0);
-  const unhealthy = pending.find((node) => goesFirst(node) && isSafe(node));
-  if (unhealthy !== undefined && update.starting.length < MAX_STARTING)
-    return updateNode(situation, unhealthy);
+function nextStep(situation: Situation): Step {
+  const { update } = situation;
+  const startGroups = () => firstStep(update.firstGroups, (group) => addNext(situation, group));
+  const changeOthers = () => firstStep([updateNext, growNext], (step) => step(situation));
+  const removal = removeUseless(situation);
+  if (typeof removal === 'object') return removal;
+  const work = startGroups() ?? changeOthers() ?? awaitLastMachines(situation);
+  return work ?? removeNext(situation) ?? adoptNext(situation);
+}
 
-  const pool = poolOf(pending[0]!);
-  const isInOtherPool = update.starting.some(({ name }) => prefixOf(name) !== pool);
-  if (isInOtherPool || roomIn(situation, pool) < 1) return 'New machines are starting.';
+function updateNext(situation: Situation): Step {
+  const { update, nodes } = situation;
+  const names = new Set(update.pending);
+  const byPool = Map.groupBy(
+    nodes.filter(({ name }) => names.has(name)),
+    poolOf,
+  );
+  for (const [pool, pending] of update.starting.length < MAX_STARTING ? byPool : []) {
+    const hasRoom = roomIn(situation, pool) > 0;
+    const failing = pending.find(
+      (node) => isFailing(node) && (hasRoom || hasNothingToLose(node)) && !riskOf(situation, node),
+    );
+    if (failing !== undefined) return updateNode(situation, failing);
+  }
+  // Skep's own pools keep their order. A group of programs that must wait lets the next one pass.
+  const pools = [...byPool.keys()];
+  const candidates = pools.every(runsProgram) ? pools : pools.slice(0, 1);
+  return firstStep(candidates, (pool) => updateInPool(situation, pool, byPool.get(pool)!));
+}
+
+function updateInPool(situation: Situation, pool: string, candidates: readonly JudgedNode[]): Step {
+  const { state, update } = situation;
+  const isInOtherPool = update.starting.some((entry) => poolOf(entry) !== pool && !entry.wasDown);
+  if (isInOtherPool || roomIn(situation, pool) < 1) return MACHINES_START;
   const trouble = troubleOf(situation, pool);
   if (trouble !== undefined) return trouble;
   const leader = formatActor(state.lease.holder);
-  const candidates = pending.filter((node) => poolOf(node) === pool);
   const followers = candidates.filter(({ name }) => name !== leader);
   const inTurn = followers.length > 0 ? followers : candidates;
-  const next = inTurn.find(isSafe);
+  const next = inTurn.find((node) => riskOf(situation, node) === undefined);
   return next === undefined ? riskOf(situation, inTurn[0]!) : updateNode(situation, next);
 }
 
@@ -120,22 +139,21 @@ function roomIn({ state, update, nodes }: Situation, pool: string): number {
   const size = nodes.filter((node) => poolOf(node) === pool).length;
   const isProven = update.done.some((name) => prefixOf(name) === pool);
   const limit = isProven ? batchSize(state.about.spec, pool, size, update.request?.maxUnavailable) : 1;
-  return limit - update.starting.filter(({ name }) => prefixOf(name) === pool).length;
+  // A node that the update has added was never available, and it may need the old nodes to become ready.
+  return (
+    limit - update.starting.filter((entry) => poolOf(entry) === pool && !isAdded(state, update, entry)).length
+  );
 }
 
 /** Explains why the healthy machines of a pool must wait. A slot that stays empty on purpose is no reason. */
-function troubleOf({ state, update, nodes, now }: Situation, pool: string): string | undefined {
+function troubleOf({ state, update, nodes, staying, now }: Situation, pool: string): string | undefined {
   const { spec } = state.about;
   const starting = new Set(update.starting.map(({ name }) => name));
-  const troubled = nodes.find((node) => {
-    const { slot, machine, health } = node;
-    const staysEmpty = slot.held || (machine.state === 'dead' && !spec.heal.includes(slot.role));
-    if (staysEmpty || starting.has(node.name) || health === 'ready' || health === 'downloading') return false;
-    // Healing does not cure a failing program, so that delays only its own group.
-    const isFailingProgram = node.report?.program !== undefined && node.silentMs === undefined;
-    return !isFailingProgram || poolOf(node) === pool;
+  const troubled = staying.find((node) => {
+    if (staysEmpty(state, node.slot, node.machine) || starting.has(node.name) || isWell(node)) return false;
+    return !runsProgram(node.name) || poolOf(node) === pool;
   });
-  if (troubled !== undefined) return `The cluster must heal first: ${describe(troubled)}`;
+  if (troubled !== undefined) return `The cluster must heal first: ${describeNode(troubled)}`;
   const hasLeader =
     isHeld(state.lease, now) && nodes.some(({ name }) => name === formatActor(state.lease.holder));
   return hasLeader || !clusterKindOf(spec).electsLeader ? undefined : 'The ring has no leader.';
@@ -145,40 +163,32 @@ function riskOf({ state, nodes, copies }: Situation, node: JudgedNode): string |
   return riskToRing(state, nodes, node) ?? riskToTorrents(copies, node);
 }
 
-function updateNode(situation: Situation, node: JudgedNode): Step {
-  const keepsMachine =
-    isUp(node.machine) && remedyOf(situation.state, situation.update, node.machine) === 'restart';
-  return keepsMachine ? restartProgram(situation, node) : replaceNode(situation, node);
+/** Gives the node the current spec. The agent restarts its program when it sees the new version. */
+function updateNode(situation: Situation, node: JudgedNode): Decided<Next> {
+  const { state, update, now } = situation;
+  const { machine } = node;
+  const slot = withCurrentSpec(state, node.slot);
+  const isRestart = machine.state !== 'dead' && remedyOf(state, update, machine) === 'restart';
+  const { changes = [], events } = isRestart
+    ? { changes: [put.slot(slot)], events: [] }
+    : replaceNode(situation, { ...node, slot });
+  const entry: StartingMachine = {
+    ...watched(isRestart ? machine : { slot: slot.slot, generation: slot.generation + 1 }, now),
+    ...(isRestart && { isRestart }),
+    ...(runsProgram(slot.slot) && isFailing(node) && { wasDown: true }),
+  };
+  const pending = update.pending.filter((name) => name !== node.name);
+  const next = defined({
+    ...update,
+    pending,
+    starting: [...update.starting, entry],
+    message: undefined,
+    changedAtMs: now,
+  });
+  return { answer: 'again', changes: [...changes, put.update(next)], guards: ['lease', 'ring'], events };
 }
 
-/** As the `upgrade` of a timeline does, this changes the program's settings, and stops it for a moment. */
-function restartProgram({ state, update, input, now }: Situation, node: JudgedNode): Step {
-  const { abilities, reportedTerm } = input;
-  const fault: Fault = { kind: 'stop', nodes: [node.slot.slot], forMs: 1 };
-  const stop = decideInjectFault(
-    state,
-    { fault, abilities, reportedTerm, canPause: false, knowsControlApi: false },
-    now,
-  );
-  if ('refusal' in stop) return stop.refusal.detail;
-  const withoutNode = (names: readonly string[]) => names.filter((name) => name !== node.name);
-  const oldPrograms = state.declaration!.oldPrograms.map((old) => ({
-    ...old,
-    machines: withoutNode(old.machines),
-  }));
-  const starting = [...update.starting, { ...watched(node.machine, now), stopFault: stop.answer.id }];
-  // Settings from the REST API would hide the declared ones.
-  const { program: _, ...slot } = node.slot;
-  const rows = [
-    put.slot(slot),
-    put.declaration({ ...state.declaration!, oldPrograms }),
-    put.update({ ...update, pending: withoutNode(update.pending), starting, changedAtMs: now }),
-  ];
-  return { ...stop, answer: 'again', changes: [...stop.changes!, ...rows] };
-}
-
-function replaceNode({ state, update, input, now }: Situation, node: JudgedNode): Decided<Next> {
-  const { slot, machine } = node;
+function replaceNode({ state, update, input, now }: Situation, node: JudgedNode): Decided<unknown> {
   const replacement = {
     by: { kind: 'operator' },
     cause: 'operator',
@@ -188,104 +198,23 @@ function replaceNode({ state, update, input, now }: Situation, node: JudgedNode)
     drainMs: input.drainMs,
     reportedTerm: input.reportedTerm,
   } as const;
-  const { changes, events } = replace(state, slot, machine, replacement, now);
-  const pending = update.pending.filter((name) => name !== node.name);
-  const starting = [...update.starting, watched({ slot: slot.slot, generation: slot.generation + 1 }, now)];
-  return {
-    answer: 'again',
-    changes: [
-      ...changes,
-      put.update(defined({ ...update, pending, starting, message: undefined, changedAtMs: now })),
-    ],
-    guards: ['lease', 'ring'],
-    events,
-  };
-}
-
-function removeNext(situation: Situation): Step {
-  const { state, update, nodes, copies, input, now } = situation;
-  if (update.remove.length === 0) return undefined;
-  const slots = new Set(update.remove);
-  const openPools = new Set([...update.pending, ...update.starting.map(({ name }) => name)].map(prefixOf));
-  const provenPools = new Set(update.done.map(prefixOf));
-  const isDue = (node: JudgedNode) =>
-    node.health === 'down' || openPools.size === 0 || provenPools.has(poolOf(node));
-  const ringReports: RingReports = (member) => {
-    const latest = input.reports.of(member);
-    return latest?.isOverdue ? undefined : latest?.report.ring;
-  };
-  let obstacle = 'New machines are starting.';
-  for (const node of nodes.filter((each) => slots.has(each.slot.slot) && isDue(each))) {
-    const { slot } = node.slot;
-    const removal =
-      riskToTorrents(copies, node) ?? decideRemoveNode(state, slot, ringReports, input.drainMs, now);
-    if (typeof removal === 'string' || 'refusal' in removal) {
-      obstacle = typeof removal === 'string' ? removal : removal.refusal.detail;
-      continue;
-    }
-    const remove = update.remove.filter((other) => other !== slot);
-    const rows = [
-      put.update({ ...update, remove, changedAtMs: now }),
-      resized(state, sizeKeyOf(state.about.spec, slot), -1),
-    ];
-    return { ...removal, answer: 'again', changes: [...removal.changes!, ...rows] };
-  }
-  return obstacle;
-}
-
-function addNext({ state, update }: Situation): Step {
-  const key = Object.keys(update.add).find((each) => update.add[each]! > 0);
-  if (key === undefined) return undefined;
-  const isReplacing = update.starting.some(
-    ({ name, stopFault }) => stopFault !== undefined || state.machines.get(name)!.generation > 1,
-  );
-  if (isReplacing || update.starting.length >= MAX_STARTING) return 'New machines are starting.';
-  // A machine counts against the quota until it is gone.
-  const leaving = state.slots.values().find((slot) => slot.leaving);
-  if (leaving !== undefined) return `${leaving.slot} is leaving.`;
-  const role = roleOf(key);
-  const learner = state.ring.members.find(({ voter }) => !voter);
-  if (role === 'bootstrap' && learner !== undefined) return `${learner.slot} is joining the ring.`;
-  return {
-    ...save(state, update),
-    answer: role === 'peer' && key !== OTHERS ? { role, group: key } : { role },
-  };
+  return replace(state, node.slot, node.machine, replacement, now);
 }
 
 /**
  * An update is not complete while one of its new machines is unhealthy again. It also waits for open launches, because those may
  * still return a machine of an old revision.
  */
-function awaitLastMachines({ update, nodes }: Situation): Step {
+function awaitLastMachines({ update, staying }: Situation): Step {
+  if (update.starting.length > 0) return MACHINES_START;
   const done = new Set(update.done);
-  const awaited = nodes.find((node) => {
-    const { slot, machine, health } = node;
-    if (done.has(node.name)) return health !== 'ready' && health !== 'downloading';
+  const awaited = staying.find((node) => {
+    const { slot, machine } = node;
+    if (done.has(node.name) || slot.batch === update.batch) return !isWell(node);
     const isLaunching = machine.name === undefined && machine.state !== 'dead' && !slot.held;
     return isLaunching && update.pools.includes(poolOf(node));
   });
-  return awaited && describe(awaited);
-}
-
-/** Adds the node that `decideUpdateStep` has asked for, unless the update has changed meanwhile. */
-export function decideGrow(
-  state: ClusterState,
-  node: NewNode,
-  addresses: SlotPlace,
-  now: number,
-): Decision<unknown> {
-  const { update } = state;
-  const key = node.role === 'peer' ? (node.group ?? OTHERS) : node.role;
-  if (update?.state !== 'running' || !update.add[key]) return { answer: undefined };
-  const added = decideAddNode(state, node, addresses, now);
-  if ('refusal' in added) return added;
-  const add = { ...update.add, [key]: update.add[key] - 1 };
-  const starting = [...update.starting, watched(added.answer, now)];
-  const rows = [
-    put.update({ ...update, add, starting, changedAtMs: now }),
-    resized(state, key, 1, [added.answer.slot]),
-  ];
-  return { ...added, changes: [...added.changes!, ...rows] };
+  return awaited && describeNode(awaited);
 }
 
 /** Ends the update with this id as failed, unless another one has taken over. */
@@ -298,26 +227,3 @@ export function decideFailUpdate(
     ? ended({ ...update, ...failure }, 'failed', now)
     : { answer: undefined };
 }
-
-function resized(
-  { declaration }: ClusterState,
-  key: string,
-  change: number,
-  added: readonly string[] = [],
-): Change {
-  const { sizes, addedSlots } = declaration!;
-  return put.declaration({
-    ...declaration!,
-    sizes: { ...sizes, [key]: sizes[key]! + change },
-    addedSlots: [...addedSlots, ...added],
-  });
-}
-
-/** Most steps only wait, and need no commit. */
-function save(state: ClusterState, update: UpdateRow): Decided<undefined> {
-  const isSame = JSON.stringify(update) === JSON.stringify(state.update);
-  return isSame ? { answer: undefined } : { answer: undefined, changes: [put.update(update)] };
-}
-
-const poolOf = ({ name }: JudgedNode): string => prefixOf(name);
-const describe = ({ name, status }: JudgedNode): string => `${name} ${status}.`;

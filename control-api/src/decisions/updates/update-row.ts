@@ -1,31 +1,62 @@
 /** Reads and changes the rows of a rolling update. */
 import {
+  changesOf,
   formatMachineId,
-  outdatedNodes,
-  type RevisionPart,
+  groupingOf,
+  type NodeChange,
   type RunningCluster,
+  type RunningNode,
   remedyFor,
-  sizesOf,
   type UpdateView,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { type ClusterState, currentMachine, type Decided, inSlotOrder, put } from '../decision.ts';
-import { oldProgramOf } from '../programs.ts';
-import type { MachineRow, StartingMachine, UpdateRow } from '../rows.ts';
+import { type ClusterState, currentMachine, type Decided, inSlotOrder, put, specOf } from '../decision.ts';
+import { torrentRoster } from '../healing/ring-change.ts';
+import type { MachineRow, SlotRow, StartingMachine, UpdateRow } from '../rows.ts';
+import { isUp } from './health.ts';
 
 /** The slot in a machine's name, such as `peer-1` in `peer-1@2`. */
 export const slotOfMachine = (name: string): string => name.split('@')[0]!;
 
-/** The parts of a machine's revision that a new machine would not get. */
-export function outdatedPartsOf(state: ClusterState, machine: MachineRow): RevisionPart[] {
-  const { slot, revision } = machine;
-  const nodes = [{ slot, revision, oldProgram: oldProgramOf(state, machine) }];
-  return [...(outdatedNodes({ spec: state.about.spec, nodes }, state.baseRevision)[0]?.parts ?? [])];
+/** Whether the slot has no machine, and healing will not bring one. */
+export function staysEmpty({ about }: ClusterState, slot: SlotRow, machine: MachineRow): boolean {
+  return slot.held === true || (machine.state === 'dead' && !about.spec.heal.includes(slot.role));
+}
+
+function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): RunningNode {
+  const unlessEmpty = isUp(machine) ? 'up' : 'coming';
+  return {
+    slot: slot.slot,
+    specVersion: slot.specVersion,
+    revision: machine.revision,
+    isDeclared: !slot.isAddedByHand,
+    machine: staysEmpty(state, slot, machine) ? 'none' : unlessEmpty,
+    hasOverride: slot.program !== undefined,
+  };
+}
+
+/** The differences between a slot and the stored spec. Settings by hand count only once a spec has undone them. */
+export function slotChanges(
+  state: ClusterState,
+  slot: SlotRow,
+  machine = currentMachine(state, slot),
+): NodeChange[] {
+  const { about, baseRevision: base } = state;
+  const node = withUndoneOverride(state, runningNode(state, slot, machine));
+  return changesOf(node, specOf(state, slot), { spec: groupingOf(about), base });
+}
+
+export function withUndoneOverride(
+  { about: { undoneOverrides = [] } }: ClusterState,
+  node: RunningNode,
+): RunningNode {
+  return node.hasOverride ? { ...node, hasOverride: undoneOverrides.includes(node.slot) } : node;
 }
 
 /** How the update brings a machine up to date. Undefined if it need not or may not. */
-export function remedyOf(state: ClusterState, { pools }: UpdateRow, machine: MachineRow) {
-  return remedyFor({ slot: machine.slot, parts: outdatedPartsOf(state, machine) }, pools);
+export function remedyOf(state: ClusterState, update: UpdateRow, machine: MachineRow) {
+  const slot = state.slots.get(machine.slot)!;
+  return remedyFor(runningNode(state, slot, machine), slotChanges(state, slot, machine), update);
 }
 
 /** The entry of a machine that must become healthy from now on. */
@@ -36,9 +67,20 @@ export function watched(
   return { name: formatMachineId(machine), sinceMs: now, failedStarts: machine.failedStarts?.count ?? 0 };
 }
 
+/** Whether the update has added the slot of this machine. */
+export function isAdded({ slots }: ClusterState, { batch }: UpdateRow, { name }: StartingMachine): boolean {
+  return slots.get(slotOfMachine(name))!.batch === batch;
+}
+
 /** The update after a failure. It ends once the control API has read the log of `machine`. */
 export function stopped(update: UpdateRow, message: string, now: number, machine?: string): UpdateRow {
   return { ...update, state: 'stopping', failure: defined({ machine }), message, changedAtMs: now };
+}
+
+/** Most steps only wait, and need no commit. */
+export function save(state: ClusterState, update: UpdateRow): Decided<undefined> {
+  const isSame = JSON.stringify(update) === JSON.stringify(state.update);
+  return isSame ? { answer: undefined } : { answer: undefined, changes: [put.update(update)] };
 }
 
 export function ended(
@@ -55,23 +97,37 @@ export function ended(
 }
 
 export function updateView(row: UpdateRow): UpdateView {
-  const { id, state, startedAtMs, endedAtMs, pending, done, skipped, message, log } = row;
+  const { id, state, startedAtMs, endedAtMs, pending, done, toRemove, removed, skipped, message, log } = row;
   const starting = row.starting.map(({ name }) => name);
-  return { id, state, startedAtMs, endedAtMs, pending, starting, done, skipped, message, log };
+  const toAdd = Object.values(row.additions).flat();
+  return {
+    id,
+    state,
+    startedAtMs,
+    endedAtMs,
+    pending,
+    starting,
+    done,
+    toAdd,
+    toRemove,
+    removed,
+    skipped,
+    message,
+    log,
+  };
 }
 
-/** The input for `planDeployment`. */
+/** The input for `planChange`. */
 export function runningCluster(state: ClusterState): RunningCluster {
-  const { spec } = state.about;
-  const initial = { bootstrap: spec.bootstrap, index: spec.index, peer: spec.peers };
-  const added = new Set(state.declaration?.addedSlots);
+  const { about, update } = state;
   const slots = [...state.slots.values()].filter(({ leaving }) => !leaving).sort(inSlotOrder(state));
-  const nodes = slots.map((row) => ({
-    slot: row.slot,
-    isDeclared: row.ordinal <= initial[row.role] || added.has(row.slot),
-    revision: row.held ? undefined : currentMachine(state, row).revision,
-    oldProgram: row.held ? undefined : oldProgramOf(state, row),
-    override: row.program,
-  }));
-  return { spec, sizes: state.declaration?.sizes ?? sizesOf(spec), nodes };
+  return {
+    spec: about.spec,
+    specVersion: about.specVersion,
+    earlierSpecs: Object.fromEntries(state.earlierSpecs),
+    roster: torrentRoster(about),
+    lastNumbers: about.lastNumbers,
+    openPools: update === undefined || update.state === 'complete' ? [] : update.pools,
+    nodes: slots.map((slot) => runningNode(state, slot, currentMachine(state, slot))),
+  };
 }

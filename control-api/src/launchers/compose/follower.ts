@@ -104,6 +104,7 @@ export class ComposeFollower {
     if (counts.bootstrap === 0 || this.#stablePolls < MIN_STABLE_POLLS) return;
     const { bootstrap, index, peer } = counts;
     await this.#components.client.createCluster({
+      query: { owner: 'compose' },
       body: { name: this.#options.cluster, bootstrap, index, peers: peer },
     });
   }

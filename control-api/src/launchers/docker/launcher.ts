@@ -6,11 +6,12 @@
  * - Each slot has a volume, which it keeps across generations.
  * - Each cluster has a network, in which each slot has a fixed address.
  */
-import { runnerAbilities } from '@skep/contract';
+import { describeMissingImage, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
 import {
   calledOffError,
+  LaunchError,
   type LaunchedMachine,
   type Launcher,
   type LaunchRequest,
@@ -190,7 +191,10 @@ export class DockerLauncher implements Launcher {
   }
 
   async #create(request: LaunchRequest): Promise<string | undefined> {
-    const { machine } = request;
+    const { machine, config } = request;
+    // Healing may need an old image that somebody has removed. Without this check, the agent would start alone.
+    if (config.image !== undefined && !(await this.hasImage(config.image)))
+      throw new LaunchError('not-launched', describeMissingImage(config.image));
     const disk = await this.#diskFor(request);
     const { clusterUid, slot } = machine;
     await this.#engine.createVolume(disk, { ...this.#ownerLabels(clusterUid), [labels.slot]: slot });

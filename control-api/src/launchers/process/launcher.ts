@@ -9,15 +9,15 @@
 
 import { spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
-import { availableParallelism } from 'node:os';
+import { closeSync, existsSync, lstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { availableParallelism, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { type Abilities, type AgentConfig, needsRoot, runnerAbilities } from '@skep/contract';
 import type { Address, Host, Timer } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/host/timing';
-import { computerProblems } from '@skep/linux/computer';
+import { computerProblems, giveTo, runTool } from '@skep/linux/computer';
 import { HELPER_EXIT_CODE, Namespaces, type NodeStart, SharedProcessError } from '@skep/linux/namespaces';
 import { isStartedWith, signalDescendants } from '@skep/linux/programs';
 import {
@@ -208,6 +208,7 @@ export class ProcessLauncher implements Launcher {
     const dataDirectory = config.user
       ? this.#directories.shortData(machine)
       : this.#directories.data(machine);
+    if (config.programGroup !== undefined) await this.#followUser(machine, config.user);
     // Keep the data if an earlier call has spawned a process. That call has already emptied the disk, and the
     // process may be using it.
     if (emptyDisk && !this.#hasProcess(machine)) await rm(dataDirectory, { recursive: true, force: true });
@@ -222,6 +223,20 @@ export class ProcessLauncher implements Launcher {
     // Write and rename, so that an agent that is already starting never reads a partial file.
     await writeFile(`${path}.new`, JSON.stringify(fullConfig, null, 2), { mode: OWNER_ONLY });
     await rename(`${path}.new`, path);
+  }
+
+  /** Makes the data usable for a group that has got or lost its `user`. It is safe to repeat this after a crash. */
+  async #followUser(machine: MachineRef, user: string | undefined): Promise<void> {
+    const from = this.#directories.data(machine);
+    const to = this.#directories.shortData(machine);
+    const hasHadUser = lstatSync(to, { throwIfNoEntry: false })?.isDirectory();
+    if (hasHadUser && user === undefined) await giveTo(userInfo().username, to, '--recursive');
+    if (hasHadUser || user === undefined || !existsSync(from)) return;
+    const copy = await mkdtemp(`${to}-`);
+    await runTool(['cp', '--archive', '--reflink=auto', '--no-target-directory', from, copy]);
+    await rm(to, { force: true });
+    await rename(copy, to);
+    await rm(from, { recursive: true });
   }
 
   #ephemeral(machine: MachineRef): Pick<AgentConfig, 'ephemeralDirectory' | 'ephemeralRoot'> {

@@ -3,6 +3,7 @@
 import {
   type ActionName,
   type Fault,
+  groupingOf,
   imageOfUpgrade,
   type JoinPlan,
   type NodeSelector,
@@ -99,7 +100,8 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
   const addedAtMs = monitor.now();
   logAction('addContent', run);
   await subject.addTorrent(content, seeders, leeches);
-  const rates = (slot: string) => slotRates(slot, { network: run.plan.network, cluster: monitor.view.spec });
+  const rates = (slot: string) =>
+    slotRates(slot, { network: run.plan.network, cluster: groupingOf(monitor.view) });
   const boundMs = minimumDistributionMs(content.lengthBytes, {
     seedUpBytesPerSecond: seeders.reduce((sum, slot) => sum + rates(slot).upBytesPerSecond, 0),
     leeches: (leeches === 'all' ? others : leeches).map(rates),

@@ -1,5 +1,5 @@
 /** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
-import { type ChurnPlan, kindOf, memberOf, type NodeView } from '@skep/contract';
+import { type ChurnPlan, kindOf, type NodeView } from '@skep/contract';
 import { drawExponential } from '../../basics/selectors.ts';
 import { type ActionContext, dueAt, inOwnSequence, logAction } from './action-context.ts';
 import { injectFault } from './inject.ts';
@@ -9,9 +9,8 @@ export async function churn(plan: ChurnPlan, run: ActionContext): Promise<void> 
   const { monitor } = run;
   logAction('churn', run);
   const endMs = monitor.now() + plan.forMs;
-  const { nodes, spec } = monitor.view;
-  const members =
-    plan.group === undefined ? [] : nodes.filter(({ slot }) => memberOf(spec, slot)?.group === plan.group);
+  const { nodes } = monitor.view;
+  const members = plan.group === undefined ? [] : nodes.filter(({ group }) => group === plan.group);
   const live = plan.returnAfterMs === undefined ? stay : comeAndGo;
   for (const { slot } of members)
     run.background(() => live(slot, plan, endMs, { ...inOwnSequence(run), label: `${run.label}/${slot}` }));

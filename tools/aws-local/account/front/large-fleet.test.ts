@@ -150,7 +150,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
         port: 1,
       }),
   });
-  const orders = new Orders({ clock, store, client: admin, declare: api.declare }, { onError });
+  const orders = new Orders({ clock, store, client: admin }, { onError });
   orders.start();
   onTestFinished(async () => {
     orders.stop();

@@ -1,0 +1,106 @@
+/** Follows a rolling update, for `skep up` and `skep nodes redeploy`. */
+import {
+  type ApiClient,
+  describeProgress,
+  describeStop,
+  isUpdating,
+  progressOf,
+  type UpdateView,
+} from '@skep/contract';
+import { countOf } from '@skep/contract/words';
+import { shellCommand } from '@skep/experiments/shell-command';
+import { sleep } from '@skep/host/timing';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, isTransient } from '../../basics/failure.ts';
+import { createBoard } from '../../basics/terminal/board.ts';
+import { printable } from '../../basics/terminal/format.ts';
+import { until } from '../../basics/timing.ts';
+import type { ClusterFlags } from '../daemon/connect.ts';
+
+export interface UpdateTarget {
+  readonly api: ApiClient;
+  readonly cluster: string;
+}
+
+const POLL_MS = 500;
+/** On AWS, a new control API needs minutes to start. */
+const OUTAGE_MS = 600_000;
+
+/** Shows the update's progress, and resolves when it has ended. */
+export async function followUpdate(
+  context: Context,
+  target: UpdateTarget,
+  begun: UpdateView,
+  flags: ClusterFlags & { readonly timeout?: number },
+): Promise<UpdateView> {
+  const { host, output, interrupts } = context;
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const printed = new Set<string>();
+  const printOnce = (line: string) => {
+    if (!printed.has(line)) board.print(line);
+    printed.add(line);
+  };
+  const goesOn = `The update goes on. To stop it, run \`${redeployAdvice('--cancel', flags)}\`.`;
+  const untilMs = host.clock.now() + (flags.timeout ?? Infinity);
+  try {
+    for (let update = begun; ; update = await readUpdate(context, target, printOnce)) {
+      if (update.id !== begun.id)
+        throw new CliError(
+          'update-replaced',
+          exitCodes.failed,
+          `Rolling update ${update.id} has taken over. See \`skep status\`.`,
+        );
+      const { starting, done, removed, message } = update;
+      for (const name of done) printOnce(`${name} is healthy.`);
+      for (const name of starting) printOnce(`Starting ${name}.`);
+      for (const slot of removed) printOnce(`Removing ${slot}.`);
+      if (update.state === 'running' && starting.length === 0 && message)
+        printOnce(`Waiting. ${printable(message)}`);
+      const { finished, total } = progressOf(update);
+      if (total > 0)
+        board.show([{ label: 'update', fraction: finished / total, detail: describeProgress(update) }]);
+      if (!isUpdating(update)) return update;
+      if (host.clock.now() > untilMs)
+        throw new CliError('timeout', exitCodes.timeout, `The time of --timeout is over. ${goesOn}`);
+      await sleep(host.clock, POLL_MS, interrupts.signal);
+    }
+  } finally {
+    board.settle();
+    if (interrupts.signal.aborted) output.note(goesOn);
+  }
+}
+
+/** Waits for a control API that restarts, because the update survives that. */
+function readUpdate(
+  { host, interrupts }: Context,
+  { api, cluster }: UpdateTarget,
+  note: (line: string) => void,
+): Promise<UpdateView> {
+  const timing = { clock: host.clock, signal: interrupts.signal, timeoutMs: OUTAGE_MS, everyMs: POLL_MS };
+  return until({ ...timing, awaited: () => 'the control API to respond' }, () =>
+    api.getUpdate({ params: { cluster } }).catch((error) => {
+      if (!isTransient(error)) throw error;
+      note('The control API does not respond. The update goes on when it is back.');
+      return undefined;
+    }),
+  );
+}
+
+/** Prints the log of the failed machine, and returns the error that follows it. */
+export function updateFailure({ output }: Context, update: UpdateView, advice = ''): CliError {
+  const { log, ...withoutLog } = update;
+  if (log !== undefined) {
+    output.note('The log of the failed machine ends with:');
+    for (const line of log.trimEnd().split('\n')) output.note(`  ${printable(line)}`);
+  }
+  const message = `${printable(describeStop(withoutLog))} It has left ${countOf(update.pending.length + update.toRemove.length, 'old machine')} alone.${advice}`;
+  return new CliError('update-stopped', exitCodes.failed, message, { details: { update } });
+}
+
+/** A command `skep nodes redeploy` that reaches the same cluster as the user's own command. */
+export function redeployAdvice(argument: string, { cluster, api, tokenFile }: ClusterFlags): string {
+  const options = Object.entries({ '--cluster': cluster, '--api': api, '--token-file': tokenFile });
+  const given = options.flatMap(([name, value]) => (value === undefined ? [] : [name, value]));
+  return shellCommand(['skep', 'nodes', 'redeploy', argument, ...given]);
+}

@@ -1,0 +1,193 @@
+/** Stores a new spec for a running cluster, and starts the update that performs its plan. */
+import {
+  type Abilities,
+  type ClusterPlan,
+  type Declaration,
+  emptyPlan,
+  hasWork,
+  isUpdating,
+  MAX_STARTING,
+  type Owner,
+  type PlannedChange,
+  planChange,
+  runsProgram,
+} from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
+import {
+  type Change,
+  type ClusterState,
+  type Decided,
+  type DecidedEvent,
+  type Decision,
+  put,
+  type Refused,
+  refuse,
+  remove,
+} from '../decision.ts';
+import { torrentRoster } from '../healing/ring-change.ts';
+import type { AboutRow, UpdateRow } from '../rows.ts';
+import { firstEdgesFor } from '../topology.ts';
+import { isFailing, type JudgedNode, judgeNodes, poolOf, type Reports } from './health.ts';
+import { begin, refuseDeleting, slotsOf } from './requests.ts';
+import { runningCluster, slotOfMachine, watched } from './update-row.ts';
+
+export interface ApplyRequest extends Declaration {
+  /** The `specVersion` for which the caller has seen the plan. */
+  readonly ifVersion?: number | undefined;
+  readonly isDryRun?: boolean;
+}
+
+export interface Applied {
+  readonly plan: ClusterPlan;
+  /** Undefined if the cluster needs none. */
+  readonly update?: UpdateRow | undefined;
+}
+
+export function decideApply(
+  state: ClusterState,
+  request: ApplyRequest,
+  { abilities, reports }: { abilities: Abilities | undefined; reports: Reports },
+  now: number,
+): Decision<Applied> {
+  const { name, specVersion } = state.about;
+  const early = callerRefusal(state.about, request) ?? answerToOldDeployment(state, request);
+  if (early !== undefined) return early;
+  const planned = planChange(runningCluster(state), request, { base: state.baseRevision, abilities });
+  if ('refusal' in planned) return refuse('update-not-possible', planned.refusal);
+  const { plan } = planned;
+  const { ifVersion = specVersion, declaredAtMs } = request;
+  if (ifVersion !== specVersion && plan.changed.length > 0)
+    return refuse(
+      'update-not-possible',
+      `The spec of ${name} has changed meanwhile. Try again to get a new plan.`,
+    );
+  if (request.isDryRun) return { answer: { plan } };
+
+  const stored = storeSpec(state, planned);
+  const {
+    answer: update,
+    changes = [],
+    events = [],
+  } = startUpdate(state, planned, judgeNodes(state, reports, now), now);
+  const about = {
+    ...stored.about,
+    lastBatch: Math.max(stored.about.lastBatch, update?.batch ?? 0),
+    ...(declaredAtMs !== undefined && { deployment: defined({ declaredAtMs, update: update?.id }) }),
+  };
+  return {
+    answer: { plan, update },
+    changes: [...stored.changes, put.about(about), ...changes],
+    events: [...stored.events, ...events],
+  };
+}
+
+const ownerAdvice: Record<Owner, string> = {
+  run: 'a run, which needs it unchanged. Choose another name.',
+  stack: 'a stack. Change the spec there, and deploy the stack again.',
+  compose: 'Docker Compose. Change its size with `docker compose up --scale`.',
+};
+
+function callerRefusal({ name, owner, state }: AboutRow, request: ApplyRequest): Refused | undefined {
+  if (state === 'deleting') return refuseDeleting(name);
+  if (owner === request.owner) return undefined;
+  if (owner !== undefined) return refuse('cluster-owned', `Cluster ${name} belongs to ${ownerAdvice[owner]}`);
+  // An owner would delete the cluster at its own end.
+  return refuse(
+    'cluster-owned',
+    `Cluster ${name} exists, but this ${request.owner} did not create it. Delete it first, or declare another name.`,
+  );
+}
+
+/** A deployment repeats its request while it waits. It may still do that after CloudFormation has begun its rollback. */
+function answerToOldDeployment(
+  { about, update }: ClusterState,
+  { declaredAtMs }: ApplyRequest,
+): Decision<Applied> | undefined {
+  const { name, deployment } = about;
+  if (declaredAtMs === undefined || deployment === undefined || declaredAtMs > deployment.declaredAtMs)
+    return undefined;
+  if (declaredAtMs < deployment.declaredAtMs)
+    return refuse('update-not-possible', `A later deployment has changed ${name}.`);
+  if (deployment.update === undefined) return { answer: { plan: emptyPlan } };
+  if (deployment.update === update?.id) return { answer: { plan: emptyPlan, update } };
+  return refuse(
+    'update-not-possible',
+    `Another update of ${name} has taken over. Try again when it has ended.`,
+  );
+}
+
+/** Keeps the removal of old specs within the size of a commit. */
+const MAX_PRUNED = 20;
+
+/** The same spec also gets a new version if it undoes settings by hand, because only a new version restarts a program. */
+function storeSpec(
+  state: ClusterState,
+  { spec, plan }: PlannedChange,
+): { about: AboutRow; changes: Change[]; events: DecidedEvent[] } {
+  const { upgrades, ...about } = state.about;
+  const isChanged = plan.changed.length > 0;
+  if (!isChanged && upgrades === undefined) return { about, changes: [], events: [] };
+  const slots = [...state.slots.values()];
+  const specVersion = about.specVersion + 1;
+  const undoneOverrides = slotsOf(slots.filter(({ program }) => program !== undefined));
+  const inUse = new Set(slots.map((slot) => String(slot.specVersion)));
+  const unused = isChanged ? [...state.earlierSpecs.keys()].filter((version) => !inUse.has(version)) : [];
+  const fromOldSpec = defined({ roster: torrentRoster(about), firstEdges: firstEdgesFor(about) });
+  return {
+    about: { ...about, ...fromOldSpec, spec, specVersion, undoneOverrides },
+    changes: [
+      put.earlierSpec(about.specVersion, about.spec),
+      ...unused.slice(0, MAX_PRUNED).map((version) => remove('earlierSpecs', version)),
+    ],
+    events: [{ kind: 'spec-changed', data: { version: specVersion, fields: plan.changed.join(' ') } }],
+  };
+}
+
+function startUpdate(
+  state: ClusterState,
+  { plan, permissions, additions }: PlannedChange,
+  nodes: readonly JudgedNode[],
+  now: number,
+): Decided<UpdateRow | undefined> {
+  const { about, update: last } = state;
+  if (isPerforming(last, plan)) return { answer: last };
+  const isRolling = permissions.pools.length > 0;
+  const hasOnlyFailingNodes = (group: string) =>
+    nodes.filter((node) => poolOf(node) === group).every(isFailing);
+  const firstGroups = Object.keys(additions).filter(
+    (key) => runsProgram(additions[key]![0]!) && hasOnlyFailingNodes(key),
+  );
+  // A first deployment watches the programs that are not ready yet. So a bad one fails it early, and with its log.
+  const isFirstDeployment = about.owner === 'stack' && about.deployment === undefined && last === undefined;
+  const notReady = nodes.filter(
+    ({ slot, machine }) => runsProgram(slot.slot) && !slot.held && !machine.hasServed,
+  );
+  const starting = notReady.slice(0, MAX_STARTING).map(({ machine }) => watched(machine, now));
+  const fields = {
+    ...permissions,
+    additions,
+    firstGroups,
+    toAdopt: plan.adopt,
+    toRemove: plan.remove,
+    leaving: last?.leaving ?? [],
+    skipped: isRolling ? slotsOf(plan.stayOutdated) : [],
+    ...(plan.add.length > 0 && { batch: about.lastBatch + 1 }),
+    ...(isFirstDeployment && isRolling && { starting }),
+  };
+  const begun = begin(state, slotsOf([...plan.replace, ...plan.restart]), fields, now);
+  const isOperatorUpdating = isUpdating(last) && last?.request !== undefined;
+  const hasLeftovers = isUpdating(last) || begun.answer.starting.length > 0 || fields.leaving.length > 0;
+  return hasWork(plan) || (hasLeftovers && !isOperatorUpdating) ? begun : { answer: undefined };
+}
+
+/** Whether the plan is the rest of a running update, so that a repeated request only follows that. */
+function isPerforming(update: UpdateRow | undefined, plan: ClusterPlan): boolean {
+  if (update?.state !== 'running' || update.request !== undefined || plan.changed.length > 0) return false;
+  const lists: [planned: readonly string[], open: readonly string[]][] = [
+    [slotsOf([...plan.replace, ...plan.restart]), update.pending.map(slotOfMachine)],
+    [plan.add, Object.values(update.additions).flat()],
+    [plan.adopt, update.toAdopt],
+    [plan.remove, update.toRemove],
+  ];
+  return lists.every(([planned, open]) => planned.toSorted().join() === open.toSorted().join());
+}

@@ -1,0 +1,102 @@
+/** The handlers that take a spec, and create or change its cluster. */
+import {
+  buildsRefusal,
+  type ClusterSpec,
+  clusterRefusal,
+  describeMissingImage,
+  imagesOf,
+  missingFiles,
+  type Owner,
+  planCreation,
+  withRunnerDefaults,
+} from '@skep/contract';
+import { toHex } from '@skep/host/bytes';
+import { allocate } from '../clusters/allocate.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { gone } from '../clusters/clusters.ts';
+import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
+import { updateView } from '../decisions/updates/update-row.ts';
+import { badRequest } from '../seedbox/sources.ts';
+import type { HandlerComponents, Handlers } from './handler-types.ts';
+import { requirePacks } from './pack-handlers.ts';
+import { clusterView } from './views.ts';
+
+export function createSpecHandlers(
+  components: HandlerComponents,
+): Pick<Handlers, 'createCluster' | 'applySpec'> {
+  const { host, launcher, clusters, liveness, updates, packs } = components;
+  const viewOf = (record: ClusterRecord) => clusterView(record, liveness, clusters.now());
+
+  /** Rejects with ProblemError if this control API cannot run the spec. */
+  async function check(spec: ClusterSpec): Promise<void> {
+    if (components.seedbox !== undefined) {
+      const detail = 'This server belongs to `skep ui` and runs no clusters. Start one with `skep up`.';
+      throw new ProblemError({ code: 'clusters-not-possible', detail });
+    }
+    const refusal = clusterRefusal(spec, launcher.abilities);
+    if (refusal !== undefined) throw badRequest(refusal);
+    for (const image of imagesOf(spec)) {
+      if ((await launcher.hasImage?.(image)) === false) throw badRequest(describeMissingImage(image));
+    }
+    const groups = Object.values(spec.groups ?? {});
+    const missing = missingFiles(spec, spec.packs) ?? buildsRefusal(groups, spec.builds, launcher.abilities);
+    if (missing !== undefined) throw badRequest(missing);
+  }
+
+  async function create(declared: ClusterSpec, owner: Owner | undefined): Promise<ClusterRecord> {
+    const spec = withRunnerDefaults(declared, launcher.abilities);
+    const uid = toHex(host.random.bytes(16));
+    const addresses = await allocate(components, plannedSlots(spec), spec, uid);
+    return clusters.create(spec.name, uid, decideCreateCluster(spec, uid, addresses, clusters.now(), owner));
+  }
+
+  return {
+    async createCluster({ body, query }) {
+      await check(body);
+      await requirePacks(packs, body.packs);
+      const known = clusters.byName(body.name);
+      if (known === undefined) return viewOf(await create(body, query.owner));
+      const deleting = known.about.state === 'deleting' ? ' and is being deleted. Wait' : '. Delete it';
+      throw new ProblemError({
+        code: 'cluster-exists',
+        detail: `Cluster ${body.name} already exists${deleting} or choose another name.`,
+      });
+    },
+
+    async applySpec({ params: { cluster: name }, query, body }) {
+      const spec = { name, ...body };
+      if (spec.name !== name)
+        throw badRequest(
+          `The path names the cluster ${name}, but the spec names ${spec.name}. Use the same name.`,
+        );
+      const isDryRun = query.dryRun === 'true';
+      await check(spec);
+      // A plan needs only the ids of the packs, so a client can upload them afterwards.
+      if (!isDryRun) await requirePacks(packs, spec.packs);
+      if (clusters.byName(name) === undefined && !query.ifVersion) {
+        const plan = planCreation(spec);
+        if (isDryRun) return { plan };
+        try {
+          return { plan, cluster: viewOf(await create(spec, query.owner)) };
+        } catch (error) {
+          // If another request has just created the cluster, this one becomes a change.
+          if (!(error instanceof ProblemError) || clusters.byName(name) === undefined) throw error;
+        }
+      }
+      const record = clusters.byName(name);
+      if (record === undefined) throw gone(name);
+      const { owner, declaredAtMs, ifVersion } = query;
+      const rollingUpdate = query.rollingUpdate === 'true';
+      const { plan, update } = await updates.apply(record, {
+        spec,
+        owner,
+        rollingUpdate,
+        declaredAtMs,
+        ifVersion,
+        isDryRun,
+      });
+      return { plan, cluster: viewOf(record), update: update && updateView(update) };
+    },
+  };
+}

@@ -1,0 +1,85 @@
+/** The real control API on a virtual clock, with one cluster of the machines in machine.ts. */
+import {
+  type ApiClient,
+  ApiError,
+  formatMachineId,
+  isUpdating,
+  runnerAbilities,
+  type UpdateView,
+} from '@skep/contract';
+import { ADMIN_TOKEN, createWorld, FakeAgent, type World } from '@skep/control-api/testing';
+import { Machine } from './machine.ts';
+
+export const params = { cluster: 'lab' };
+
+/** The control API refuses many calls for good reasons, such as those of a machine that it has replaced. */
+export function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof ApiError) || error.status >= 500) throw error;
+}
+
+export class Lab {
+  readonly world: World;
+  readonly api: ApiClient;
+  /** All machines so far, by their tokens. */
+  readonly #machines = new Map<string, Machine>();
+
+  private constructor(world: World) {
+    this.world = world;
+    this.api = world.client(ADMIN_TOKEN);
+  }
+
+  /** `runner` gives the abilities. */
+  static async open(runner: 'docker' | 'kubernetes' = 'docker'): Promise<Lab> {
+    const world = await createWorld();
+    const abilities = { ...runnerAbilities[runner], startMs: 120_000 };
+    Object.assign(world.launcher, { abilities, baseRevision: async () => ({ image: 'skep' }) });
+    return new Lab(world);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.world.api.stop(), this.world.advance(2_000)]);
+  }
+
+  /** The living machines, by slot. */
+  living(): Map<string, Machine> {
+    const alive = [...this.#machines].filter(([token]) => this.world.launcher.machines.get(token)!.alive);
+    return new Map(alive.map(([, machine]) => [machine.slot, machine]));
+  }
+
+  async pass(seconds: number): Promise<void> {
+    const { launcher, host } = this.world;
+    for (let second = 0; second < seconds; second++) {
+      await this.world.advance(1_000);
+      for (const [token, { request }] of launcher.machines)
+        if (!this.#machines.has(token))
+          this.#machines.set(token, new Machine(new FakeAgent(this.world, request)));
+      for (const machine of this.living().values()) {
+        if (await machine.act(host.clock.now()).catch(ignoreRefusal))
+          launcher.crash(machine.agent.launched.machine, 'stopped');
+        else if (machine.slot === 'bootstrap-1') await this.#lead(machine.agent).catch(ignoreRefusal);
+      }
+    }
+  }
+
+  /** Resolves with the latest update when that has ended. `eachSecond` runs meanwhile. */
+  async finish(eachSecond: (second: number) => unknown = () => undefined): Promise<UpdateView> {
+    for (let second = 0; second < 3_600; second++) {
+      const update = await this.api.getUpdate({ params });
+      if (!isUpdating(update)) return update;
+      await eachSecond(second);
+      await this.pass(1);
+    }
+    throw new Error('The update does not end.');
+  }
+
+  /** Plays a ring of one node, which holds the lease and asks for replacements. */
+  async #lead(agent: FakeAgent): Promise<void> {
+    const { lease, nodes } = await this.api.getCluster({ params });
+    const { term } = lease;
+    if (!lease.held) await agent.acquire(term + 1);
+    if (!lease.held || lease.holder !== formatMachineId(agent.id)) return;
+    await agent.client.requestLease({ params, body: { action: 'renew', holder: agent.id, term } });
+    for (const { slot, generation, state } of nodes)
+      if (state === 'dead') await agent.redeploy(slot, generation, term);
+  }
+}

@@ -1,0 +1,125 @@
+/** Single rules of docs/how-to/update-a-cluster.md, each with its smallest example. */
+import { formatMachineId } from '@skep/contract';
+import { expect, it, onTestFinished } from 'vitest';
+import { Lab, params } from './lab.ts';
+
+const db = (fields: object = {}) => ({ db: { count: 3, command: 'serve', ready: { tcp: 80 }, ...fields } });
+
+async function start(body: object, runner?: 'kubernetes') {
+  const lab = await Lab.open(runner);
+  onTestFinished(() => lab.close());
+  const { api } = lab;
+  const put = (spec: object, query = {}) => api.applySpec({ params, query, body: spec });
+  await put(body);
+  await lab.pass(10);
+  return {
+    lab,
+    api,
+    put,
+    apply: (spec: object) => put(spec).then(() => lab.finish()),
+    machines: async () => (await api.listNodes({ params })).map(formatMachineId).join(' '),
+    /** Keeps a program down until its next version. */
+    async breakProgram(slot: string) {
+      await api.injectFault({ params, body: { kind: 'crash', nodes: slot } });
+      await lab.pass(3);
+    },
+  };
+}
+
+it('brings a name back with its next generation', async () => {
+  const { apply, machines } = await start({ groups: db() });
+  for (const count of [2, 3]) await apply({ groups: db({ count }) });
+  expect(await machines()).toBe('db-1@1 db-2@1 db-3@2');
+});
+
+it('keeps the ready nodes if the survivor has failed', async () => {
+  const { apply, breakProgram } = await start({ groups: db() });
+  await breakProgram('db-1');
+  expect(await apply({ groups: db({ count: 1 }) })).toMatchObject({ state: 'failed', removed: [] });
+});
+
+it('stops removing if the survivors fail without a node, also in a second attempt', async () => {
+  const { lab, put, apply, breakProgram } = await start({ groups: db() });
+  await put({ groups: db({ count: 1 }) });
+  await lab.pass(4);
+  await breakProgram('db-1');
+  expect(await lab.finish()).toMatchObject({ state: 'failed', removed: ['db-3'], toRemove: ['db-2'] });
+  expect(await apply({ groups: db({ count: 1 }) })).toMatchObject({ state: 'failed', removed: [] });
+});
+
+it('is not delayed by a failed node that is surplus, or in another group', async () => {
+  const app = { command: 'serve' };
+  const { apply, breakProgram } = await start({ groups: { app, ...db() } });
+  for (const slot of ['app-1', 'db-2']) await breakProgram(slot);
+  expect(await apply({ groups: { app, ...db({ count: 1, command: 'new' }) } })).toMatchObject({
+    state: 'complete',
+    removed: ['db-2', 'db-3'],
+  });
+});
+
+it('applies `after` only to the first start of a slot', async () => {
+  const { lab, api } = await start({
+    heal: [],
+    groups: { ...db(), app: { command: 'serve', after: ['db'] } },
+  });
+  await api.killNode({ params: { ...params, slot: 'db-1' } });
+  await api.redeployNode({ params: { ...params, slot: 'app-1' } });
+  await lab.pass(15);
+  expect(lab.living().get('app-1')).toMatchObject({ isReady: true, agent: { id: { generation: 2 } } });
+});
+
+it('starts no program of a new group before all its nodes exist', async () => {
+  const { lab, put } = await start({ groups: db() });
+  const { plan } = await put({ groups: { big: { count: 70, command: 'serve' } } });
+  expect(plan.spareMachines).toBe(3);
+  while (!lab.living().get('big-1')?.started) await lab.pass(1);
+  expect(lab.living().size).toBe(73);
+});
+
+it('keeps a node from `nodes add` through a failed update that counts it, and its rollback', async () => {
+  const { api, apply, machines } = await start({ groups: db({ count: 1 }) });
+  await api.addNode({ params, body: { group: 'db' } });
+  await apply({ groups: db({ count: 2, command: 'crash' }) });
+  await apply({ groups: db({ count: 1 }) });
+  expect(await machines()).toBe('db-1@1 db-2@1');
+});
+
+it('lets a repeated request follow its update, and refuses a plan that is out of date', async () => {
+  const { lab, put } = await start({ groups: db() });
+  await put({ groups: db({ command: 'new' }) });
+  await lab.pass(3);
+  expect(await put({ groups: db({ command: 'new' }) }, { ifVersion: 1 })).toMatchObject({
+    update: { id: 1 },
+  });
+  await expect(put({ groups: db({ count: 1 }) }, { ifVersion: 1 })).rejects.toThrow('has changed meanwhile');
+});
+
+it.each([
+  [{ groups: db(), network: { latencyMs: 5 } }, {}, 'cannot change network'],
+  [{ groups: db(), bootstrap: 1 }, {}, 'cannot gain or lose its ring'],
+  [{ groups: db(), name: 'other' }, {}, 'Use the same name'],
+  [{ groups: db({ count: 1 }) }, { dryrun: 'true' }, 'dryrun'],
+  [{ groups: db() }, { owner: 'stack' }, 'this stack did not create it'],
+])('refuses %j with %j', async (spec, query, reason) => {
+  const { put } = await start({ groups: db() });
+  await expect(put(spec, query)).rejects.toThrow(reason);
+});
+
+it.each(['run', 'stack'] as const)(
+  'refuses the specs of other callers if a %s owns the cluster',
+  async (owner) => {
+    const { api } = await start({ groups: db() });
+    await api.createCluster({ query: { owner }, body: { name: 'owned' } });
+    await expect(api.applySpec({ params: { cluster: 'owned' }, body: { peers: 1 } })).rejects.toThrow(
+      `belongs to a ${owner}`,
+    );
+  },
+);
+
+it('can lose its last group of programs beside a ring, and get it back', async () => {
+  const withPrograms = { bootstrap: 1, peers: 4, groups: db() };
+  const { apply, machines } = await start(withPrograms);
+  await apply({ bootstrap: 1, peers: 1 });
+  await apply(withPrograms);
+  expect(await machines()).toBe('bootstrap-1@1 peer-1@1 db-1@2 db-2@2 db-3@2');
+});

@@ -1,0 +1,270 @@
+/** Applies random sequences of specs, and compares the machines with a plain model of what a spec means. */
+import { type ClusterPlan, ClusterSpec, hasWork, numberOf, prefixOf, runsProgram } from '@skep/contract';
+import type { Tables } from '@skep/control-api/decisions';
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { ignoreRefusal, Lab, params } from './lab.ts';
+import type { Machine } from './machine.ts';
+
+const rarely = <T>(rare: T, ...usual: T[]) =>
+  fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...usual) }, { weight: 1, arbitrary: fc.constant(rare) });
+const group = fc.record({
+  count: fc.integer({ min: 0, max: 4 }),
+  command: rarely('crash', 'serve', 'serve', 'serve --fast'),
+  image: rarely('crash', 'one', 'one', 'two'),
+  ready: rarely({ tcp: 81 }, { tcp: 80 }),
+  maxUnavailable: fc.constantFrom(1, 2),
+  replaceable: rarely(false, true),
+});
+const wish = fc.record({
+  groups: fc.record({ db: group, app: group, cache: group }, { requiredKeys: ['db'], noNullPrototype: true }),
+  torrentPeers: fc.nat(2),
+});
+const interference = fc.record({
+  kind: fc.constantFrom('kill', 'add', 'remove', 'set', 'restart control API'),
+  node: fc.nat(20),
+  second: fc.nat(40),
+});
+const round = fc.record({
+  spec: fc.oneof(
+    { weight: 3, arbitrary: wish },
+    { weight: 1, arbitrary: fc.constantFrom('previous', 'same') },
+  ),
+  before: fc.array(interference, { maxLength: 2 }),
+  during: fc.oneof(fc.constant([]), fc.array(interference, { maxLength: 3 })),
+});
+const story = fc.record({
+  runner: fc.constantFrom('docker', 'kubernetes'),
+  hasRing: rarely(true, false),
+  first: wish,
+  rounds: fc.array(round, { minLength: 1, maxLength: 5 }),
+});
+
+type ValueOf<A> = A extends fc.Arbitrary<infer T> ? T : never;
+type Interference = ValueOf<typeof interference>;
+
+function specFrom({ groups, torrentPeers }: ValueOf<typeof wish>, hasRing: boolean): ClusterSpec {
+  const programs = Object.values(groups).reduce((sum, { count }) => sum + count, 0);
+  return ClusterSpec.parse({
+    name: params.cluster,
+    bootstrap: hasRing ? 1 : 0,
+    peers: programs + (hasRing ? torrentPeers : 0),
+    groups: { ...groups, ...(groups.app && { app: { ...groups.app, after: ['db'] } }) },
+  });
+}
+
+const isGood = ({ groups }: ClusterSpec) => !JSON.stringify(groups).includes('crash');
+const settingsOf = ({ command, image, ready }: Partial<NonNullable<Machine['started']>> = {}) => ({
+  command,
+  image,
+  ready,
+});
+const slotsIn = ({ add, restart, replace, remove }: ClusterPlan) => [
+  ...add,
+  ...remove,
+  ...[...restart, ...replace].map(({ slot }) => slot),
+];
+
+/** Acts as a user, and remembers what the user has asked for. */
+class Operator {
+  readonly #lab: Lab;
+  /** The accepted specs, without repetitions. */
+  readonly specs: ClusterSpec[];
+  readonly #added = new Set<string>();
+  /** The changes by hand since the last spec. */
+  readonly #removed = new Set<string>();
+  readonly #set = new Set<string>();
+
+  constructor(lab: Lab, first: ClusterSpec) {
+    this.#lab = lab;
+    this.specs = [first];
+  }
+
+  async interfere({ kind, node }: Interference): Promise<void> {
+    const { api, world } = this.#lab;
+    const programs = [...this.#lab.living().keys()].filter(runsProgram);
+    const slot = programs[node % programs.length];
+    if (kind === 'restart control API') return world.restart(5_000);
+    if (slot === undefined) return;
+    const call = { params: { ...params, slot } };
+    if (kind === 'kill') await api.killNode(call);
+    else if (kind === 'remove') this.#removed.add((await api.removeNode(call)).slot);
+    else if (kind === 'set')
+      this.#set.add((await api.changeProgram({ ...call, body: { env: { HAND: 1 } } })).slot);
+    else this.#added.add((await api.addNode({ params, body: { group: prefixOf(slot) } })).slot);
+  }
+
+  /** Between two updates, nothing may change the settings of a node. */
+  async interfereAtRest(actions: readonly Interference[]): Promise<void> {
+    const before = new Map([...this.#lab.living()].map(([slot, { started }]) => [slot, started]));
+    for (const action of actions) await this.interfere(action).catch(ignoreRefusal);
+    await this.#lab.pass(20);
+    for (const [slot, { started }] of this.#lab.living()) {
+      if (started && before.get(slot))
+        expect(settingsOf(started), 'healing keeps the settings').toEqual(settingsOf(before.get(slot)));
+    }
+  }
+
+  async apply(body: ClusterSpec, during: readonly Interference[]): Promise<void> {
+    const lab = this.#lab;
+    const dryRun = await lab.api
+      .applySpec({ params, body, query: { dryRun: 'true' } })
+      .catch((error: Error) => error);
+    if (dryRun instanceof Error) {
+      expect(dryRun.message).toContain('replaceable');
+      expect(body, 'the way back is accepted').not.toBe(this.specs.at(-2));
+      return;
+    }
+    const before = this.#identities();
+    const { plan, update, cluster } = await lab.api.applySpec({ params, body });
+    expect(plan).toEqual(dryRun.plan);
+    expect(cluster!.spec).toMatchObject(body);
+    if (plan.changed.length > 0) this.specs.push(body);
+    for (const slot of this.#removed) this.#added.delete(slot);
+    this.#removed.clear();
+    this.#set.clear();
+    const isQuiet = during.length === 0;
+    const checkRemovals = this.#removalCheck(plan);
+    const ended =
+      update &&
+      (await lab.finish(async (second) => {
+        if (isQuiet) checkRemovals();
+        for (const action of during)
+          if (action.second === second) await this.interfere(action).catch(ignoreRefusal);
+      }));
+    for (const slot of ended?.removed ?? []) this.#added.delete(slot);
+    const { state = 'complete', message } = ended ?? {};
+    if (isQuiet && isGood(body)) expect(state, `a good spec succeeds: ${message}`).toBe('complete');
+    await lab.pass(isQuiet ? 5 : 20);
+    if (state !== 'complete') return;
+    this.#expectToMeet(body);
+    if (!isQuiet) return;
+    this.#expectTouched(before, plan);
+    const again = await lab.api.applySpec({ params, body });
+    expect([hasWork(again.plan), again.update, again.cluster!.specVersion]).toEqual([
+      false,
+      undefined,
+      cluster!.specVersion,
+    ]);
+  }
+
+  /** By slot: a text that changes with each new machine and each new version. Undefined for a program that has not started. */
+  #identities(): Map<string, string | undefined> {
+    const identityOf = ({ slot, agent, started }: Machine) =>
+      runsProgram(slot) && !started ? undefined : `${agent.id.generation} ${started?.specVersion}`;
+    return new Map([...this.#lab.living()].map(([slot, machine]) => [slot, identityOf(machine)]));
+  }
+
+  #expectTouched(before: Map<string, string | undefined>, plan: ClusterPlan): void {
+    const after = this.#identities();
+    const isKnown = (slot: string) => !before.has(slot) || before.get(slot) !== undefined;
+    const touched = [...new Set([...before.keys(), ...after.keys()])].filter(
+      (slot) => before.get(slot) !== after.get(slot),
+    );
+    expect(touched.filter(isKnown).sort(), 'the plan names the touched nodes').toEqual(
+      slotsIn(plan).filter(isKnown).sort(),
+    );
+  }
+
+  /** Returns a check for each second: ready nodes leave last, and in batches. */
+  #removalCheck({ add, remove }: ClusterPlan): () => void {
+    let ready: string[] = [];
+    return () => {
+      const living = this.#lab.living();
+      const left = ready.filter((slot) => !living.has(slot));
+      ready = remove.filter((slot) => living.get(slot)?.isReady);
+      for (const [pool, { length }] of Map.groupBy(left, prefixOf)) {
+        const survivors = [...living.keys()].filter(
+          (slot) => prefixOf(slot) === pool && !remove.includes(slot),
+        );
+        expect(
+          [...survivors, ...add].filter((slot) => !living.get(slot)?.isReady),
+          'ready nodes leave last',
+        ).toEqual([]);
+        expect(length).toBeLessThanOrEqual(Number(this.specs.at(-1)!.groups![pool]?.maxUnavailable ?? 2));
+      }
+    };
+  }
+
+  #expectToMeet({ groups = {}, peers }: ClusterSpec): void {
+    const living = this.#lab.living();
+    const declared = Object.entries(groups).flatMap(([name, { count }]) =>
+      Array.from({ length: Number(count) }, (_, at) => `${name}-${at + 1}`),
+    );
+    for (const slot of this.#added)
+      if (numberOf(slot) <= Number(groups[prefixOf(slot)]?.count ?? Infinity)) this.#added.delete(slot);
+    const wanted = [...declared, ...this.#added].filter((slot) => !this.#removed.has(slot));
+    expect([...living.keys()].filter(runsProgram).sort(), 'the nodes are those of the spec').toEqual(
+      wanted.sort(),
+    );
+    expect([...living.keys()].filter((slot) => prefixOf(slot) === 'peer')).toHaveLength(
+      peers - declared.length,
+    );
+    for (const slot of wanted) {
+      const { started } = living.get(slot)!;
+      // A bad version that no update has touched can keep a group with `after` waiting.
+      if (started === undefined && !isGood(this.specs.at(-1)!)) continue;
+      expect(settingsOf(started), `${slot} has the settings of the spec`).toEqual(
+        settingsOf(groups[prefixOf(slot)]),
+      );
+      if (this.#set.size === 0) expect(started!.env, 'a spec undoes settings by hand').toEqual({});
+    }
+  }
+}
+
+/** Changes the rows of a commit. The control API keeps the same objects, so it acts on the changed rows. */
+type Bug = (rows: Partial<Tables>, about: Tables['about']) => void;
+
+function plant({ world: { store } }: Lab, bug: Bug): void {
+  const commit = store.commit.bind(store);
+  let about: Tables['about'];
+  store.commit = (writes, events) => {
+    const rows = Object.fromEntries(
+      writes.flatMap((write) => ('put' in write ? [[write.key.split('/')[2], write.put]] : [])),
+    );
+    about = rows.about ?? about;
+    bug(rows, about);
+    return commit(writes, events);
+  };
+}
+
+const followsItsSpec = (bug?: Bug) =>
+  fc.asyncProperty(story, async ({ runner, hasRing, first, rounds }) => {
+    const lab = await Lab.open(runner);
+    try {
+      if (bug) plant(lab, bug);
+      const operator = new Operator(lab, specFrom(first, hasRing));
+      const { specs } = operator;
+      await lab.api.applySpec({ params, body: specs[0]! });
+      await lab.pass(10);
+      for (const { spec, before, during } of rounds) {
+        await operator.interfereAtRest(before);
+        const earlier = specs.at(spec === 'previous' ? -2 : -1) ?? specs[0]!;
+        await operator.apply(typeof spec === 'string' ? earlier : specFrom(spec, hasRing), during);
+      }
+      const launches = (await lab.world.kinds(params.cluster)).filter((event) =>
+        event.startsWith('node-joined'),
+      );
+      expect(launches, 'generations never repeat').toEqual([...new Set(launches)]);
+      expect(lab.world.errors).toEqual([]);
+    } finally {
+      await lab.close();
+    }
+  });
+
+it('a cluster follows any sequence of specs', () => fc.assert(followsItsSpec(), { numRuns: 60 }));
+
+const healWithNewestSpec: Bug = ({ slots, redeployments }, { specVersion, spec }) => {
+  if (slots && redeployments && spec.groups![prefixOf(slots.slot)]) Object.assign(slots, { specVersion });
+};
+const forgetRemovals: Bug = ({ update }) => {
+  if (update?.removed.length) Object.assign(update, { toRemove: [] });
+};
+
+it.each([
+  ['healing spreads a bad version', healWithNewestSpec, 'healing keeps the settings'],
+  ['an update removes only one node', forgetRemovals, 'the nodes are those of the spec'],
+])('finds the planted bug that %s', async (_, bug, promise) => {
+  const { errorInstance } = await fc.check(followsItsSpec(bug), { numRuns: 1_000, endOnFailure: true });
+  expect(String(errorInstance)).toContain(promise);
+});

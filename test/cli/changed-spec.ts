@@ -1,0 +1,76 @@
+/** One cluster of Redis gets new code, a new `ready` and a second group, which then leaves. The tests of all runners share this. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { formatMachineId, type NodeView } from '@skep/contract';
+import type { Finished } from 'skep/testing';
+import { expect, onTestFinished } from 'vitest';
+
+export interface SpecRunner {
+  /** Runs `skep up` or `skep aws deploy` with these arguments. */
+  deploy(...args: string[]): Promise<Finished>;
+  /** Runs another command that reaches the cluster. */
+  skep(...args: string[]): Promise<Finished>;
+  /** How the code reaches the nodes. */
+  readonly code: 'files' | 'build';
+  /** An image that has Redis. Without one, the nodes use that of this computer. */
+  readonly image?: string;
+  /** Whether a new machine has an empty disk. */
+  readonly losesDisks?: boolean;
+}
+
+/** Each start appends the version to a key. The node then publishes that key as a tag. */
+const scriptOf = (version: number) => `(
+  until redis-cli -e append history v${version} >/dev/null 2>&1; do sleep 0.2; done
+  echo '{"tags": {"history": "'$(redis-cli get history)'"}}'
+  echo started v${version}
+) &
+exec redis-server --dir "$SKEP_DATA" --appendonly yes --appendfsync always
+`;
+
+export async function expectToFollowItsSpec({
+  deploy,
+  skep,
+  code,
+  image,
+  losesDisks = false,
+}: SpecRunner): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'skep-changed-spec-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  mkdirSync(join(folder, 'code'));
+  const startsEmpty = code === 'build' && losesDisks;
+  const source = code === 'build' ? { build: 'code', replaceable: losesDisks } : { files: ['code'], image };
+  const groupOf = (version: number) => ({
+    ...source,
+    command: 'exec sh code/serve.sh',
+    ready: { log: `started v${version}` },
+  });
+  async function apply(version: number, groups: object, ...options: string[]) {
+    writeFileSync(join(folder, 'code/serve.sh'), scriptOf(version));
+    writeFileSync(join(folder, 'code/Dockerfile'), `FROM ${image}\nWORKDIR /app\nCOPY serve.sh code/\n`);
+    const spec = { name: 'lab', groups: { db: { ...groupOf(version), count: 2 }, ...groups } };
+    writeFileSync(join(folder, 'lab.yaml'), JSON.stringify(spec));
+    const { code, stdout, stderr } = await deploy(join(folder, 'lab.yaml'), ...options);
+    return `${stdout}${stderr}exit ${code}`;
+  }
+  async function histories() {
+    const nodes: NodeView[] = JSON.parse((await skep('nodes', '--json')).stdout);
+    return nodes.map((node) => `${formatMachineId(node)} ${node.tags?.history}`);
+  }
+
+  expect(await apply(1, {}, '--yes')).toMatch(/exit 0$/);
+  expect(await histories()).toEqual(['db-1@1 v1', 'db-2@1 v1']);
+
+  const action = code === 'build' ? 'replace' : 'restart';
+  const plan = new RegExp(`add +cache-1\\n +${action} +db-1, db-2 \\(changed: [^)]*ready.*exit 0$`, 's');
+  expect(await apply(2, { cache: groupOf(2) }, '--yes')).toMatch(plan);
+  const updated = ['db-1', 'db-2'].map(
+    (slot) => `${slot}@${code === 'build' ? 2 : 1} ${startsEmpty ? 'v2' : 'v1v2'}`,
+  );
+  expect(await histories()).toEqual([...updated, 'cache-1@1 v2']);
+
+  expect(await apply(2, {})).toMatch(/remove +cache-1.*Use --yes.*exit 2$/s);
+  expect(await histories()).toHaveLength(3);
+  expect(await apply(2, {}, '--yes')).toMatch(/exit 0$/);
+  expect(await histories()).toEqual(updated);
+}

@@ -1,0 +1,47 @@
+/** `skep up` on a cluster of containers that already runs. */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runCli } from 'skep/testing';
+import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { redisImage } from '../aws/redis-image.ts';
+import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
+import { BASE_IMAGE, productImage } from './image.ts';
+
+vi.setConfig({ testTimeout: 400_000 });
+beforeAll(() => void productImage(), 900_000);
+
+function newState() {
+  const folder = mkdtempSync(join(tmpdir(), 'skep-up-'));
+  const skep = (...args: string[]) => runCli(args, join(folder, 'state'));
+  onTestFinished(async () => {
+    await skep('down');
+    rmSync(folder, { recursive: true });
+  });
+  return {
+    folder,
+    skep,
+    deploy: (...args: string[]) => skep('up', ...args, '--runner', 'docker', '--image', productImage()),
+  };
+}
+
+it.each(['files', 'build'] as const)('a cluster with %s follows its spec', (code) =>
+  expectToFollowItsSpec({ ...newState(), code, image: redisImage() }),
+);
+
+it('a healed node says so if its image is gone', async () => {
+  const { folder, skep, deploy } = newState();
+  const image = 'skep-test-vanishing:1';
+  execFileSync('docker', ['tag', BASE_IMAGE, image]);
+  writeFileSync(
+    join(folder, 'lab.yaml'),
+    JSON.stringify({ groups: { app: { image, command: 'exec sleep 600' } } }),
+  );
+  expect(await deploy(join(folder, 'lab.yaml'))).toMatchObject({ code: 0 });
+  execFileSync('docker', ['image', 'rm', image]);
+  await skep('kill', 'app-1');
+  await expect
+    .poll(async () => (await skep('nodes')).stdout, { timeout: 60_000 })
+    .toContain(`Docker has no image ${image}`);
+});
