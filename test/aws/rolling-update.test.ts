@@ -64,7 +64,7 @@ beforeAll(async () => {
   // The update must outlast several invocations, and a control API that never starts must not cost 14 minutes.
   source.replace('infra/lib/functions.ts', /^ {4}timeout: maxTimeout/m, '    timeout: Duration.minutes(4)');
   expect(await succeeding(deploy())).toMatch(
-    /control API +starts\n +add +3 bootstrap nodes, 1 index node, 1 peer\n/,
+    /add +bootstrap-1, bootstrap-2, bootstrap-3, index-1, peer-1\n +control API +starts\n/,
   );
   cluster = await DeployedCluster.of(user, host, STACK);
   tunnel = startCli(['aws', 'connect', '--stack', STACK, '--json'], user.state, user.environment);

@@ -344,7 +344,7 @@ export const ClusterView = z
       .describe(
         'Set while the control API is overloaded: how late the reports and the commands of the peers are.',
       ),
-    update: UpdateView.optional().describe('The rolling update, until it has ended.'),
+    update: UpdateView.optional().describe('The latest rolling update, while it runs or if it has failed.'),
     nodes: z.array(NodeView),
   })
   .meta({ id: 'Cluster' });

@@ -14,7 +14,9 @@ export async function allocate(
   if (launcher.allocate === undefined) return slots.map(() => slotPorts);
   const taken = clusters
     .all()
-    .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses).filter(isKept));
+    .flatMap((record) => [...record.slots.values(), ...record.removedSlots.values()])
+    .flatMap(({ addresses }) => addresses ?? [])
+    .filter(isKept);
   try {
     const ownHosts =
       spec.network !== undefined ||

@@ -166,6 +166,9 @@ export function specOf({ about, earlierSpecs }: ClusterState, { specVersion }: S
   return groupingOf({ spec: earlierSpecs.get(String(specVersion)) ?? about.spec, roster: about.roster });
 }
 
+/** Whether no run owns the cluster. A rule that protects an experiment must not harm such a cluster. */
+export const isLasting = ({ about }: Pick<ClusterState, 'about'>): boolean => about.owner !== 'run';
+
 /** The current spec, and the earlier ones that are still stored. */
 export function storedSpecs({ about, earlierSpecs }: ClusterState): ClusterSpec[] {
   return [about.spec, ...earlierSpecs.values()];

@@ -101,7 +101,10 @@ export interface SlotRow {
 }
 
 /** A program's slot that has left. If its name returns, it continues with the next generation. */
-export type RemovedSlotRow = Pick<SlotRow, 'slot' | 'generation'>;
+export interface RemovedSlotRow extends Pick<SlotRow, 'slot' | 'generation'> {
+  /** A lasting cluster reserves them, because the data of other nodes may name them. */
+  readonly addresses?: SlotPlace;
+}
 
 /** One generation of a slot. */
 export interface MachineRow {
@@ -176,7 +179,7 @@ export interface UpdateRow extends Omit<UpdateView, 'starting' | 'toAdd'>, Permi
   readonly additions: Readonly<Record<string, readonly string[]>>;
   /** The `batch` of those slots. */
   readonly batch?: number;
-  /** The groups that get their new nodes before all other work, because they had no ready node. */
+  /** The groups that get their new nodes before all other work, because the group may need those for its quorum. */
   readonly firstGroups: readonly string[];
   readonly toAdopt: readonly string[];
   /** The latest removed slots, until they are gone and the rest of their pool has stayed ready for a while. */

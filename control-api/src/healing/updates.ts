@@ -166,7 +166,10 @@ export class Updates {
     const { clusters } = this.#components;
     try {
       const slots = [{ role: roleOf(addition.slot) }];
-      const [addresses] = await allocate(this.#components, slots, record.about.spec, record.uid);
+      const reserved = record.removedSlots.get(addition.slot)?.addresses;
+      const [addresses] = reserved
+        ? [reserved]
+        : await allocate(this.#components, slots, record.about.spec, record.uid);
       await clusters.transact(record, (state, now) => decideGrow(state, addition, addresses!, now));
     } catch (error) {
       if (!(error instanceof ProblemError)) throw error;

@@ -50,7 +50,8 @@ export function clusterView(
     createdAtMs,
     lease: leaseView(state.lease, now),
     ...(reportDelayMs > 0 && { reportDelayMs }),
-    ...(state.update && isUpdating(state.update) && { update: updateView(state.update) }),
+    ...(state.update &&
+      (isUpdating(state.update) || state.update.state === 'failed') && { update: updateView(state.update) }),
     nodes,
   };
 }

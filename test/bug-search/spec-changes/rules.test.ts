@@ -32,6 +32,17 @@ it('brings a name back with its next generation', async () => {
   expect(await machines()).toBe('db-1@1 db-2@1 db-3@2');
 });
 
+it('brings a removed node back at its address, before it stops another', async () => {
+  const { lab, api, apply } = await start({ groups: db() });
+  const { address } = await api.removeNode({ params: { ...params, slot: 'db-3' } });
+  await lab.pass(5);
+  expect(await apply({ groups: db({ command: 'crash' }) })).toMatchObject({ pending: ['db-1@1', 'db-2@1'] });
+  expect(await api.getCluster({ params })).toMatchObject({
+    nodes: [{}, {}, { address }],
+    update: { state: 'failed' },
+  });
+});
+
 it('keeps the ready nodes if the survivor has failed', async () => {
   const { apply, breakProgram } = await start({ groups: db() });
   await breakProgram('db-1');

@@ -46,6 +46,8 @@ export function describeMetrics(node: NodeView): string {
 
 /** The progress of a rolling update, or else the advice to start one. Undefined if the cluster needs none. */
 export function describeOutdated({ name, nodes, update }: ClusterView, flags: ApiFlags): string | undefined {
+  if (update?.state === 'failed')
+    return `Rolling update ${update.id} has failed. ${printable(update.message ?? '')} Correct the cause and repeat it, or apply the earlier spec.`;
   if (update !== undefined)
     return `Rolling update ${update.id} is ${update.state}: ${printable(describeProgress(update))}`;
   const outdated = nodes.filter((node) => node.outdated);

@@ -47,6 +47,7 @@ import {
   type Decided,
   type DecidedEvent,
   type Decision,
+  isLasting,
   MAX_CHANGES,
   pendingLaunches,
   put,
@@ -344,7 +345,7 @@ function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow)
   return true;
 }
 
-function deleteSlot(state: ClusterState, { slot, generation }: SlotRow): Decided<undefined> {
+function deleteSlot(state: ClusterState, { slot, generation, addresses }: SlotRow): Decided<undefined> {
   const machines = [...state.machines].filter(([, machine]) => machine.slot === slot);
   if (machines.length + 2 > MAX_CHANGES) {
     const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, MAX_CHANGES);
@@ -355,7 +356,9 @@ function deleteSlot(state: ClusterState, { slot, generation }: SlotRow): Decided
     changes: [
       remove('slots', slot),
       ...machines.map(([key]) => remove('machines', key)),
-      ...(runsProgram(slot) ? [put.removedSlot({ slot, generation })] : []),
+      ...(runsProgram(slot)
+        ? [put.removedSlot({ slot, generation, ...(isLasting(state) && { addresses }) })]
+        : []),
     ],
     events: [{ kind: 'node-removed', slot, generation, data: {} }],
   };

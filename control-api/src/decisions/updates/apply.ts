@@ -154,9 +154,13 @@ function startUpdate(
   const isRolling = permissions.pools.length > 0;
   const hasOnlyFailingNodes = (group: string) =>
     nodes.filter((node) => poolOf(node) === group).every(isFailing);
-  const firstGroups = Object.keys(additions).filter(
-    (key) => runsProgram(additions[key]![0]!) && hasOnlyFailingNodes(key),
-  );
+  const firstGroups = Object.entries(additions)
+    .filter(
+      ([key, [slot]]) =>
+        runsProgram(slot!) &&
+        (state.removedSlots.has(slot!) || state.slots.has(slot!) || hasOnlyFailingNodes(key)),
+    )
+    .map(([key]) => key);
   // A first deployment watches the programs that are not ready yet. So a bad one fails it early, and with its log.
   const isFirstDeployment = about.owner === 'stack' && about.deployment === undefined && last === undefined;
   const notReady = nodes.filter(
@@ -176,7 +180,8 @@ function startUpdate(
   };
   const begun = begin(state, slotsOf([...plan.replace, ...plan.restart]), fields, now);
   const isOperatorUpdating = isUpdating(last) && last?.request !== undefined;
-  const hasLeftovers = isUpdating(last) || begun.answer.starting.length > 0 || fields.leaving.length > 0;
+  // A failed update stays visible until a later one has ended.
+  const hasLeftovers = (last !== undefined && last.state !== 'complete') || begun.answer.starting.length > 0;
   return hasWork(plan) || (hasLeftovers && !isOperatorUpdating) ? begun : { answer: undefined };
 }
 

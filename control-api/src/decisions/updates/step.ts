@@ -2,7 +2,7 @@
  * Takes the next step of a rolling update. Each step adds, updates or removes at most one machine, in the same commit as the
  * update's row. So a control API that restarts simply goes on.
  *
- * 1. New groups start, and old machines that are not healthy get their update.
+ * 1. New groups start, removed programs return, and old machines that are not healthy get their update.
  * 2. The other machines follow pool by pool: the bootstrap nodes with the leader last, the index nodes, the BitTorrent peers,
  *    and each group of programs. The first machine of a pool goes alone. All of them wait while the cluster heals.
  * 3. The pools grow.
@@ -123,8 +123,10 @@ function updateNext(situation: Situation): Step {
 
 function updateInPool(situation: Situation, pool: string, candidates: readonly JudgedNode[]): Step {
   const { state, update } = situation;
-  const isInOtherPool = update.starting.some((entry) => poolOf(entry) !== pool && !entry.wasDown);
-  if (isInOtherPool || roomIn(situation, pool) < 1) return MACHINES_START;
+  const mustWait = update.starting.some((entry) =>
+    poolOf(entry) === pool ? isAdded(state, update, entry) : !entry.wasDown,
+  );
+  if (mustWait || roomIn(situation, pool) < 1) return MACHINES_START;
   const trouble = troubleOf(situation, pool);
   if (trouble !== undefined) return trouble;
   const leader = formatActor(state.lease.holder);
@@ -137,7 +139,7 @@ function updateInPool(situation: Situation, pool: string, candidates: readonly J
 /** How many more machines of a pool the update may replace now. */
 function roomIn({ state, update, nodes }: Situation, pool: string): number {
   const size = nodes.filter((node) => poolOf(node) === pool).length;
-  const isProven = update.done.some((name) => prefixOf(name) === pool);
+  const isProven = update.done.some((name) => prefixOf(name) === pool && !isAdded(state, update, { name }));
   const limit = isProven ? batchSize(state.about.spec, pool, size, update.request?.maxUnavailable) : 1;
   // A node that the update has added was never available, and it may need the old nodes to become ready.
   return (

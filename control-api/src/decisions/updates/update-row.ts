@@ -68,7 +68,7 @@ export function watched(
 }
 
 /** Whether the update has added the slot of this machine. */
-export function isAdded({ slots }: ClusterState, { batch }: UpdateRow, { name }: StartingMachine): boolean {
+export function isAdded({ slots }: ClusterState, { batch }: UpdateRow, { name }: { name: string }): boolean {
   return slots.get(slotOfMachine(name))!.batch === batch;
 }
 
