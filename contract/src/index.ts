@@ -22,6 +22,7 @@ export * from './cluster/builds.ts';
 export * from './cluster/clients.ts';
 export * from './cluster/cluster.ts';
 export * from './cluster/groups.ts';
+export * from './cluster/health.ts';
 export * from './cluster/identity.ts';
 export * from './cluster/index-nodes.ts';
 export * from './cluster/instance.ts';

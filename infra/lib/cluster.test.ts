@@ -209,10 +209,10 @@ describe('options', () => {
     for (const disk of disks) expect(disk).toMatchObject({ VolumeSize: 200, Throughput: 1_000, Iops: 4_000 });
   });
 
-  it('send the three alarms and the budget’s warnings to an address', () => {
+  it('send the alarms and the budget’s warnings to an address', () => {
     template.resourceCountIs('AWS::CloudWatch::Dashboard', 1);
     template.resourceCountIs('AWS::Budgets::Budget', 0);
-    chosen.resourcePropertiesCountIs('AWS::CloudWatch::Alarm', { AlarmActions: [Match.objectLike({})] }, 3);
+    chosen.resourcePropertiesCountIs('AWS::CloudWatch::Alarm', { AlarmActions: [Match.objectLike({})] }, 4);
     chosen.hasResourceProperties('AWS::SNS::Subscription', { Endpoint: alerts.alertEmail });
     chosen.hasResourceProperties('AWS::Budgets::Budget', { Budget: { BudgetLimit: { Amount: 50 } } });
   });
@@ -404,6 +404,13 @@ describe('validation', () => {
     warned.hasWarning('*', Match.stringLikeRegexp('4 bootstrap nodes tolerate no more failures than 3'));
     warned.hasWarning('*', Match.stringLikeRegexp('This deployment never expires'));
     Annotations.fromStack(skepStack()).hasNoWarning('*', Match.anyValue());
+  });
+
+  it('advises rollingUpdate: false for a program that may need hours', { tags: ['slow'] }, () => {
+    const cluster = { groups: { db: { command: 'db', ready: { tcp: 80, withinMs: 7_200_000 } } } };
+    const advice = Match.stringLikeRegexp('Set `rollingUpdate: false`');
+    Annotations.fromStack(skepStack({ cluster })).hasWarning('*', advice);
+    Annotations.fromStack(skepStack({ cluster, rollingUpdate: false })).hasNoWarning('*', advice);
   });
 });
 

@@ -407,6 +407,15 @@ export class Cluster extends Construct implements ec2.IConnectable {
         'With this `orphan`, the nodes may end themselves before a failed deployment has rolled back. Remove the field.',
       );
     }
+    const isSlow = Object.values(spec.groups ?? {}).some(
+      ({ ready }) => (ready?.withinMs ?? 0) > contract.MAX_UPDATE_WAIT_MS,
+    );
+    if (isSlow && props.rollingUpdate !== false) {
+      Annotations.of(this).addWarningV2(
+        'skep:slowStart',
+        'With this `ready.within`, a node may need longer than CloudFormation waits. Set `rollingUpdate: false`, so that a deployment waits only until the programs have started.',
+      );
+    }
     const properties = { ...shared, Kind: 'cluster', ...this.#declared(props, this.image) };
     // Another name gives another resource. CloudFormation then deletes the old one, but only after a successful update.
     const running = lifecycleResource(

@@ -75,7 +75,7 @@ StartLimitIntervalSec=0
 ExecStart=${boot.PROGRAMS}/run-control-api
 Restart=always
 RestartSec=2
-${boot.SERVICE_END}`;
+${boot.serviceEnd()}`;
 
 const HEALTH_CHECK_UNIT = `[Unit]
 Description=Restart the Skep control API if it is unhealthy

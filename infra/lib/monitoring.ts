@@ -29,7 +29,7 @@ export interface MonitoringProps extends AlertProps {
 }
 
 /**
- * One CloudWatch dashboard, three alarms and an optional budget. The watchdog Lambda reports the metrics each
+ * One CloudWatch dashboard, its alarms and an optional budget. The watchdog Lambda reports the metrics each
  * minute, so they do not depend on the control API. It reports none after the deployment has expired.
  *
  * The constructor throws if `budgetUsd` is set without `alertEmail`.
@@ -58,6 +58,12 @@ export class Monitoring extends Construct {
       alarm('NoLeader', metric('ClustersWithoutLeader'), 5, 'A cluster has had no leader for five minutes.'),
       alarm('ControlApiLost', metric('ControlApiDown'), 5, 'The control API has been down for five minutes.'),
       alarm(
+        'ProgramsUnready',
+        metric('UnreadyPrograms'),
+        5,
+        'Programs have not been ready for five minutes. See skep status.',
+      ),
+      alarm(
         'ReapFails',
         reap.metricErrors(),
         2,
@@ -72,7 +78,7 @@ export class Monitoring extends Construct {
       widgets: [
         [new cloudwatch.AlarmStatusWidget({ alarms, width: 24, height: 2 })],
         [
-          graph('Nodes', ['Nodes', 'ServingNodes'].map(metric)),
+          graph('Nodes', ['Nodes', 'ServingNodes', 'UnreadyPrograms'].map(metric)),
           graph('Outages', ['ClustersWithoutLeader', 'ControlApiDown'].map(metric)),
           graph('Failures of reap', [reap.metricErrors(), reap.metricThrottles()]),
         ],

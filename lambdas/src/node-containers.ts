@@ -89,9 +89,10 @@ export function startCompanions(image: string, config: Config): string {
   const words = (field: string) => `{{range .Config.${field}}}{{printf "%s%c" . 0}}{{end}}`;
   const program = `docker run --pull never --rm --network none ${MOUNT_TOOLS} '${image}' true
 mapfile -d '' -t command < <(docker image inspect --format '${words('Entrypoint')}${words('Cmd')}' '${config.image}')
+signal=$(docker image inspect --format '{{json .Config}}' '${config.image}' | sed -n 's/.*"StopSignal":"\\([^"]*\\)".*/\\1/p')
 install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
 ${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --security-opt no-new-privileges \\
-  ${LIMIT_MEMORY} \\
+  ${LIMIT_MEMORY} --env SKEP_STOP_SIGNAL="$signal" \\
   ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${nameOptions(config, ',readonly')} \\
   --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
 `;

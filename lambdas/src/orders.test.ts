@@ -105,6 +105,21 @@ describe('createCluster', () => {
     expect(answer.slots).toContainEqual({ slot: 'peer-1', generation: 2, state: 'serving' });
   });
 
+  it.each([
+    [true, { hasStarted: true }, false],
+    [false, {}, false],
+    [false, { hasStarted: true }, true],
+  ])(
+    'with rollingUpdate %s and an unready program %j is complete: %s',
+    async (rollingUpdate, row, complete) => {
+      const { components, runToCompletion, slot } = world(() => ({ state: 'done', clusterUid: uid }));
+      await slot('db-1', 'joined', row);
+      expect(await runToCompletion(createCluster(components, { spec, rollingUpdate }, 60_000))).toMatchObject(
+        { complete },
+      );
+    },
+  );
+
   it('reports on timeout which slots are not serving and why', async () => {
     const { components, runToCompletion, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');

@@ -9,7 +9,7 @@
  * The configuration contains secrets. It is stored in a file that only the container's user can read, and
  * never appears in arguments, the environment or logs.
  */
-import type { MachineOrder } from '@skep/contract';
+import { MAX_PROGRAM_STOP_MS, type MachineOrder } from '@skep/contract';
 import * as boot from './instance-boot.ts';
 import { machineLogStream } from './machine-log.ts';
 import {
@@ -69,7 +69,7 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
       ),
       boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),
-      boot.unitFile('skep-agent.service', agentUnit(machine)),
+      boot.unitFile('skep-agent.service', agentUnit(machine, config)),
     ],
     boot.file(`${boot.PROGRAMS}/set-up-machine`, '0700', setupScript(machine, image, config, log)),
   );
@@ -104,7 +104,8 @@ function serviceOption(region: string): string {
   return `--env SKEP_INSTANCE_SERVICES=${hosts.join()} `;
 }
 
-function agentUnit(machine: string): string {
+/** The agent enforces `stopGracePeriod`, which can grow while the instance runs. */
+function agentUnit(machine: string, config: MachineOrder['config']): string {
   return `[Unit]
 Description=Skep agent ${machine}
 ${boot.AFTER_DOCKER}
@@ -114,7 +115,7 @@ FailureAction=poweroff
 [Service]
 ExecStart=${boot.PROGRAMS}/run-agent
 Restart=no
-${boot.SERVICE_END}`;
+${boot.serviceEnd(config.programGroup ? MAX_PROGRAM_STOP_MS : 0)}`;
 }
 
 function setupScript(

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { NodeView } from '@skep/contract';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { expectToFollowItsSpec } from './changed-spec.ts';
@@ -49,4 +50,41 @@ it('another user gets the data of the program', async () => {
   expect((await skep('exec', 'app-1', '--', 'sh', '-c', 'cat $SKEP_DATA/users')).stdout).toBe(
     'root\nnobody\nroot\n',
   );
+});
+
+it('one `skep up` repairs three etcd members that are all down, with their data', async () => {
+  const { skep, json, fileWith } = newState();
+  const etcd = `exec etcd --name $SKEP_SLOT --data-dir $SKEP_DATA/etcd \\
+    --initial-cluster db-1=http://db-1:2380,db-2=http://db-2:2380,db-3=http://db-3:2380 \\
+    --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://$SKEP_SLOT:2380`;
+  const group = { count: 3, ready: { command: 'etcdctl --command-timeout 1s endpoint health' } };
+  await json('up', fileWith({ db: { ...group, command: `[ ! -e $SKEP_DATA/broken ] && ${etcd}` } }));
+  await skep('exec', 'db-1', 'etcdctl put colour green');
+  const health = async () => (await json('nodes')).map((node: NodeView) => node.health).join(' ');
+  const breakNode = (slot: string) => skep('exec', slot, 'touch $SKEP_DATA/broken');
+  for (const slot of ['db-1', 'db-2', 'db-3']) await breakNode(slot);
+  await json('fault', '{ kind: restart, nodes: [db-1, db-2] }');
+  await expect.poll(health, { timeout: 90_000 }).toBe('failed failed unready');
+  expect((await skep('status')).stdout).toMatch(
+    /problem db-3: its ready command ended with exit code 1.*unhealthy/,
+  );
+  await json('fault', '{ kind: restart, nodes: db-3 }');
+  await expect.poll(health).toBe('failed failed failed');
+
+  await json('up', fileWith({ db: { ...group, command: etcd } }));
+  expect((await skep('exec', 'db-3', 'etcdctl get colour --print-value-only')).stdout).toBe('green\n');
+});
+
+it('each command that stops a program says if it had to kill it', async () => {
+  const { skep, json, fileWith } = newState();
+  await json('up', fileWith({ app: { command: 'trap "" TERM; exec sleep 600', stopGracePeriod: '1s' } }));
+  const commands = [
+    ['redeploy', 'app-1'],
+    ['redeploy', 'app-1', '--force'],
+    ['remove', 'app-1'],
+  ];
+  for (const [at, words] of commands.entries()) {
+    await json('up');
+    expect((await skep('nodes', ...words)).stderr).toContain(`Skep killed the program of app-1@${at + 1}`);
+  }
 });

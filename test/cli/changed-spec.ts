@@ -19,13 +19,16 @@ export interface SpecRunner {
   readonly losesDisks?: boolean;
 }
 
-/** Each start appends the version to a key. The node then publishes that key as a tag. */
+/**
+ * Each start appends the version to a key, and publishes that key as a tag. Redis saves it only at its shutdown. The first version
+ * needs longer for that than the default grace period.
+ */
 const scriptOf = (version: number) => `(
   until redis-cli -e append history v${version} >/dev/null 2>&1; do sleep 0.2; done
   echo '{"tags": {"history": "'$(redis-cli get history)'"}}'
   echo started v${version}
 ) &
-exec redis-server --dir "$SKEP_DATA" --appendonly yes --appendfsync always
+exec redis-server --dir "$SKEP_DATA" --rdb-key-save-delay ${version === 1 ? 12_000_000 : 0}
 `;
 
 export async function expectToFollowItsSpec({
@@ -42,12 +45,16 @@ export async function expectToFollowItsSpec({
   const source = code === 'build' ? { build: 'code', replaceable: losesDisks } : { files: ['code'], image };
   const groupOf = (version: number) => ({
     ...source,
+    ...(version > 1 && { stopGracePeriod: '40s' }),
     command: 'exec sh code/serve.sh',
     ready: { log: `started v${version}` },
   });
   async function apply(version: number, groups: object, ...options: string[]) {
     writeFileSync(join(folder, 'code/serve.sh'), scriptOf(version));
-    writeFileSync(join(folder, 'code/Dockerfile'), `FROM ${image}\nWORKDIR /app\nCOPY serve.sh code/\n`);
+    writeFileSync(
+      join(folder, 'code/Dockerfile'),
+      `FROM ${image}\nWORKDIR /app\nCOPY serve.sh code/\nSTOPSIGNAL SIGINT\n`,
+    );
     const spec = { name: 'lab', groups: { db: { ...groupOf(version), count: 2 }, ...groups } };
     writeFileSync(join(folder, 'lab.yaml'), JSON.stringify(spec));
     const { code, stdout, stderr } = await deploy(join(folder, 'lab.yaml'), ...options);
@@ -68,6 +75,8 @@ export async function expectToFollowItsSpec({
     (slot) => `${slot}@${code === 'build' ? 2 : 1} ${startsEmpty ? 'v2' : 'v1v2'}`,
   );
   expect(await histories()).toEqual([...updated, 'cache-1@1 v2']);
+  const shutdown = new RegExp(`Received ${code === 'build' ? 'SIGINT' : 'SIGTERM'}.*DB saved on disk`, 's');
+  expect((await skep('logs', 'db-1', '--generation', '1')).stdout).toMatch(shutdown);
 
   expect(await apply(2, {})).toMatch(/remove +cache-1.*Use --yes.*exit 2$/s);
   expect(await histories()).toHaveLength(3);

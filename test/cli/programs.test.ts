@@ -149,7 +149,7 @@ it.each([
     { command: 'echo hi; sleep 60', ready: { tcp: 9, within: '1s' } },
     /not ready after 1 s.*\n.*hi/,
   ],
-  ['floods', { command: ['yes'], ready: { tcp: 9 } }, /KiB per second.*\n.*y/],
+  ['floods', { command: ['yes'], ready: { tcp: 9, within: '3s' } }, /not ready after 3 s.*\n.*y/],
 ])('explains a program that cannot start: %s', async (name, app, message) => {
   const { code, stdout } = await run(name, app);
   expect(stdout).toMatch(message);

@@ -45,3 +45,20 @@ it('a healed node says so if its image is gone', async () => {
     .poll(async () => (await skep('nodes')).stdout, { timeout: 60_000 })
     .toContain(`Docker has no image ${image}`);
 });
+
+it('a program gets its STOPSIGNAL and its time when the engine stops all containers of its node', async () => {
+  const { folder, skep, deploy } = newState();
+  writeFileSync(join(folder, 'Dockerfile'), `FROM ${BASE_IMAGE}\nSTOPSIGNAL SIGQUIT\n`);
+  const command = 'trap "sleep 12; echo saved >$SKEP_DATA/state; exit" QUIT; while :; do sleep 1; done';
+  const spec = { name: 'engine-stops', groups: { app: { build: '.', command, stopGracePeriod: '30s' } } };
+  writeFileSync(join(folder, 'lab.yaml'), JSON.stringify(spec));
+  writeFileSync(join(folder, '.dockerignore'), '*');
+  const { uid } = JSON.parse((await deploy(join(folder, 'lab.yaml'), '--json')).stdout).cluster;
+  const ids = execFileSync('docker', ['ps', '--quiet', `--filter=name=${uid.slice(0, 12)}`], {
+    encoding: 'utf8',
+  });
+  execFileSync('docker', ['stop', ...ids.trim().split('\n')]);
+  await expect
+    .poll(async () => (await skep('exec', 'app-1', 'cat $SKEP_DATA/state')).stdout, { timeout: 60_000 })
+    .toBe('saved\n');
+});

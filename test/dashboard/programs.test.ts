@@ -19,7 +19,7 @@ const cluster = { groups: { app: { count: 2, command } } };
 
 afterAll(async () => {
   await browser?.close();
-  await skep('down', 'lab');
+  for (const name of ['lab', 'store']) await skep('down', name);
   rmSync(directory, { recursive: true, force: true });
 });
 
@@ -112,4 +112,28 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   await tab.sees('h1', 'The expectation “app.open” is broken.');
   await goTo(9.5);
   await tab.page.waitForSelector('.link.cut');
+});
+
+it('shows a running update, and the node that is not ready', { timeout: 240_000 }, async () => {
+  await skep('down', 'lab');
+  const file = join(directory, 'store.json');
+  const up = (prefix: string) => {
+    const db = {
+      count: 3,
+      command: `${prefix} exec sleep 1d`,
+      ready: { command: 'test ! -e $SKEP_DATA/sick', within: '1h' },
+    };
+    writeFileSync(file, JSON.stringify({ name: 'store', groups: { db } }));
+    return skep('up', file);
+  };
+  browser ??= await startBrowser();
+  const tab = await Tab.open(browser, linkIn(await up('')));
+  const updated = up('[ $SKEP_SLOT = db-2 ] && touch $SKEP_DATA/sick;');
+  await tab.sees('h2', /Rolling update \d is running/);
+  await tab.sees('[aria-label="Rolling update"]', /1 of 3 nodes are updated. db-2@1 .*exit code 1/);
+  await tab.sees('h1', 'db-2');
+  expect((await tab.texts('body'))[0]).not.toContain('--outdated');
+  await skep('exec', 'db-2', '--', 'sh', '-c', 'rm $SKEP_DATA/sick');
+  await updated;
+  await tab.sees('h1', 'All 3 programs run.');
 });

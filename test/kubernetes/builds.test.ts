@@ -10,7 +10,7 @@ import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
-import { createNamespace, loadImage, run } from './cluster.ts';
+import { createNamespace, run } from './cluster.ts';
 
 const REGISTRY = '127.0.0.1:5108';
 const folder = mkdtempSync(join(tmpdir(), 'skep-registry-'));
@@ -67,7 +67,9 @@ it.each(['files', 'build'] as const)(
     const { name, remove } = await createNamespace();
     const skep = (...args: string[]) => runCli(args, join(folder, name));
     const options = ['--runner', 'kubernetes', '--namespace', name, '--registry', `${REGISTRY}/lab`];
-    const image = code === 'files' ? await loadImage(redisImage()) : redisImage();
+    const image = `${REGISTRY}/lab/redis:7`;
+    await run('docker', ['tag', redisImage(), image]);
+    await run('docker', ['push', image]);
     onTestFinished(() => skep('down').then(remove), 300_000);
     await expectToFollowItsSpec({
       deploy: (...args) => skep('up', ...args, ...options),

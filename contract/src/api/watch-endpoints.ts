@@ -1,7 +1,7 @@
 /** The endpoints with which the dashboard signs in and watches a cluster. */
 import * as z from 'zod';
 import { Architecture } from '../cluster/builds.ts';
-import { LeaseView, NodeView } from '../cluster/cluster.ts';
+import { ClusterView, LeaseView, NodeView } from '../cluster/cluster.ts';
 import { ClusterName, InfoHash, SlotName } from '../cluster/identity.ts';
 import { Sample } from '../cluster/samples.ts';
 import { Link, NodePieces } from '../cluster/swarm-detail.ts';
@@ -23,6 +23,7 @@ export type Session = z.infer<typeof Session>;
 export const NodeChanges = z.object({
   nowMs: z.number(),
   lease: LeaseView,
+  update: ClusterView.shape.update,
   changed: z.array(NodeView),
   removed: z.array(SlotName),
 });

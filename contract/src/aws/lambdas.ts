@@ -156,6 +156,8 @@ const SlotStatus = z.object({
   state: NodeState,
   generation: Generation,
   held: z.literal(true).optional(),
+  /** Set once the machine has started its program. */
+  hasStarted: z.literal(true).optional(),
   reason: z.string().optional(),
 });
 
@@ -163,7 +165,7 @@ export const StandUpAnswer = z.object({
   cluster: ClusterName,
   /** Absent until the control API has created the cluster. */
   uid: ClusterUid.optional(),
-  /** True if all nodes are serving, and `update` is complete. */
+  /** True if all nodes are serving, and `update` is complete. Without `rollingUpdate`, programs need only have started. */
   complete: z.boolean(),
   slots: z.array(SlotStatus),
   /** The rolling update that changes an existing cluster. */
@@ -424,7 +426,7 @@ export type Order = z.infer<typeof Order>;
 export const tableKeys = {
   order: (id: string) => `order/${id}`,
   orders: 'order/',
-  /** `{ atMs, version }`, written by the control API every ten seconds. */
+  /** `{ atMs, version, health }`, written by the control API every ten seconds. */
   heartbeat: 'heartbeat/control-api',
   /** Coordinates the deploy and teardown functions for one launch token. */
   launch: (machine: { clusterUid: string; token: string }) => `launch/${machine.clusterUid}/${machine.token}`,

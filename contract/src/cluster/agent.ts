@@ -82,6 +82,10 @@ export const AgentConfig = z
     image: z.string().optional(),
     /** The command of that image, for a launcher that cannot read it. */
     imageCommand: z.array(z.string()).optional(),
+    /** The same for its `STOPSIGNAL`. */
+    imageStopSignal: z.string().optional(),
+    /** Set for a program: the time that the platform must allow for a shutdown of the machine. */
+    shutdownMs: z.int().optional(),
     /** The images to which an upgrade can change. The launcher starts an idle container for each. */
     upgradeImages: z.array(z.string()).optional(),
     /** See `ClusterSpec.seedForMs`. */
@@ -338,8 +342,8 @@ export const Command = z
     }),
     /** Run the script of a self-test run, at most once. Other nodes reach this node at `address`. */
     z.object({ kind: z.literal('run-script'), id: SelfTestId, script: Script, address: Address }),
-    /** `over`: a newer generation has replaced this machine. `drained`: shut down gracefully. */
-    z.object({ kind: z.literal('stop'), reason: z.enum(['over', 'drained']) }),
+    /** `over`: a newer generation has replaced this machine. `drained`: shut down gracefully. A program gets `graceMs`. */
+    z.object({ kind: z.literal('stop'), reason: z.enum(['over', 'drained']), graceMs: z.int().optional() }),
   ])
   .meta({ id: 'Command' });
 export type Command = z.infer<typeof Command>;

@@ -137,6 +137,11 @@ const BuiltImage = z
       .array(z.string())
       .optional()
       .describe('The `ENTRYPOINT` and the `CMD` of the image. Only Kubernetes needs them.'),
+    stopSignal: z
+      .string()
+      .max(20)
+      .optional()
+      .describe('The `STOPSIGNAL` of the image. Only Kubernetes needs it.'),
   })
   .meta({ id: 'BuiltImage' });
 export type BuiltImage = z.infer<typeof BuiltImage>;

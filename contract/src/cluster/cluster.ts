@@ -244,6 +244,24 @@ export const NodeState = z
   .meta({ id: 'NodeState' });
 export type NodeState = z.infer<typeof NodeState>;
 
+export const NodeHealth = z
+  .enum([
+    'healthy',
+    'starting',
+    'restarting',
+    'unready',
+    'paused',
+    'silent',
+    'stopping',
+    'stopped',
+    'failed',
+    'dead',
+  ])
+  .meta({
+    id: 'NodeHealth',
+    description: 'Combines the states of the machine, its reports and its program.',
+  });
+
 export const LeaseView = z
   .object({
     term: z.int().min(0),
@@ -266,6 +284,7 @@ export const NodeView = z
     /** Set if the node reports less often than the spec says, because the cluster is large. */
     reportIntervalMs: z.int().optional(),
     state: NodeState,
+    health: NodeHealth,
     /** Missing if each machine gets its own address, and this one has not joined yet or has exited. */
     address: Address.optional(),
     placement: MachinePlacement.optional(),

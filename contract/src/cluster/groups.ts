@@ -7,7 +7,15 @@ import { type Builds, builtImageOf } from './builds.ts';
 import { ClientName } from './clients.ts';
 import type { Role } from './identity.ts';
 import { hasOwnCommand, hasPrograms, isProgram, isTorrentPeer, runsProgram } from './kinds.ts';
-import { commandFields, MaxUnavailable, nodePathOf, type Packs, programFields } from './programs.ts';
+import {
+  commandFields,
+  MaxUnavailable,
+  nodePathOf,
+  type Packs,
+  PROGRAM_STOP_MS,
+  programFields,
+  READY_WITHIN_MS,
+} from './programs.ts';
 import { numberOf, prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
 
@@ -106,9 +114,9 @@ const Group = z
       ],
       [group.env && !hasCommand, 'env', 'there is no command to pass these to: add command, image or build'],
       [group.files && !hasCommand, 'files', 'no command would use these: add command, image or build'],
-      ...(['ready', 'scrape', 'after', 'user', 'replaceable', 'maxUnavailable'] as const).map(
-        (field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const,
-      ),
+      ...(
+        ['ready', 'scrape', 'after', 'user', 'stopGracePeriodMs', 'replaceable', 'maxUnavailable'] as const
+      ).map((field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const),
       [scrape && !metrics, 'scrape', 'name the series to keep, such as metrics: { open: process_open_fds }'],
       [metrics && !scrape, 'metrics', 'these come from Prometheus: add scrape, or remove this field'],
       [
@@ -471,4 +479,13 @@ export function observationShare(spec: Grouping, slot: string, peers = spec.peer
 /** The images to which the nodes of a group can change. Undefined if there are none. */
 export function upgradeImagesFor({ upgradeImages = {} }: Grouping, group: string): string[] | undefined {
   return Object.hasOwn(upgradeImages, group) ? [...upgradeImages[group]!] : undefined;
+}
+
+/** The longest time that any program of a cluster may take to become ready, and to stop. Both are 0 without programs. */
+export function programTimesOf(spec: Grouping): { readyMs: number; stopMs: number } {
+  const groups = programGroups(spec);
+  return {
+    readyMs: Math.max(0, ...groups.map(({ ready }) => ready?.withinMs ?? READY_WITHIN_MS)),
+    stopMs: Math.max(0, ...groups.map(({ stopGracePeriodMs = PROGRAM_STOP_MS }) => stopGracePeriodMs)),
+  };
 }

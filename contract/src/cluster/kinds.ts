@@ -16,8 +16,6 @@ export interface NodeKind {
   readonly faultTarget: 'machine' | 'program' | 'nothing';
   /** Whether its agent only watches it. Network faults then spare the reports, and silence is no sign of death. */
   readonly isOnlyWatched: boolean;
-  /** How long it may take to end after SIGTERM, in addition to the time that its agent needs. */
-  readonly stopMs: number;
 }
 
 const skepNode = {
@@ -25,7 +23,6 @@ const skepNode = {
   sharesFiles: false,
   faultTarget: 'machine',
   isOnlyWatched: false,
-  stopMs: 0,
 } as const;
 
 export const nodeKinds = {
@@ -38,7 +35,6 @@ export const nodeKinds = {
     sharesFiles: false,
     faultTarget: 'program',
     isOnlyWatched: true,
-    stopMs: 10_000,
   },
   /** Faults and events name the control API like a node. */
   controlApi: { ...skepNode, noun: 'node', hasEngine: false, faultTarget: 'nothing' },

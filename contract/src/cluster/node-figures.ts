@@ -26,7 +26,7 @@ export function lastMetricsOf({ program, strategy, traffic, group }: Measured) {
 
 /** The current values of a node. A program that is down or paused has none. */
 export function ownMetricsOf(node: Measured): Record<string, number | string> | undefined {
-  return ['starting', 'ready', 'exited'].includes(node.program?.state ?? 'ready')
+  return ['starting', 'ready', 'unready', 'exited'].includes(node.program?.state ?? 'ready')
     ? lastMetricsOf(node)
     : undefined;
 }

@@ -8,6 +8,7 @@ import { ClusterSpec, ClusterView, Owner } from './cluster.ts';
 import { groupingOf, groupOf, OTHERS, peerNames, programGroups, sizedGroups } from './groups.ts';
 import { SlotName } from './identity.ts';
 import { hasPrograms, isProgram, runsProgram } from './kinds.ts';
+import { canRepeat } from './programs.ts';
 import { UpdateView } from './redeployment.ts';
 import { outdatedParts, Revision, wantedRevision } from './revision.ts';
 import { describeParts } from './revision-words.ts';
@@ -133,7 +134,18 @@ export function planCreation(spec: ClusterSpec): ClusterPlan {
     ...slotNames('index', spec.index),
     ...peerNames(spec),
   ];
-  return { ...emptyPlan, add };
+  return { ...emptyPlan, add, notes: notesOnChecks(spec, add) };
+}
+
+/** Names the groups of these slots whose only check cannot repeat. */
+function notesOnChecks(spec: ClusterSpec, slots: readonly string[]): string[] {
+  const pools = new Set(slots.map(prefixOf));
+  return programGroups(spec)
+    .filter(({ name, ready }) => pools.has(name) && ready !== undefined && !canRepeat(ready))
+    .map(
+      ({ name }) =>
+        `A \`log\` check cannot repeat, so Skep will not notice if a node of ${name} hangs. Add tcp, http or command to its \`ready\`.`,
+    );
 }
 
 /** `base` is the runner's part of the revision that new machines get. A runner may have none. */
@@ -329,7 +341,10 @@ function notesOn(
   spec: ClusterSpec,
   abilities: Abilities,
 ): string[] {
-  const notes: string[] = [];
+  const notes = notesOnChecks(spec, [
+    ...plan.add,
+    ...[...plan.restart, ...plan.replace].map(({ slot }) => slot),
+  ]);
   const noteSlots = (text: string, slots: readonly string[]) => {
     if (slots.length > 0) notes.push(`${text}: ${shortList(slots)}.`);
   };

@@ -5,14 +5,16 @@ import { CustomFaultSettings } from '../faults/fault.ts';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { BuildPlan, ImageName, plainPath } from './builds.ts';
 import { Address, Sha256 } from './identity.ts';
-import { nodeKinds } from './kinds.ts';
 import { NodeListVersion } from './node-list.ts';
 import { parseSelector } from './series.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
 import { WorkloadCounts, WorkloadState } from './workload.ts';
 
-/** How long a program may take to end after SIGTERM. */
-export const PROGRAM_STOP_MS = nodeKinds.program.stopMs;
+/** How long a program may take to end after SIGTERM, unless its group sets `stopGracePeriod`. Compose has the same default. */
+export const PROGRAM_STOP_MS = 10_000;
+export const MAX_PROGRAM_STOP_MS = 3_600_000;
+/** The default of `ready.within`. */
+export const READY_WITHIN_MS = 60_000;
 
 /** The longest end of a node's log that the control API returns. */
 export const MAX_LOG_BYTES = 32 * 2 ** 20;
@@ -58,20 +60,29 @@ const Readiness = z
       http: HttpTarget.optional().describe(
         "A port and a path that must answer with 2xx, such as ':80/health'.",
       ),
-      log: Text.optional().describe('A text that the program must print.'),
+      log: Text.optional().describe(
+        'A text that the program must print. Unlike the other checks, this one cannot repeat.',
+      ),
       command: UserCommand.optional().describe(
         'A command that must exit with 0. It runs where the program runs.',
       ),
       withinMs: z
         .int()
         .min(1_000)
-        .max(280_000)
-        .default(60_000)
-        .describe('Max time to become ready, from the start or from the end of the last fault.'),
+        .max(30 * 86_400_000)
+        .default(READY_WITHIN_MS)
+        .describe(
+          'Max time to become ready, from the start or from the end of the last fault. A run allows at most 280 s.',
+        ),
     },
     { error: ({ code }) => (code === 'invalid_type' ? READY_HINT : undefined) },
   )
   .refine(({ withinMs: _, ...signs }) => Object.keys(signs).length > 0, 'set tcp, http, log or command');
+
+/** Whether `ready` has a check that can tell more than once. */
+export function canRepeat(ready: z.infer<typeof Readiness> | undefined): boolean {
+  return (ready?.tcp ?? ready?.http ?? ready?.command) !== undefined;
+}
 
 const FilePath = Text.regex(
   /^(\.\.?\/+)*(?!\.\.?(\/|$))[^/](?!.*\/\.\.(\/|$))/,
@@ -144,6 +155,14 @@ export const programFields = {
   ready: Readiness.optional().describe(
     'When the program counts as ready. By default, when it has run for one second or exited with 0.',
   ),
+  stopGracePeriodMs: z
+    .int()
+    .min(1_000)
+    .max(MAX_PROGRAM_STOP_MS)
+    .optional()
+    .describe(
+      'How long the program may take to end in a planned stop, before Skep kills it. By default, 10 s.',
+    ),
   scrape: HttpTarget.optional().describe(
     "The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.",
   ),
@@ -197,6 +216,8 @@ export const RunProgram = z.object({
   /** The metrics that the agent must measure. Absent if there are none. */
   usageMetrics: z.array(z.enum(usageMetrics)).optional(),
   restartsOnFailure: z.boolean(),
+  /** Set if no run owns the cluster. The agent then repeats `ready`, and never kills the program for a check or for its output. */
+  isLasting: z.literal(true).optional(),
   /** All groups of programs, including those that have no nodes. */
   groups: z.array(z.string()),
   /** The version of the list of nodes. The agent fetches the list with `getNodeList`. */
@@ -219,9 +240,10 @@ export const RunProgram = z.object({
 export type RunProgram = z.infer<typeof RunProgram>;
 
 export const ProgramState = z
-  .enum(['starting', 'ready', 'paused', 'restarting', 'stopped', 'exited', 'failed'])
+  .enum(['starting', 'ready', 'unready', 'paused', 'restarting', 'stopped', 'exited', 'failed'])
   .describe(
-    '`restarting`: down, and will come back. `stopped`: down after a fault without `for`. `exited`: finished ' +
+    '`unready`: runs, but has failed several checks in a row, or has missed `ready.within`. ' +
+      '`restarting`: down, and will come back. `stopped`: down after a fault without `for`. `exited`: finished ' +
       'with exit code 0.',
   );
 export type ProgramState = z.infer<typeof ProgramState>;
@@ -282,7 +304,14 @@ export const ProgramStatus = z
       .string()
       .max(400)
       .optional()
-      .describe('Why the program is not ready, after its first seconds.'),
+      .describe(
+        'Why the program is not ready, after its first seconds. For a ready one, why its latest check has failed.',
+      ),
+    waitedMs: z.number().optional().describe('For how long an `unready` program has not been ready.'),
+    passedAgoMs: z
+      .number()
+      .optional()
+      .describe('Time since its last successful check began. Missing unless `ready` repeats.'),
     metrics: OwnMetrics.describe('The last value of each metric since that start.'),
     usage: OwnMetrics.optional().describe("The values of the cluster's `usageMetrics` on this node."),
     metricsAgeMs: z
@@ -311,5 +340,5 @@ export type ProgramStatus = z.infer<typeof ProgramStatus>;
 
 /** Whether a program has processes, so that a fault can kill or pause it. */
 export function hasProcesses({ state }: ProgramStatus): boolean {
-  return state === 'starting' || state === 'ready' || state === 'paused';
+  return state === 'starting' || state === 'ready' || state === 'unready' || state === 'paused';
 }

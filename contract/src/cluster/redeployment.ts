@@ -71,6 +71,9 @@ export const UpdateView = z
     toAdd: z.array(SlotName).describe('The nodes that the update has not added yet.'),
     toRemove: z.array(SlotName).describe('The nodes that the update has not removed yet.'),
     removed: z.array(SlotName).describe('The nodes that the update has told to leave.'),
+    killed: z
+      .array(MachineName)
+      .describe('The machines whose programs did not end within `stopGracePeriod`.'),
     skipped: z.array(SlotName).describe('Programs that stay outdated, because they are not `replaceable`.'),
     message: z.string().optional().describe('Why the update waits, or why it has failed.'),
     log: z.string().optional().describe('The end of the log of the machine that did not become healthy.'),

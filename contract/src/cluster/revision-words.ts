@@ -1,4 +1,6 @@
-/** Describes revisions to people. This file imports only types, which keeps zod out of the dashboard. */
+/** Describes revisions and updates to people. This file imports only types, which keeps zod out of the dashboard. */
+
+import type { UpdateView } from './redeployment.ts';
 import type { Revision } from './revision.ts';
 
 const partNames: Record<string, string> = {
@@ -24,4 +26,17 @@ export function shortRevision({ image, groupImage }: Revision): string {
       .at(-1)!
       .replace(/^([0-9a-f]{8})[0-9a-f]+$/, '$1');
   return groupImage === undefined ? shorten(image) : `${shorten(image)}+${shorten(groupImage)}`;
+}
+
+/** The number of nodes that an update has finished, and of all that it changes. */
+export function progressOf(update: UpdateView): { finished: number; total: number } {
+  const finished = update.done.length + update.removed.length;
+  const open = [update.pending, update.starting, update.toAdd, update.toRemove].flat();
+  return { finished, total: finished + open.length };
+}
+
+/** For example "2 of 8 nodes are updated. peer-1@2 is launching." */
+export function describeProgress(update: UpdateView): string {
+  const { finished, total } = progressOf(update);
+  return `${finished} of ${total} nodes are updated. ${update.message ?? ''}`.trim();
 }

@@ -101,12 +101,14 @@ const placement: Rows<ClusterSpec['placement']> = {
 const group: Rows<NonNullable<ClusterSpec['groups']>[string]> = {
   count: resize,
   after: atOnce,
+  stopGracePeriodMs: atOnce,
   replaceable: atOnce,
   maxUnavailable: atOnce,
   command: restart,
   env: restart,
   files: newFiles,
-  ready: restart,
+  // A node that needs more time to catch up must not start again for that, so `within` applies at once.
+  ready: { ...restart, value: ({ member }) => ({ ...member.ready, withinMs: 0 }) },
   scrape: restart,
   metrics: restart,
   region: restart,

@@ -1,6 +1,7 @@
 /** A rolling update replaces machines while their cluster serves. See docs/how-to/update-a-cluster.md. */
 import * as z from 'zod';
 import { countOfShare, NodeSelector } from '../scenario/selectors.ts';
+import { shortList } from '../words.ts';
 import type { ClusterSpec } from './cluster.ts';
 import { MaxUnavailable } from './programs.ts';
 import type { UpdateView } from './redeployment.ts';
@@ -18,19 +19,6 @@ export type NewUpdate = z.infer<typeof NewUpdate>;
 /** Whether the update has not ended. */
 export function isUpdating(update: Pick<UpdateView, 'state'> | undefined): boolean {
   return update?.state === 'running' || update?.state === 'stopping';
-}
-
-/** The number of nodes that an update has finished, and of all that it changes. */
-export function progressOf(update: UpdateView): { finished: number; total: number } {
-  const finished = update.done.length + update.removed.length;
-  const open = [update.pending, update.starting, update.toAdd, update.toRemove].flat();
-  return { finished, total: finished + open.length };
-}
-
-/** For example "2 of 8 nodes are updated. peer-1@2 is launching." */
-export function describeProgress(update: UpdateView): string {
-  const { finished, total } = progressOf(update);
-  return `${finished} of ${total} nodes are updated. ${update.message ?? ''}`.trim();
 }
 
 /** As in a Deployment of Kubernetes. */
@@ -59,4 +47,9 @@ export function describeStop({ id, state, message, log }: UpdateView): string {
   if (state === 'cancelled') return `Rolling update ${id} was cancelled.`;
   const stop = `Rolling update ${id} has stopped. ${message}`;
   return log === undefined ? stop : `${stop} Its log ends with:\n${log.trimEnd()}`;
+}
+
+/** The warning for programs that Skep had to kill. */
+export function describeKills(nodes: readonly string[]): string {
+  return `Skep killed the program of ${shortList(nodes)}, because it did not end in time. It may have lost data. Increase its stopGracePeriod.`;
 }

@@ -16,6 +16,7 @@ export const outageColours = {
   starting: 'new',
   paused: 'doubt',
   'cut off': 'v2',
+  'not ready': 'v5',
   'slowed down': 'v5',
   finished: 'soft',
   gone: 'soft',
@@ -45,6 +46,7 @@ const outageAfter: Partial<Record<StoryEvent['kind'], Outage | 'none'>> = {
   'node-removed': 'gone',
   'program-started': 'starting',
   'program-ready': 'none',
+  'program-unready': 'not ready',
   'program-exited': 'finished',
 } as const;
 const endsPause = ['program-resumed', 'program-stopped', 'program-failed', 'node-dead', 'node-removed'];

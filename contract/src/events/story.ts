@@ -16,6 +16,7 @@ export type Life =
   | 'starting'
   | 'joining'
   | 'serving'
+  | 'unready'
   | 'suspected'
   | 'killed'
   | 'dead'

@@ -65,6 +65,7 @@ export const node: NodeView = {
   generation: 1,
   attempt: 1,
   state: 'serving',
+  health: 'healthy',
   address: { host: '127.0.0.1', port: 6881 },
   heardAgoMs: 240,
   torrents: [holding],
@@ -115,6 +116,7 @@ export const update: UpdateView = {
   toAdd: [],
   toRemove: [],
   removed: [],
+  killed: [],
   skipped: [],
   message: 'peer-2@2 is launching.',
 };

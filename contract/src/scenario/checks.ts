@@ -60,7 +60,8 @@ import { workloadProblems } from './workload.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
 export const Scenario = fileForm(ScenarioForm).superRefine((plan, context) => {
-  for (const { path, message } of contradictions(plan)) context.addIssue({ code: 'custom', path, message });
+  for (const { path, message } of [...contradictions(plan), ...slowStartProblems(plan)])
+    context.addIssue({ code: 'custom', path, message });
 });
 
 /** The JSON Schema (2020-12) of scenario files, for editors and the reference docs. */
@@ -335,6 +336,18 @@ function checkProblems(entry: TimelineEntry): Contradiction[] {
       'a check always counts: remove mayFail',
     ],
   );
+}
+
+/** A run waits only five minutes for its cluster. */
+const MAX_WITHIN_MS = 280_000;
+
+function slowStartProblems({ cluster }: ScenarioPlan): Contradiction[] {
+  return Object.entries(cluster.groups ?? {})
+    .filter(([, { ready }]) => ready !== undefined && ready.withinMs > MAX_WITHIN_MS)
+    .map(([name]) => ({
+      path: ['cluster', 'groups', name, 'ready', 'within'],
+      message: `The maximum is ${MAX_WITHIN_MS / 1_000}s in a run.`,
+    }));
 }
 
 function topologyProblems({ cluster, network }: ScenarioPlan, entry: TimelineEntry): Contradiction[] {

@@ -1,7 +1,17 @@
 /** Describes each node, from its rows and its machine's latest report. */
-import { formatMachineId, groupingOf, groupOf, kindOf, type NodeView, partsOf } from '@skep/contract';
+import {
+  formatMachineId,
+  groupingOf,
+  groupOf,
+  healthOf,
+  isTroubled,
+  kindOf,
+  type NodeView,
+  partsOf,
+  runsProgram,
+} from '@skep/contract';
 import { addressOf } from '../decisions/addresses.ts';
-import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
+import { type ClusterState, currentMachine, inSlotOrder, isLasting } from '../decisions/decision.ts';
 import type { MachineRow, SlotRow } from '../decisions/rows.ts';
 import { slotChanges } from '../decisions/updates/update-row.ts';
 import type { Liveness } from './liveness.ts';
@@ -26,6 +36,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     generation: machine.generation,
     attempt: machine.attempt,
     state: machine.state,
+    health: healthOf({ ...machine, heardAgoMs, silent: isSilent || undefined, program: report?.program }),
     ...(address && { address }),
     ...(machine.name === undefined ? {} : { machine: machine.name }),
     ...(machine.placement === undefined ? {} : { placement: machine.placement }),
@@ -94,6 +105,25 @@ export function nodeViews(state: ClusterState, liveness: Liveness, now: number):
   return [...state.slots.values()]
     .sort(inSlotOrder(state))
     .map((slot) => nodeView(state, slot, liveness, now));
+}
+
+/** The names are those of the metrics in CloudWatch. */
+export type HealthCounts = Record<'ServingNodes' | 'UnreadyPrograms', number>;
+
+/** Runs break their programs on purpose, so only those of lasting clusters count as unready. */
+export function countHealth(
+  clusters: readonly ClusterState[],
+  liveness: Liveness,
+  now: number,
+): HealthCounts {
+  const counts = { ServingNodes: 0, UnreadyPrograms: 0 };
+  for (const cluster of clusters.filter(({ about }) => about.state === 'active')) {
+    const nodes = nodeViews(cluster, liveness, now);
+    counts.ServingNodes += nodes.filter(({ health }) => health === 'healthy').length;
+    if (isLasting(cluster))
+      counts.UnreadyPrograms += nodes.filter((node) => runsProgram(node.slot) && isTroubled(node)).length;
+  }
+  return counts;
 }
 
 function faultsIn({ appliedFaults, faultAgesMs }: Pick<NodeView, 'appliedFaults' | 'faultAgesMs'> = {}) {

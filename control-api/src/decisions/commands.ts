@@ -11,12 +11,13 @@ import {
   kindOf,
   type MachineId,
   namesControlApi,
+  runsProgram,
 } from '@skep/contract';
 import { addressOf, isKept } from './addresses.ts';
 import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext, withinReach } from './conditions.ts';
-import { type ClusterState, specOf } from './decision.ts';
+import { type ClusterState, specOf, stopGraceOf } from './decision.ts';
 import { serveIndexCommand, useIndexCommands } from './index-nodes.ts';
 import { metainfoOf } from './metainfo-parts.ts';
 import { type ProgramCommand, programCommands } from './programs.ts';
@@ -47,12 +48,19 @@ export function commandsFor(
   silent: readonly Silent[] = [],
 ): readonly PublicCommand[] {
   const slot = state.slots.get(machine.slot);
-  if (slot === undefined || slot.generation !== machine.generation || machine.state === 'dead') {
+  const isReplaced = slot?.generation !== machine.generation;
+  // A replaced ring member must not speak for its slot again. A program needs time to save its data.
+  if (slot === undefined || machine.state === 'dead' || (isReplaced && !runsProgram(slot.slot)))
     return [{ kind: 'stop', reason: 'over' }];
-  }
   const isRemoved = slot.leaving && machine.state === 'stopping';
-  if (state.about.state === 'deleting' || slot.held || isRemoved)
-    return [{ kind: 'stop', reason: 'drained' }];
+  if (state.about.state === 'deleting' || slot.held || isRemoved || isReplaced)
+    return [
+      {
+        kind: 'stop',
+        reason: 'drained',
+        ...(runsProgram(slot.slot) && { graceMs: stopGraceOf(state, slot) }),
+      },
+    ];
   const address = addressOf(state, slot);
   // The agent has joined before its launch returned. It waits, because no other node can reach it yet.
   if (address === undefined) return [];

@@ -8,12 +8,16 @@ import {
   groupNames,
   isLargeCluster,
   type JournalEvent,
+  memberOf,
   numberOf,
+  PROGRAM_STOP_MS,
   type ProblemCode,
   prefixOf,
+  READY_WITHIN_MS,
   type Revision,
   type RingConfiguration,
   Role,
+  runsProgram,
   type Tags,
 } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
@@ -164,6 +168,25 @@ export function currentMachine(state: ClusterState, slot: SlotRow): MachineRow {
 /** The spec whose settings a slot has, together with the roster. During an update, that may be an earlier one. */
 export function specOf({ about, earlierSpecs }: ClusterState, { specVersion }: SlotRow): ClusterSpec {
   return groupingOf({ spec: earlierSpecs.get(String(specVersion)) ?? about.spec, roster: about.roster });
+}
+
+/** The current settings of a slot's group, for the fields that apply at once. A group that has left the spec keeps its own. */
+function currentGroupOf(state: ClusterState, slot: SlotRow) {
+  return memberOf(state.about.spec, slot.slot) ?? memberOf(specOf(state, slot), slot.slot);
+}
+
+/** The time that a slot's program may take to become ready. */
+export function readyWithinOf(state: ClusterState, slot: SlotRow): number {
+  return currentGroupOf(state, slot)?.ready?.withinMs ?? READY_WITHIN_MS;
+}
+
+/** The time that a slot's program gets to end in a planned stop. 0 for other nodes. */
+export function stopGraceOf(state: ClusterState, slot: SlotRow): number {
+  if (!runsProgram(slot.slot)) return 0;
+  const { stopGracePeriodMs = PROGRAM_STOP_MS } = currentGroupOf(state, slot)!;
+  // A run that has ended has its verdict, and must not wait for long.
+  const hasRunEnded = state.about.state === 'deleting' && !isLasting(state);
+  return hasRunEnded ? Math.min(stopGracePeriodMs, PROGRAM_STOP_MS) : stopGracePeriodMs;
 }
 
 /** Whether no run owns the cluster. A rule that protects an experiment must not harm such a cluster. */

@@ -7,6 +7,7 @@ import { commitLimits } from '../ports/store.ts';
 import { type Change, type ClusterState, type DecidedEvent, type Decision, put, refuse } from './decision.ts';
 import { reached } from './healing/redeployment-progress.ts';
 import { type MachineRow, machineKey } from './rows.ts';
+import { followProgram } from './updates/progress.ts';
 
 /** The order of reported states. `dead` is absent, so a delayed report cannot revive a dead machine. */
 const stateOrder: readonly MachineRow['state'][] = ['launching', 'joined', 'serving', 'stopping'];
@@ -109,10 +110,12 @@ export function decideReport(
       ...machine,
       state: becomes,
       ...(becomes === 'serving' && { hasServed: true }),
+      ...(events.some(({ kind }) => kind === 'program-started') && { hasStarted: true }),
       eventsTaken,
       ...(last && { eventAtMs, eventLamport: Math.min(last.lamport, report.lamport) }),
       ...(takesTags && { eventLamport: report.lamport }),
     }),
+    ...followProgram(state, machine, events, now),
   ];
   // The tags come first, because the machine's new state may publish them.
   if (takesTags) changes.unshift(put.slot({ ...state.slots.get(slot)!, tags: report.tags }));

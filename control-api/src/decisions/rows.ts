@@ -129,6 +129,8 @@ export interface MachineRow {
   readonly eventAtMs?: number;
   /** The launcher has confirmed that no attempt of this machine is running or can still start. */
   readonly gone: boolean;
+  /** This machine has started its program. */
+  readonly hasStarted?: true;
   /** This machine or an earlier one of the slot has served. */
   readonly hasServed?: true;
   /** The machine starts with an empty disk instead of its predecessor's data. */
@@ -155,6 +157,10 @@ export interface StartingMachine {
   readonly isRestart?: true;
   /** Set for a program that was not ready before its update. Other groups do not wait for it. */
   readonly wasDown?: true;
+  /** Set for a program that has become healthy in this update, and is failing again. */
+  readonly wasHealthy?: true;
+  /** Set if its program has crashed after it had become healthy. It must now stay ready for this long, without another crash. */
+  readonly minReadyMs?: number;
   /** The start of its time limit. */
   readonly sinceMs: number;
   /** The downloaded bytes at that time. */
@@ -173,6 +179,10 @@ export interface UpdateRow extends Omit<UpdateView, 'starting' | 'toAdd'>, Permi
   /** Missing if a spec has started the update. */
   readonly request?: NewUpdate;
   readonly starting: readonly StartingMachine[];
+  /** The pending slots whose programs have not been ready since the update began. They get the new version together. */
+  readonly notReady: readonly string[];
+  /** The updated slots whose old programs were running. Their new ones must not exit, even with 0. */
+  readonly servers: readonly string[];
   /** Slots whose new machine has died after it had become healthy. */
   readonly diedOnce: readonly string[];
   /** The slots that the update must still add. See `PlannedChange`. */

@@ -11,6 +11,7 @@ it('writes a heartbeat every ten seconds and recovers from store failures', asyn
   let returns = 0;
   const options = {
     version: '1.2.3',
+    countHealth: () => ({ ServingNodes: 3, UnreadyPrograms: 1 }),
     onError: (message: string) => errors.push(message),
     onReturn: async () => {
       returns += 1;
@@ -21,7 +22,7 @@ it('writes a heartbeat every ten seconds and recovers from store failures', asyn
   const startedAtMs = host.clock.wallTime();
   heartbeat.start();
   await advance(1);
-  expect(await stored()).toEqual({ atMs: startedAtMs, version: '1.2.3' });
+  expect(await stored()).toMatchObject({ atMs: startedAtMs, version: '1.2.3' });
 
   const { commit } = store;
   store.commit = () => Promise.reject(new Error('full'));
@@ -31,7 +32,7 @@ it('writes a heartbeat every ten seconds and recovers from store failures', asyn
   expect(returns).toBe(0);
   await store.commit([{ key: tableKeys.heartbeat, expectedVersion: 1, put: { atMs: 0, version: 'other' } }]);
   await advance(10_000);
-  expect(await stored()).toEqual({ atMs: startedAtMs + 50_000, version: '1.2.3' });
+  expect(await stored()).toMatchObject({ atMs: startedAtMs + 50_000, version: '1.2.3' });
 
   // The 50 s gap between heartbeats was above the 40 s limit, so `onReturn` was called.
   expect(returns).toBe(1);
@@ -40,5 +41,5 @@ it('writes a heartbeat every ten seconds and recovers from store failures', asyn
 
   heartbeat.stop();
   await advance(60_000);
-  expect(await stored()).toEqual({ atMs: startedAtMs + 110_000, version: '1.2.3' });
+  expect(await stored()).toMatchObject({ atMs: startedAtMs + 110_000, version: '1.2.3' });
 });

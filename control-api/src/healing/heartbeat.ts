@@ -3,6 +3,7 @@
  */
 import { tableKeys } from '@skep/contract';
 import type { Clock, Timer } from '@skep/host';
+import type { HealthCounts } from '../agents/node-views.ts';
 import type { Store } from '../ports/store.ts';
 
 export interface HeartbeatComponents {
@@ -12,6 +13,8 @@ export interface HeartbeatComponents {
 
 export interface HeartbeatOptions {
   readonly version: string;
+  /** The watchdog passes these on to CloudWatch. Only the control API has the reports that they need. */
+  readonly countHealth: () => HealthCounts;
   /**
    * Called after a gap so long that another control API may have taken over. Its errors go to `onError`.
    */
@@ -53,7 +56,11 @@ export class Heartbeat {
     const key = tableKeys.heartbeat;
     try {
       const expectedVersion = (await store.get(key))?.version ?? 0;
-      const put = { atMs: clock.wallTime(), version: this.#options.version };
+      const put = {
+        atMs: clock.wallTime(),
+        version: this.#options.version,
+        health: this.#options.countHealth(),
+      };
       // A conflict is harmless: another control API has just written the heartbeat.
       await store.commit([{ key, expectedVersion, put }]);
       const silentMs = clock.now() - (this.#beatAtMs ?? clock.now());

@@ -3,14 +3,20 @@
  * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
  * slot's effects run in order; different slots run concurrently.
  */
-import { kindOf, launchedRevision } from '@skep/contract';
+import { launchedRevision, PROGRAM_STOP_MS, runsProgram } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { rowsTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { type ClusterState, currentMachine, type Decision, specOf } from '../decisions/decision.ts';
+import {
+  type ClusterState,
+  currentMachine,
+  type Decision,
+  specOf,
+  stopGraceOf,
+} from '../decisions/decision.ts';
 import { decideDelete, isEnded } from '../decisions/deletion.ts';
 import { decideDone } from '../decisions/faults.ts';
 import { waitsForHealing } from '../decisions/growth.ts';
@@ -73,6 +79,8 @@ export class Reconciler {
   readonly #queue: (() => void)[] = [];
   /** The tokens of the machines that an earlier process has launched. */
   #adopted: ReadonlySet<string> = new Set();
+  /** The tokens of programs that have finished their shutdown before this process started. Their stops need not wait. */
+  readonly #exitedEarlier = new Set<string>();
   #inProgress = 0;
   #stopped = false;
   #ticks = 0;
@@ -114,13 +122,20 @@ export class Reconciler {
     const living = await launcher.list();
     const tokens = new Set(living.map(({ machine }) => machine.token));
     this.#adopted = tokens;
+    for (const record of clusters.all()) {
+      const stops = record.effects.values().filter(({ kind, slot }) => kind === 'stop' && runsProgram(slot));
+      for (const { token } of stops.map((stop) => this.#ref(record, stop)))
+        if (!tokens.has(token)) this.#exitedEarlier.add(token);
+    }
     for (const { machine } of living) {
       const record = clusters.all().find(({ uid }) => uid === machine.clusterUid);
       if (record !== undefined && isWanted(record, machine)) continue;
       this.#options.onError(
         `stopping ${machine.slot}@${machine.generation}, which the store does not list as a live machine`,
       );
-      this.#work(`unwanted/${machine.token}`, () => this.#limited(() => this.#stopMachine(machine)));
+      this.#work(`unwanted/${machine.token}`, () =>
+        this.#limited(() => this.#stopMachine(machine, runsProgram(machine.slot) ? PROGRAM_STOP_MS : 0)),
+      );
     }
     for (const record of clusters.all()) {
       for (const slot of record.slots.values()) {
@@ -237,18 +252,19 @@ export class Reconciler {
 
   async #stop(record: ClusterRecord, effect: EffectRow): Promise<void> {
     const machine = this.#ref(record, effect);
-    let exited = false;
+    const programMs = stopGraceOf(record, record.slots.get(effect.slot)!);
+    let exited = this.#exitedEarlier.delete(machine.token);
     const unwatch = this.#components.launcher.watch((exit) => {
       if (exit.machine.token !== machine.token) return;
       exited = true;
       this.#components.wakeups.wake(rowsTopic(record.uid));
     });
     try {
-      if (!(await this.#until(record, effect, () => exited))) return;
+      if (!(await this.#until(record, effect, () => exited, programMs))) return;
     } finally {
       unwatch();
     }
-    await this.#limited(() => this.#stopMachine(machine));
+    await this.#limited(() => this.#stopMachine(machine, programMs));
     await this.#transact(record, (state, now) => decideStopped(state, effect, now));
   }
 
@@ -273,15 +289,21 @@ export class Reconciler {
     await this.#transact(record, (state) => decideDone(state, effect));
   }
 
-  #stopMachine(machine: MachineRef): Promise<void> {
-    const graceMs = this.#options.stopGraceMs + kindOf(machine.slot).stopMs;
+  #stopMachine(machine: MachineRef, programMs: number): Promise<void> {
+    const graceMs = this.#options.stopGraceMs + programMs;
     return this.#components.launcher.stop(machine, { graceMs });
   }
 
   /**
-   * Waits until the effect is due or `early` returns true. Returns false if the effect should no longer run.
+   * Waits until the effect is due or `early` returns true. Returns false if the effect should no longer run. `programMs` is
+   * the part of the wait in which a program may stop.
    */
-  async #until(record: ClusterRecord, effect: EffectRow, early: () => boolean): Promise<boolean> {
+  async #until(
+    record: ClusterRecord,
+    effect: EffectRow,
+    early: () => boolean,
+    programMs = 0,
+  ): Promise<boolean> {
     const { clusters, wakeups } = this.#components;
     const key = effectKey(effect);
     for (;;) {
@@ -289,7 +311,7 @@ export class Reconciler {
       const leftMs = effect.notBeforeMs - clusters.now();
       // Do not wait if the time left is far above the longest back-off. That means that the wall clock
       // changed across a restart.
-      if (leftMs <= 0 || leftMs > relaunch.maxMs * 2 || early()) return true;
+      if (leftMs <= 0 || leftMs > relaunch.maxMs * 2 + programMs || early()) return true;
       await wakeups.wait([rowsTopic(record.uid)], leftMs);
     }
   }

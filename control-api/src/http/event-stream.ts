@@ -10,7 +10,7 @@ import { viewTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { Journal } from '../ports/journal.ts';
-import { leaseView } from './views.ts';
+import { clusterView } from './views.ts';
 
 export interface EventStreamComponents {
   readonly clock: Clock;
@@ -103,23 +103,25 @@ export function eventStream(
   });
   let cursor = after;
   let shown = new Map<string, string>();
-  let shownLease = '';
+  let shownState = '';
   let shownAtMs = Number.NEGATIVE_INFINITY;
   let sentAtMs = clock.now();
   let hasMoreSamples = false;
   let needsPastMetrics = samplesAfterMs !== undefined;
 
   function nodeChanges(): string {
-    const nodes = nodeViews(record, liveness, now());
-    const lease = leaseView(record.lease, now());
+    const { nodes, lease, update } = clusterView(record, liveness, now());
     // Compare the nodes without `heardAgoMs`, which changes constantly.
     const texts = new Map(nodes.map((node) => [node.slot, JSON.stringify({ ...node, heardAgoMs: 0 })]));
     const changed = nodes.filter(({ slot }) => texts.get(slot) !== shown.get(slot));
     const removed = [...shown.keys()].filter((slot) => !texts.has(slot));
-    if (changed.length + removed.length === 0 && JSON.stringify(lease) === shownLease) return '';
+    if (changed.length + removed.length === 0 && JSON.stringify([lease, update]) === shownState) return '';
     shown = texts;
-    shownLease = JSON.stringify(lease);
-    return format('nodes', JSON.stringify({ nowMs: now(), lease, changed, removed } satisfies NodeChanges));
+    shownState = JSON.stringify([lease, update]);
+    return format(
+      'nodes',
+      JSON.stringify({ nowMs: now(), lease, update, changed, removed } satisfies NodeChanges),
+    );
   }
 
   function newSamples(): string {

@@ -5,6 +5,7 @@ import {
   Fault,
   type FaultView,
   type Link,
+  NodeHealth,
   NodeState,
   type NodeView,
   numbersIn,
@@ -96,7 +97,22 @@ function addCluster(text: MetricsText, labels: Labels, cluster: ClusterSnapshot,
   for (const role of Role.options) {
     const nodes = cluster.nodes.filter((node) => node.role === role);
     for (const [state, count] of tally(NodeState.options, statesOf(nodes)))
-      text.add('nodes', 'Nodes by role and state.', { ...labels, role, state }, count);
+      text.add(
+        'nodes',
+        'Nodes by role, and by the state of their machines.',
+        { ...labels, role, state },
+        count,
+      );
+    for (const [health, count] of tally(
+      NodeHealth.options,
+      nodes.map((node) => node.health),
+    ))
+      text.add(
+        'nodes_by_health',
+        'Nodes by role and health. This includes the state of their programs.',
+        { ...labels, role, health },
+        count,
+      );
     const silent = nodes.filter((node) => node.silent).length;
     text.add('silent_nodes', 'Nodes whose report is overdue.', { ...labels, role }, silent);
   }
@@ -197,6 +213,7 @@ function addGroups(text: MetricsText, ofCluster: Labels, { nodes }: ClusterSnaps
 function addNode(text: MetricsText, labels: Labels, node: NodeView): void {
   const { role, state, suspectedBy = [], index } = node;
   text.add('node_info', 'The role and state of a node.', { ...labels, role, state }, 1);
+  text.add('node_healthy', 'Whether the node is healthy.', labels, node.health === 'healthy');
   text.add('node_generation', 'Generation of the current machine.', labels, node.generation);
   text.add('node_report_age_seconds', 'Time since the last report.', labels, seconds(node.heardAgoMs));
   text.add('node_dht_contacts', 'Entries in the DHT routing table.', labels, node.dhtNodes);

@@ -1,6 +1,6 @@
 /** The right column: where the healing time went, the active faults, and the events in words. */
 
-import { describeParts } from '@skep/contract/cluster/revision-words';
+import { describeParts, describeProgress, progressOf } from '@skep/contract/cluster/revision-words';
 import { type Healing, type Step, stepNames } from '@skep/contract/events/story';
 import { countWhile } from '@skep/contract/study/readings';
 import { countOf, shortList } from '@skep/contract/words';
@@ -100,11 +100,30 @@ function Steps({
   );
 }
 
-/** Only the live view knows the revisions, so a replay shows nothing here. */
-export function OutdatedCard({ player }: { player: Player }) {
+/** Only the live view knows the updates and the revisions, so a replay shows nothing here. */
+export function UpdateCard({ player }: { player: Player }) {
+  const { isDeleting } = player.moment.value;
+  const { update } = player.recording;
+  if (isDeleting || !player.isFollowing.value) return null;
+  if (update === undefined) return <OutdatedCard player={player} />;
+  const { finished, total } = progressOf(update);
+  const hasFailed = update.state === 'failed';
+  return (
+    <section class="card" aria-label="Rolling update">
+      <h2>
+        Rolling update {update.id} {hasFailed ? 'has failed' : `is ${update.state}`}
+      </h2>
+      <progress aria-label="Updated nodes" value={finished} max={total} style={{ width: '100%' }} />
+      <p>{describeProgress(update)}</p>
+      {hasFailed && <p>Correct the cause and repeat it, or apply the earlier spec.</p>}
+    </section>
+  );
+}
+
+function OutdatedCard({ player }: { player: Player }) {
   const current = player.moment.value.nodes.flatMap(({ slot }) => player.recording.nodes.get(slot) ?? []);
   const outdated = current.filter((node) => node.outdated);
-  if (outdated.length === 0 || !player.isFollowing.value) return null;
+  if (outdated.length === 0) return null;
   return (
     <section class="card" aria-label="Outdated machines">
       <h2>{countOf(outdated.length, 'outdated machine')}</h2>

@@ -176,10 +176,11 @@ export class LiveSource implements Source {
     this.#lastSampleMs = samples.at(-1)?.atMs ?? this.#lastSampleMs;
   }
 
-  #onNodes({ nowMs, lease, changed, removed }: NodeChanges, isFirst: boolean): void {
+  #onNodes({ nowMs, lease, update, changed, removed }: NodeChanges, isFirst: boolean): void {
     const { recording } = this;
     if (isFirst) recording.nodes.clear();
     recording.setNodes(changed, removed);
+    recording.update = update;
     for (const slot of removed) recording.readings.add(slot, nowMs);
     const sendersOf = sendersAmong(recording.nodes.values());
     for (const node of changed) {

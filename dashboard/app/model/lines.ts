@@ -141,6 +141,10 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return ['ok', `${slot} reports: ${data.message}`];
     case 'program-ready':
       return data.start > 1 ? ['ok', `The program of ${slot} is ready again.`] : undefined;
+    case 'program-unready':
+      return ['doubt', `The program of ${slot} is not ready: ${data.reason}`];
+    case 'program-killed':
+      return ['dead', `The program of ${slot} did not end in time, so Skep killed it.`];
     case 'program-exited':
       return ['gone', `The program of ${slot} has finished.`];
     case 'program-exited-by-fault':

@@ -68,6 +68,7 @@ export const states: Readonly<Record<State, { word: string; sign: SignName; colo
   starting: { word: 'starting', sign: 'new', colour: 'new' },
   joining: { word: 'joining', sign: 'new', colour: 'new' },
   ending: { word: 'replaced', sign: 'new', colour: 'new' },
+  unready: { word: 'not ready', sign: 'doubt', colour: 'doubt' },
   suspected: { word: 'suspected', sign: 'doubt', colour: 'doubt' },
   silent: { word: 'silent', sign: 'doubt', colour: 'doubt' },
   paused: { word: 'paused', sign: 'cut', colour: 'doubt' },
@@ -88,9 +89,22 @@ const lifeByNodeState: Readonly<Record<NodeView['state'], Life>> = {
   stopped: 'stopped',
 } as const;
 
+const stateByHealth: Readonly<Record<NodeView['health'], State>> = {
+  healthy: 'serving',
+  starting: 'starting',
+  restarting: 'stopped',
+  unready: 'unready',
+  paused: 'paused',
+  silent: 'silent',
+  stopping: 'stopped',
+  stopped: 'stopped',
+  failed: 'failed',
+  dead: 'dead',
+};
+
 /** Whether the node has a machine that has started and is not known to be dead. */
 export const isRunning = ({ state }: NodeMoment) =>
-  ['serving', 'suspected', 'silent', 'paused', 'cut'].includes(state);
+  ['serving', 'unready', 'suspected', 'silent', 'paused', 'cut'].includes(state);
 
 export const isOpen = (healing: Healing, timeMs: number) => timeMs < (healing.endMs ?? Infinity);
 
@@ -123,6 +137,9 @@ export function momentOf(
     let state = shown.life as State;
     let sinceMs = shown.atMs;
     const live = isPresent ? recording.nodes.get(slot) : undefined;
+    // The events tell the past. For the present of a program, the control API knows best.
+    if (live?.generation === change.generation && live.program && live.program.state !== 'exited')
+      state = stateByHealth[live.health];
     if (state === 'serving' && (live || faults.length > 0)) {
       // A pause affects only the machine of its time. A cut also affects a replacement.
       const fault = faults.find(

@@ -9,6 +9,7 @@ import type {
   RunSample,
   Sample,
   TorrentView,
+  UpdateView,
 } from '@skep/contract';
 import { type ClusterKind, clusterKinds } from '@skep/contract/cluster/kinds';
 import { peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
@@ -39,6 +40,7 @@ const roleOrder = ['bootstrap', 'index', 'peer'];
 const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
   'program-started': 'starting',
   'program-ready': 'serving',
+  'program-unready': 'unready',
   'program-failed': 'failed',
   'program-stopped': 'stopped',
   'program-exited': 'stopped',
@@ -55,6 +57,8 @@ export class Recording {
   readonly endMs: number;
   /** Known for a live cluster. */
   spec: ClusterSpec | undefined;
+  /** The rolling update of a live cluster, while it runs or if it has failed. */
+  update: UpdateView | undefined;
   /** The newest state of a live cluster's nodes. */
   readonly nodes = new Map<string, NodeView>();
   readonly torrents = new Map<string, RecordedTorrent>();

@@ -70,6 +70,7 @@ export interface Sample {
 export const programLives = {
   starting: 'running',
   ready: 'running',
+  unready: 'running',
   exited: 'finished',
   paused: 'down',
   restarting: 'down',

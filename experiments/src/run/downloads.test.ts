@@ -29,6 +29,7 @@ function node(slot: string, fields: Partial<NodeView> = {}): NodeView {
     generation: 1,
     attempt: 1,
     state: 'serving',
+    health: 'healthy',
     address: { host: '10.0.0.9', port: 1 },
     heardAgoMs: 100,
     torrents: [],

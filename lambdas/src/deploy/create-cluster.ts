@@ -6,8 +6,10 @@ import {
   isUpdating,
   NodeState,
   type Order,
+  prefixOf,
   SlotName,
   type StandUpAnswer,
+  type UpdateView,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { Store } from '@skep/control-api';
@@ -24,6 +26,7 @@ const Machine = z.object({
   generation: Generation,
   state: NodeState,
   reason: z.string().optional(),
+  hasStarted: z.literal(true).optional(),
   failedStarts: z.object({ reason: z.string() }).optional(),
 });
 
@@ -64,13 +67,27 @@ export async function createCluster(
     // An update may be the cure for an earlier refusal, so only the machines that it has started count.
     const started = slots.filter((slot) => update?.starting.includes(formatMachineId(slot)) ?? true);
     if (!isRollback) await checkRefusals(agreements, uid, started);
-    const isUpdated = update === undefined || update.state === 'complete';
-    const hasStopped = !isUpdated && !isUpdating(update);
-    const complete = isUpdated && slots.length > 0 && slots.every(({ state }) => state === 'serving');
+    const hasStopped = update?.state === 'failed' || update?.state === 'cancelled';
+    const complete = !hasStopped && slots.length > 0 && isDone(declaration, slots, update);
     if (complete || hasStopped || clock.now() + POLL_MS > deadlineMs)
       return { cluster: spec.name, uid, complete, slots, update };
     await sleep(clock, POLL_MS);
   }
+}
+
+/** Without `rollingUpdate`, a program may need hours to become ready. A group with `after` cannot even start before that. */
+function isDone(
+  { spec, rollingUpdate = true }: Declaration,
+  slots: Slots,
+  update: UpdateView | undefined,
+): boolean {
+  const waiting = slots.filter(({ state }) => state !== 'serving');
+  if (rollingUpdate) return waiting.length === 0 && !isUpdating(update);
+  const hasOpenWork =
+    update !== undefined && [...update.pending, ...update.toAdd, ...update.toRemove].length > 0;
+  const hasBegun = ({ slot, state, hasStarted }: Slots[number]) =>
+    state === 'joined' && (hasStarted || spec.groups?.[prefixOf(slot)]?.after?.length);
+  return !hasOpenWork && waiting.every(hasBegun);
 }
 
 /** Leaves out the slots that are empty because of an operator's action. Nothing would ever fill them. */
@@ -94,7 +111,7 @@ async function checkRefusals(agreements: LaunchAgreements, uid: string, slots: S
   }
 }
 
-export async function slotStatuses(store: Store, uid: string): Promise<Slots> {
+async function slotStatuses(store: Store, uid: string): Promise<Slots> {
   const [slotRows, machineRows] = await Promise.all([
     store.list(`cluster/${uid}/slots/`),
     store.list(`cluster/${uid}/machines/`),
@@ -107,8 +124,13 @@ export async function slotStatuses(store: Store, uid: string): Promise<Slots> {
   );
   return slotRows.map(({ value }) => {
     const { slot, generation, held } = Slot.parse(value);
-    const { state = 'launching', reason, failedStarts } = machines.get(`${slot}@${generation}`) ?? {};
+    const {
+      state = 'launching',
+      reason,
+      failedStarts,
+      hasStarted,
+    } = machines.get(`${slot}@${generation}`) ?? {};
     const lastFailure = state === 'launching' ? failedStarts?.reason : undefined;
-    return { slot, generation, state, ...defined({ held, reason: reason ?? lastFailure }) };
+    return { slot, generation, state, ...defined({ held, hasStarted, reason: reason ?? lastFailure }) };
   });
 }

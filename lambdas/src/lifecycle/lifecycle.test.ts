@@ -299,6 +299,15 @@ describe('a rolling update', () => {
     expect(new Set(calls.flatMap(({ request }) => request.declaredAtMs ?? [])).size).toBe(1);
   });
 
+  it('of a first deployment is awaited in the same way', async () => {
+    const { answer, invocations } = await serve(
+      {},
+      (_, count) => (count < 20 ? updating({}) : { ...serving, cluster: undefined }),
+      { ...slowly(), listed: [undefined, uid] },
+    );
+    expect([answer.Status, answer.PhysicalResourceId, invocations]).toEqual(['SUCCESS', uid, 2]);
+  });
+
   it.each([
     [false, { Status: 'FAILED', Reason: expect.stringContaining('rollingUpdate=false') }],
     [true, { Status: 'SUCCESS', Data: { OutdatedNodes: 'unknown' } }],

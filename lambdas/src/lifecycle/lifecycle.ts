@@ -45,6 +45,8 @@ export const LifecycleEvent = z.object({
   OldResourceProperties: z.unknown().optional(),
   /** When the first invocation for this request began. Only an invocation that continues another has it. */
   StartedAtMs: z.number().optional(),
+  /** The cluster that the first invocation has created. CloudFormation does not know it yet. */
+  ClusterUid: z.string().optional(),
 });
 export type LifecycleEvent = z.infer<typeof LifecycleEvent>;
 
@@ -319,7 +321,7 @@ async function applyCluster(
     return clusters.find(({ name }) => name === spec.name)?.uid;
   };
   const existing = await findUid();
-  if (existing !== undefined) {
+  if (existing !== undefined && existing !== event.ClusterUid) {
     if (existing === event.PhysicalResourceId) {
       const Id = await standUp(components, event, Deploy, declaration, deadlineMs);
       return { Id, OutdatedNodes: await listOutdated(components, Deploy, spec.name, deadlineMs) };
@@ -334,6 +336,7 @@ async function applyCluster(
     const Id = await standUp(components, event, Deploy, declaration, deadlineMs - CLEAN_UP_MS);
     return { Id, OutdatedNodes: 'none' };
   } catch (error) {
+    if (error instanceof Continued) throw error;
     // CloudFormation never learns this uid, so its rollback cannot delete the cluster. One call terminates the
     // instances, and the control API does the rest.
     const clusterUid = await findUid();
@@ -364,21 +367,22 @@ async function standUp(
   const limitMs = clock.now() + event.StartedAtMs! + MAX_UPDATE_WAIT_MS - clock.wallTime();
   const untilMs = Math.min(deadlineMs, limitMs);
   let running: UpdateView | undefined;
+  let { ClusterUid } = event;
   for (;;) {
     const request = { action: 'stand-up', ...declaration, waitMs: nextWaitMs(clock, untilMs) };
     const answer = await call(components, deadlineMs, deployFunction, request, StandUpAnswer);
     const { complete, uid, update } = answer;
     if (complete && uid !== undefined) return uid;
     if (update?.state === 'failed' || update?.state === 'cancelled') throw new Error(describeStop(update));
-    // CloudFormation does not know a new cluster's uid yet, so another invocation would take it for someone else's.
-    if (isUpdating(update) && uid === event.PhysicalResourceId) running = update;
+    if (isUpdating(update)) running = update;
+    if (uid !== undefined && uid !== event.PhysicalResourceId) ClusterUid = uid;
     if (clock.now() < untilMs) continue;
     if (running === undefined) throw new Error(`the cluster is not serving yet: ${missingOf(answer)}`);
     if (clock.now() >= limitMs)
       throw new Error(
         `The update takes too long for CloudFormation. ${describeProgress(running)} ${MANUAL_UPDATE_ADVICE}`,
       );
-    await components.invokeAgain(event);
+    await components.invokeAgain({ ...event, ClusterUid });
     throw new Continued();
   }
 }

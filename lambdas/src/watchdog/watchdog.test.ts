@@ -17,7 +17,7 @@ async function clusterWithoutControlApi(silentMs: number, spec: object = withRin
   await client.createCluster({ body: { name: 'bees', ...spec } });
   for (const { slot } of await client.listNodes({ params: { cluster: 'bees' } }))
     await (await world.agent(slot)).serve();
-  const put = { atMs: world.host.clock.wallTime(), version: '1' };
+  const put = { atMs: world.host.clock.wallTime(), version: '1', health: world.api.countHealth() };
   await world.store.commit([{ key: tableKeys.heartbeat, expectedVersion: 0, put }]);
   await Promise.all([world.api.stop(), world.advance(silentMs)]);
   return world;
@@ -117,7 +117,7 @@ describe('the metrics for CloudWatch', () => {
 
   it('expect no leader in a cluster without a ring', async () => {
     const metrics = await metricsOf(await clusterWithoutControlApi(1_000, programs));
-    expect(metrics).toMatchObject({ ClustersWithoutLeader: 0, ServingNodes: 2 });
+    expect(metrics).toMatchObject({ ClustersWithoutLeader: 0, Nodes: 2 });
   });
 
   it('count nodes, and clusters whose lease has expired', async () => {

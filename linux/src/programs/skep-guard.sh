@@ -17,6 +17,8 @@
 
 mark=$(($1 * 1024))
 marks=$mark
+# In the container of an image, the launcher passes on its STOPSIGNAL.
+stop_signal=${SKEP_STOP_SIGNAL:-TERM}
 # Another mark protects this guard when the agent itself runs under a guard, as in `skep torrent check`.
 # shellcheck disable=SC3045 # dash, bash and BusyBox all have these options.
 ulimit -S -m $(($1 + 1)) 2>/dev/null
@@ -174,7 +176,7 @@ while read -r signal other_mark other_group; do
     STOP) freeze ;;
     CONT) resume ;;
     # A paused process handles SIGTERM only after it resumes.
-    TERM) send TERM CONT ;;
+    TERM) send "${stop_signal#SIG}" CONT ;;
   esac
   echo "$pids"
 done

@@ -295,7 +295,7 @@ class Machine implements Agent {
 
   async apply(commands: readonly Command[]): Promise<void> {
     const stop = commands.find((command) => command.kind === 'stop');
-    if (stop !== undefined) return this.#end(stop.reason, 'requested by the control API');
+    if (stop !== undefined) return this.#end(stop.reason, 'requested by the control API', stop.graceMs);
     for (const service of this.#services.all) await service.apply(commands);
     this.#serveIfReady();
   }
@@ -317,17 +317,17 @@ class Machine implements Agent {
 
   // ---- Shutdown
 
-  #end(end: AgentEnd, why: string): void {
+  #end(end: AgentEnd, why: string, graceMs?: number): void {
     if (this.#state === 'stopping') return;
     this.#state = 'stopping';
     this.#log.info('shutting down', { reason: end, why });
-    this.#shutDown(end === 'stopped' || end === 'drained' || end === 'failed')
+    this.#shutDown(end === 'stopped' || end === 'drained' || end === 'failed', graceMs)
       .catch((error) => this.#log.warn('shutdown failed', { error: String(error) }))
       .then(() => this.#resolveEnded(end));
   }
 
-  async #shutDown(graceful: boolean): Promise<void> {
-    for (const service of this.#services.closeOrder) await service.close({ graceful });
+  async #shutDown(graceful: boolean, graceMs: number | undefined): Promise<void> {
+    for (const service of this.#services.closeOrder) await service.close({ graceful, graceMs });
     await this.#node?.close();
     if (graceful) await this.#link.sendFinalReport(FINAL_REPORT_TIMEOUT_MS);
     else await this.#link.close();

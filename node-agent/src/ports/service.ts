@@ -22,8 +22,7 @@ export interface Service {
   isReady?(): boolean;
   /** Called after each successful or failed report to the control API. */
   controlReachable?(reachable: boolean): void;
-  /** If `graceful` is true, the service should notify other nodes that this node is leaving. */
-  close(options: { readonly graceful: boolean }): void | Promise<void>;
+  close(options: Closing): void | Promise<void>;
 }
 
 /** The parts of the agent that the services of a BitTorrent node may use. */
@@ -118,4 +117,11 @@ export function combinedReport(services: readonly Service[]): ServiceReport {
   const report: ServiceReport = { dhtNodes: 0, torrents: [] };
   for (const service of services) Object.assign(report, service.report?.());
   return report;
+}
+
+export interface Closing {
+  /** If true, the service should notify other nodes that this node is leaving. */
+  readonly graceful: boolean;
+  /** The time that a program gets to end, if the control API has named one. */
+  readonly graceMs?: number | undefined;
 }

@@ -6,7 +6,7 @@ import type { ListedProgram } from './node-lists.ts';
 /** The part of the control API's command that decides when the program runs. */
 export type LifeCommand = Pick<
   RunProgram,
-  'faults' | 'ready' | 'scrape' | 'restartsOnFailure' | 'minDownMs'
+  'faults' | 'ready' | 'scrape' | 'restartsOnFailure' | 'minDownMs' | 'stopGracePeriodMs' | 'isLasting'
 > &
   Partial<Pick<ListedProgram, 'hasActiveFaults' | 'nodes' | 'specVersion'>>;
 
@@ -34,6 +34,8 @@ export type StartNews =
   | { readonly kind: 'printed-ready' }
   /** The answer to the output `check-ready` or `scrape`. `missing` says why the program is not ready. */
   | { readonly kind: 'checked'; readonly missing?: string | undefined }
+  /** The same for the output `recheck`. */
+  | { readonly kind: 'rechecked'; readonly missing?: string | undefined }
   /** All its processes have ended, and all its output has been read. A custom fault can expect that. */
   | { readonly kind: 'exited'; readonly exit: ProgramExit; readonly isExpected?: boolean }
   /** After an expected exit: the command that caused it has ended. */
@@ -55,6 +57,8 @@ export type LifeOutput =
   | { readonly kind: 'task'; readonly task: Task }
   /** Tries the signs of `ready`, or reads the Prometheus endpoint. Both end with the input `checked`. */
   | { readonly kind: 'check-ready' | 'scrape' }
+  /** Tries the signs of `ready` again, for a program that has been ready. */
+  | { readonly kind: 'recheck' }
   | { readonly kind: 'event'; readonly event: NodeEvent }
   /** Becomes the event `program-failed`, together with the end of the program's log. */
   | { readonly kind: 'failed'; readonly failure: Failure }

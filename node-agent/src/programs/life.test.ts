@@ -206,7 +206,7 @@ describe('readiness', () => {
     world.inject({ kind: 'restart' });
     world.finishTask();
     world.answerCheck();
-    expect(world.life.status()).toMatchObject({ starts: 2, state: 'starting' });
+    expect(world.life.status(0)).toMatchObject({ starts: 2, state: 'starting' });
   });
 });
 
@@ -258,8 +258,8 @@ describe('a fault', () => {
     const world = readyWorld();
     const crash = world.inject({ kind: 'crash', isActive: true, losesDisk: true });
     world.finishTask();
-    expect(world.life.status()).toMatchObject({ state: 'restarting', appliedFaults: [] });
-    expect(world.run(9_000).life.status()).toMatchObject({ state: 'restarting', appliedFaults: [crash] });
+    expect(world.life.status(0)).toMatchObject({ state: 'restarting', appliedFaults: [] });
+    expect(world.run(9_000).life.status(0)).toMatchObject({ state: 'restarting', appliedFaults: [crash] });
     world.end(crash);
     expect(world.run(1_000).news()).toEqual([
       '1000 stop within 0',
@@ -282,6 +282,7 @@ describe('a fault', () => {
     expect(world.life.hasValues).toBe(true);
     expect(world.run(0).news()).toEqual([
       '1000 stop within 10000',
+      ...(signal === 'SIGKILL' ? ['11000 program-killed 10000'] : []),
       `${1_000 + tookMs} program-stopped ${signal}`,
     ]);
     expect([world.life.state, world.life.hasValues]).toEqual(['stopped', false]);
@@ -319,7 +320,7 @@ describe('a fault', () => {
     world.inject({ kind: 'pause', isActive: true });
     expect([world.run(0).life.state, world.life.hasValues]).toEqual(['paused', false]);
     world.inject({ kind: 'crash', isActive: false });
-    expect(world.run(1_000).life.status()).toMatchObject({ state: 'ready', starts: 2 });
+    expect(world.run(1_000).life.status(0)).toMatchObject({ state: 'ready', starts: 2 });
   });
 
   it('does not count as applied if the agent closes during its task', () => {
@@ -327,7 +328,7 @@ describe('a fault', () => {
     world.inject({ kind: 'crash', losesDisk: true });
     world.finishTask();
     world.step({ kind: 'close', graceMs: 0 });
-    expect(world.run(0).life.status().appliedFaults).toEqual([]);
+    expect(world.run(0).life.status(0).appliedFaults).toEqual([]);
   });
 });
 
@@ -397,7 +398,7 @@ it('stays safe and then settles, with faults, exits and output in any order', { 
 /** Ends all faults. Each must then have been applied once, and only a fault without an end may keep the program down. */
 function expectToSettle(world: World): void {
   for (const { id } of world.faults) world.end(id);
-  const { state, appliedFaults } = world.run(500).life.status();
+  const { state, appliedFaults } = world.run(500).life.status(0);
   expect(appliedFaults).toEqual(world.faults.map(({ id }) => id));
   expect(world.emptiedDisks).toBe(world.faults.filter(({ losesDisk }) => losesDisk).length);
   expect(world.powerCuts).toBe(world.faults.filter(({ cutsPower }) => cutsPower).length);

@@ -2,7 +2,7 @@
  * The life of a user's program as a pure state machine. `step` takes the time and one input, and returns the actions
  * to perform. It does no I/O, so tests can run it on a virtual clock. services/program.ts performs the actions.
  *
- *     new ──▶ down ──launch──▶ running: starting ──▶ ready
+ *     new ──▶ down ──launch──▶ running: starting ──▶ ready ◀──▶ unready (only in a lasting cluster)
  *              ▲                    │ a fault, an exit or a failure
  *              └────────────────────┘
  *
@@ -17,7 +17,7 @@
  * A fault can take effect late, so it also holds the program until its whole duration has passed since then.
  */
 import type { ProgramFault, ProgramState, ProgramStatus } from '@skep/contract';
-import { PROGRAM_STOP_MS } from '@skep/contract/cluster/programs';
+import { canRepeat, PROGRAM_STOP_MS, READY_WITHIN_MS } from '@skep/contract/cluster/programs';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import { faultKinds } from '@skep/contract/faults/kinds';
 import { type Backoff, backoffMs } from '@skep/host/timing';
@@ -28,21 +28,38 @@ import type { Failure, LifeCommand, LifeInput, LifeOutput, StartNews, Task } fro
 const restartAfterFailure: Backoff = { firstMs: 1_000, maxMs: 30_000 };
 /** A program without `ready` is ready when it has run for this long. */
 const DEFAULT_READY_MS = 1_000;
-const DEFAULT_WITHIN_MS = 60_000;
 const EXPLAIN_AFTER_MS = 5_000;
 const READY_POLL_MS = 100;
 /** A ready command costs more than the other checks, so it runs less often. */
 const COMMAND_POLL_MS = 250;
 /** Larger clusters check less often. Otherwise the checks would take the time that the programs need to start. */
 const NODES_AT_FULL_RATE = 25;
+/** The pause between the checks of a program that has been ready, or whose start takes long. It also grows with the cluster. */
+const RECHECK_MS = 2_000;
+const MAX_RECHECK_MS = 10_000;
+/** This many failed checks in a row make a program unready, as in Kubernetes. */
+const FAILURE_THRESHOLD = 3;
+
+/** The repeated checks of a program in a lasting cluster. They have their own timer, so that a slow one delays no scrape. */
+interface Rechecks {
+  /** The run time of the next one. Infinity during a check. */
+  nextMs: number;
+  /** When the latest check began, and when the latest successful one did. */
+  begunAtMs: number;
+  passedAtMs: number;
+  failures: number;
+}
 
 /** The program has been launched, and nothing has ended it. */
 interface Running {
   readonly name: 'running';
-  state: 'starting' | 'ready';
+  state: 'starting' | 'ready' | 'unready';
+  /** Whether this start has been ready. */
+  wasReady: boolean;
+  rechecks?: Rechecks;
   hasPrintedReady: boolean;
   /** Why the program is not ready, once that has lasted for a while. */
-  waitsFor?: string;
+  waitsFor?: string | undefined;
   /** When the launch finished. Each pause moves this time forward by its length. See `runTimeMs`. */
   sinceMs: number;
   pausedAtMs: number | undefined;
@@ -59,6 +76,8 @@ interface Down {
   readonly startAtMs: number;
   /** True after a failure, until its remaining processes have been killed. */
   needsStop: boolean;
+  /** The reason for that failure. */
+  readonly waitsFor?: string;
 }
 
 /** `new` lasts until the files of the program have arrived. */
@@ -124,7 +143,8 @@ export class ProgramLife {
   /** When the machine needs the input `timer`. Infinity if it waits only for other inputs. */
   get wakeAtMs(): number {
     const phase = this.#phase;
-    if (phase.name === 'running' && this.state !== 'paused') return phase.sinceMs + phase.nextCheckMs;
+    if (phase.name === 'running' && this.state !== 'paused')
+      return phase.sinceMs + Math.min(phase.nextCheckMs, phase.rechecks?.nextMs ?? Infinity);
     if (this.#work !== undefined || this.#closing !== undefined) return Infinity;
     const { holding } = this.#faults;
     if (holding.length > 0) return Math.min(...holding.map((fault) => this.#endOf(fault)));
@@ -155,17 +175,26 @@ export class ProgramLife {
     return isStillEnding || this.state === 'exited' || this.state === 'failed';
   }
 
-  status(): Pick<ProgramStatus, 'state' | 'starts' | 'specVersion' | 'appliedFaults' | 'waitsFor'> {
+  status(nowMs: number): Omit<ProgramStatus, 'metrics'> {
     const phase = this.#phase;
-    const waitsFor = phase.name === 'running' && phase.state === 'starting' ? phase.waitsFor : undefined;
-    const { specVersion } = this.#history;
+    const running = phase.name === 'running' ? phase : undefined;
     return {
       state: this.state,
       starts: this.start,
-      specVersion,
+      specVersion: this.#history.specVersion,
       appliedFaults: this.#faults.applied,
-      waitsFor,
+      waitsFor: phase.name === 'new' ? undefined : phase.waitsFor,
+      waitedMs:
+        running?.state === 'unready'
+          ? Math.round(runTimeMs(running, nowMs) - running.waitsSinceMs)
+          : undefined,
+      passedAgoMs: running?.rechecks && Math.round(nowMs - running.rechecks.passedAtMs),
     };
+  }
+
+  /** The time that the program gets to end in a planned stop. */
+  get stopGraceMs(): number {
+    return this.#command?.stopGracePeriodMs ?? PROGRAM_STOP_MS;
   }
 
   #summary(): string {
@@ -196,6 +225,7 @@ export class ProgramLife {
   ): void {
     if (news.kind === 'printed-ready') running.hasPrintedReady = true;
     else if (news.kind === 'checked') this.#finishCheck(nowMs, running, news.missing, outputs);
+    else if (news.kind === 'rechecked') this.#finishRecheck(nowMs, running, news.missing, outputs);
     else if (news.kind === 'exited' && news.isExpected) this.#exitByFault(news.exit, outputs);
     else if (news.kind === 'exited') this.#exit(nowMs, running, news.exit, outputs);
     else this.#fail(nowMs, news.failure, outputs);
@@ -221,14 +251,14 @@ export class ProgramLife {
     const hasSucceeded = exit.code === 0 && !isServer;
     // A short job can end before the next check.
     if (hasSucceeded && (ready === undefined || running.hasPrintedReady)) this.#becomeReady(running, outputs);
-    if (hasSucceeded && running.state === 'ready') {
+    if (hasSucceeded && running.wasReady) {
       this.#phase = { name: 'down', state: 'exited', startAtMs: Infinity, needsStop: false };
       outputs.push({ kind: 'event', event: { kind: 'program-exited', data: {} } });
       return;
     }
     const ending = endingOf(exit);
     let problem = `ended with ${ending}`;
-    if (running.state !== 'ready') problem += ' before it was ready';
+    if (!running.wasReady) problem += ' before it was ready';
     else if (exit.code === 0) problem += ', but a program that is ready by a port must keep running';
     this.#fail(nowMs, { cause: 'exit', problem, ending }, outputs);
   }
@@ -237,7 +267,13 @@ export class ProgramLife {
     const delayMs = backoffMs(restartAfterFailure, this.#history.failures);
     const startAtMs = this.#command!.restartsOnFailure ? nowMs + delayMs : Infinity;
     this.#history.failures += 1;
-    this.#phase = { name: 'down', state: 'failed', startAtMs, needsStop: true };
+    this.#phase = {
+      name: 'down',
+      state: 'failed',
+      startAtMs,
+      needsStop: true,
+      waitsFor: shortened(`it ${failure.problem}`),
+    };
     outputs.push({ kind: 'failed', failure });
   }
 
@@ -246,37 +282,91 @@ export class ProgramLife {
   #checkIfDue(nowMs: number, outputs: LifeOutput[]): void {
     const running = this.#phase;
     if (running.name !== 'running' || this.state === 'paused' || nowMs < this.wakeAtMs) return;
+    if (running.rechecks !== undefined && nowMs >= running.sinceMs + running.rechecks.nextMs) {
+      running.rechecks = { ...running.rechecks, nextMs: Infinity, begunAtMs: nowMs };
+      outputs.push({ kind: 'recheck' });
+      if (nowMs < this.wakeAtMs) return;
+    }
     running.nextCheckMs = Infinity;
     const readyText = this.#command!.ready?.log;
-    if (running.state === 'ready') outputs.push({ kind: 'scrape' });
+    if (running.wasReady) outputs.push({ kind: 'scrape' });
     else if (readyText === undefined || running.hasPrintedReady) outputs.push({ kind: 'check-ready' });
     else this.#finishCheck(nowMs, running, `it did not print "${readyText}"`, outputs);
   }
 
   #finishCheck(nowMs: number, running: Running, missing: string | undefined, outputs: LifeOutput[]): void {
-    const { ready, scrape } = this.#command!;
-    const withinMs = ready?.withinMs ?? DEFAULT_WITHIN_MS;
+    const { ready, scrape, isLasting } = this.#command!;
     const ranMs = runTimeMs(running, nowMs);
-    if (this.#command!.hasActiveFaults) running.waitsSinceMs = ranMs;
-    // A ready program stays ready, also if a scrape fails.
-    if (missing === undefined || running.state === 'ready') {
+    // Once a program has been ready, this is the answer to a scrape, which may fail.
+    if (!running.wasReady) {
+      if (missing !== undefined) {
+        this.#keepWaiting(nowMs, running, missing, outputs);
+        return;
+      }
       this.#becomeReady(running, outputs);
-      running.nextCheckMs = scrape === undefined ? Infinity : ranMs + this.#scrapeEveryMs;
-    } else if (ranMs - running.waitsSinceMs > withinMs) {
-      const problem = `was not ready after ${withinMs / 1_000} s: ${missing}`;
-      this.#fail(nowMs, { cause: 'not-ready', problem }, outputs);
-    } else {
-      if (ranMs >= Math.min(EXPLAIN_AFTER_MS, withinMs / 2))
-        running.waitsFor = missing.slice(0, 400).toWellFormed();
-      const crowding = Math.max(1, (this.#command!.nodes?.length ?? 0) / NODES_AT_FULL_RATE);
-      const pollMs = ready?.command ? COMMAND_POLL_MS : READY_POLL_MS;
-      running.nextCheckMs = ranMs + Math.round(pollMs * crowding);
+      if (isLasting && canRepeat(ready))
+        running.rechecks = {
+          nextMs: ranMs + this.#pauseMs(RECHECK_MS),
+          begunAtMs: nowMs,
+          passedAtMs: nowMs,
+          failures: 0,
+        };
     }
+    running.nextCheckMs = scrape === undefined ? Infinity : ranMs + this.#scrapeEveryMs;
+  }
+
+  #keepWaiting(nowMs: number, running: Running, missing: string, outputs: LifeOutput[]): void {
+    const { ready, isLasting, hasActiveFaults } = this.#command!;
+    const withinMs = ready?.withinMs ?? READY_WITHIN_MS;
+    const ranMs = runTimeMs(running, nowMs);
+    if (hasActiveFaults) running.waitsSinceMs = ranMs;
+    const isLate = ranMs - running.waitsSinceMs > withinMs;
+    const problem = `was not ready after ${withinMs / 1_000} s: ${missing}`;
+    if (isLate && !isLasting) {
+      this.#fail(nowMs, { cause: 'not-ready', problem }, outputs);
+      return;
+    }
+    if (isLate) this.#becomeUnready(running, `it ${problem}`, outputs);
+    else running.state = 'starting';
+    if (ranMs >= Math.min(EXPLAIN_AFTER_MS, withinMs / 2)) running.waitsFor = shortened(missing);
+    const quickMs = ready?.command ? COMMAND_POLL_MS : READY_POLL_MS;
+    running.nextCheckMs = ranMs + this.#pauseMs(isLasting && ranMs > READY_WITHIN_MS ? RECHECK_MS : quickMs);
+  }
+
+  /** An unready program keeps running. Its check may depend on a quorum, which a restart would only weaken. */
+  #finishRecheck(nowMs: number, running: Running, missing: string | undefined, outputs: LifeOutput[]): void {
+    const rechecks = running.rechecks!;
+    const ranMs = runTimeMs(running, nowMs);
+    rechecks.nextMs = ranMs + this.#pauseMs(RECHECK_MS);
+    if (running.state === 'ready' || this.#command!.hasActiveFaults) running.waitsSinceMs = ranMs;
+    if (missing === undefined) {
+      rechecks.failures = 0;
+      rechecks.passedAtMs = rechecks.begunAtMs;
+      this.#becomeReady(running, outputs);
+      return;
+    }
+    rechecks.failures += 1;
+    running.waitsFor = shortened(missing);
+    if (rechecks.failures >= FAILURE_THRESHOLD) this.#becomeUnready(running, missing, outputs);
+  }
+
+  /** Stretches the pause between two checks in a large cluster. */
+  #pauseMs(baseMs: number): number {
+    const crowding = Math.max(1, (this.#command!.nodes?.length ?? 0) / NODES_AT_FULL_RATE);
+    return Math.min(MAX_RECHECK_MS, Math.round(baseMs * crowding));
+  }
+
+  #becomeUnready(running: Running, reason: string, outputs: LifeOutput[]): void {
+    if (running.state === 'unready') return;
+    running.state = 'unready';
+    outputs.push({ kind: 'event', event: { kind: 'program-unready', data: { reason: shortened(reason) } } });
   }
 
   #becomeReady(running: Running, outputs: LifeOutput[]): void {
+    running.waitsFor = undefined;
     if (running.state === 'ready') return;
     running.state = 'ready';
+    running.wasReady = true;
     this.#history.hasBeenReady = true;
     this.#history.failures = 0;
     outputs.push({ kind: 'event', event: { kind: 'program-ready', data: { start: this.start } } });
@@ -303,7 +393,7 @@ export class ProgramLife {
     this.#faults.holding = [];
     this.#history.failures = 0;
     if (this.#phase.name === 'running') {
-      this.#stop(nowMs, { state: 'restarting', graceMs: PROGRAM_STOP_MS }, outputs);
+      this.#stop(nowMs, { state: 'restarting', graceMs: this.stopGraceMs }, outputs);
       return;
     }
     this.#fetchedVersion = this.#command!.specVersion;
@@ -334,7 +424,7 @@ export class ProgramLife {
       this.#begin({ task: { kind: 'pause' }, fault }, outputs);
       return;
     }
-    const graceMs = { crash: 0, restart: 0, stop: PROGRAM_STOP_MS }[fault.kind];
+    const graceMs = { crash: 0, restart: 0, stop: this.stopGraceMs }[fault.kind];
     faults.holding = faults.holding.filter(({ kind }) => !faultKinds[kind].endedBy.includes(fault.kind));
     if (fault.kind !== 'restart') faults.holding.push(fault);
     const state = faults.holding.some(isPermanent) ? 'stopped' : 'restarting';
@@ -373,6 +463,7 @@ export class ProgramLife {
     this.#phase = {
       name: 'running',
       state: 'starting',
+      wasReady: false,
       hasPrintedReady: false,
       sinceMs: nowMs,
       pausedAtMs: undefined,
@@ -400,6 +491,8 @@ export class ProgramLife {
       outputs.push({ kind: 'drop-values', start: this.start });
       this.#phase = { ...(this.#phase as Down), startAtMs: nowMs + (this.#command!.minDownMs ?? 0) };
     }
+    if (task.kind === 'stop' && task.graceMs > 0 && nowMs >= (killAtMs ?? Infinity))
+      outputs.push({ kind: 'event', event: { kind: 'program-killed', data: { graceMs: task.graceMs } } });
     if (killAtMs !== undefined) outputs.push(endOfStop(nowMs < killAtMs ? 'SIGTERM' : 'SIGKILL', exit));
     this.#faults.holding = this.#faults.holding.map((each) =>
       each === fault ? { ...each, sinceMs: nowMs } : each,
@@ -428,6 +521,9 @@ export class ProgramLife {
     }
   }
 }
+
+/** Fits a reason into a report. */
+const shortened = (reason: string) => reason.slice(0, 400).toWellFormed();
 
 /** A fault without a duration has no `isActive`, because it never ends. Only a restart brings the program back. */
 const isPermanent = ({ isActive }: ProgramFault) => isActive === undefined;

@@ -1,9 +1,9 @@
 import type { Clock } from '@skep/host';
 import { expect, it, vi } from 'vitest';
-import { ProgramOutput, sumOfSeries } from './output.ts';
+import { type OutputListener, ProgramOutput, sumOfSeries } from './output.ts';
 import { userCommand } from './user-command.ts';
 
-function open(now = () => 0) {
+function open(now = () => 0, more: Partial<OutputListener> = {}) {
   const seen = { lines: [] as string[], events: [] as string[], problems: [] as string[] };
   const onBuffered = vi.fn();
   const output = new ProgramOutput({ now } as Clock, {
@@ -16,6 +16,7 @@ function open(now = () => 0) {
     onLine: (line) => seen.lines.push(line),
     onEvent: (message) => seen.events.push(message),
     onProblem: (problem) => seen.problems.push(problem),
+    ...more,
   });
   const print = (chunk: string) => output.take(new TextEncoder().encode(chunk), 'stdout');
   return { seen, output, print, onBuffered };
@@ -94,7 +95,6 @@ it.each(
     ['{"metrics":3}', 'Write metrics as'],
     ['{"event":3}', 'must be a text'],
     ['{"event":"again"}\n'.repeat(100), 'events per second'],
-    ['y\n'.repeat(200_000), 'KiB per second'],
     [Array.from({ length: 21 }, (_, at) => `{"metrics":{"m${at}":1}}\n`).join(''), 'more than 20 metrics'],
   ].map(([text, advice]) => ({ text: text!, advice: advice! })),
 )('reports one problem: $advice', ({ text, advice }) => {
@@ -139,7 +139,9 @@ it.each([
 });
 
 it('does not buffer a line without end', () => {
-  expect(read(...Array(200).fill('x'.repeat(65_536))).problems).toHaveLength(1);
+  const { seen, print } = open();
+  for (let chunk = 0; chunk < 200; chunk++) print('x'.repeat(65_536));
+  expect(seen.lines.length).toBeGreaterThan(0);
 });
 
 it('sums the Prometheus samples that have the wanted labels', async () => {
@@ -209,4 +211,24 @@ it('pauses within a long page of metrics, and counts each sample once', async ()
   };
   expect(await sumOfSeries('hits{a="b"} 12\n'.repeat(50_000), 'hits', pause)).toBe(600_000);
   expect(pauses).toBeGreaterThan(3);
+});
+
+it('drops a part of a large log, and still reads the metrics after it', () => {
+  const onDropped = vi.fn();
+  const { seen, output, print } = open(() => 0, { onDropped });
+  print(`${'y\n'.repeat(200_000)}{"metrics":{"a":1}}\n`);
+  expect([seen.problems, [...output.metrics]]).toEqual([[], [['a', 1]]]);
+  expect(seen.lines.length).toBeLessThan(100_000);
+  expect(onDropped.mock.calls).toEqual([[expect.stringContaining('KiB of log per second')]]);
+});
+
+it('can skip invalid lines, without keeping too many metrics', () => {
+  const onDropped = vi.fn();
+  const { seen, output, print } = open(() => 0, { onDropped, skipsProblems: true });
+  print("{'metrics': {'a': 1}}\n");
+  for (let at = 0; at < 1_000; at++) print(`{"metrics":{"m${at}":1}}\n`);
+  print('hello\n');
+  expect(seen).toMatchObject({ problems: [], lines: ['hello'] });
+  expect(output.metrics.size).toBeLessThan(200);
+  expect(onDropped.mock.calls).toEqual([[expect.stringContaining('not valid JSON')]]);
 });

@@ -30,6 +30,7 @@ const messageInsideLog = /[^\s=:]\{\s*"(sent|received)"\s*:\s*"[^{}]*\}$/;
 const logFields = ['level', 'severity', 'msg', 'message', 'logger', 'time', 'timestamp', 'ts'];
 /** C's stdio and Go's bufio write whole blocks. A line that a block has cut then waits for the next block. */
 const buffering = { blockBytes: 4_096, minWaitMs: 250, totalWaitMs: 1_000 };
+const DROP_NOTICE_MS = 10_000;
 const logEnd = { lines: 15, characters: 1_400 };
 
 type StreamName = 'stdout' | 'stderr';
@@ -56,6 +57,10 @@ export interface OutputListener extends RecordListener {
   onMetrics(): void;
   /** `problem` continues the sentence "The program …". No calls follow. */
   onProblem(problem: string): void;
+  /** Drops an invalid line and goes on, instead of calling `onProblem`. */
+  readonly skipsProblems?: boolean;
+  /** Says why a line was dropped, in the same form. Called at most once in ten seconds. */
+  onDropped?(problem: string): void;
 }
 
 export class ProgramOutput {
@@ -72,6 +77,7 @@ export class ProgramOutput {
   };
   readonly #crash = new CrashReason();
   #hasProblem = false;
+  #dropNoticeAtMs = -Infinity;
   /** How long JSON lines have waited for their ends, at the ends of blocks. */
   #waitedMs = 0;
 
@@ -128,7 +134,8 @@ export class ProgramOutput {
     if (this.#hasProblem) return;
     let problem: string | undefined;
     for (const part of partsOf(line)) problem ??= this.#interpret(part, stream);
-    if (problem === undefined) {
+    if (problem === undefined || this.#listener.skipsProblems) {
+      if (problem !== undefined) this.#drop(problem);
       // This comes last, because the line may make the node ready, and its tags must be known by then.
       this.#listener.onPrinted?.(line);
       return;
@@ -137,14 +144,21 @@ export class ProgramOutput {
     this.#listener.onProblem(problem);
   }
 
-  /** Returns the problem, if the program logs too much. */
-  #log(line: string): string | undefined {
-    if (this.#listener.onLine === undefined) return undefined;
-    if (!this.#bytes.trySpend(line.length + LINE_OVERHEAD, this.#clock.now()))
-      return `printed more than ${outputLimit.perSecond / 1_024} KiB per second. Lower its log level`;
+  #drop(problem: string): void {
+    if (this.#clock.now() - this.#dropNoticeAtMs < DROP_NOTICE_MS) return;
+    this.#dropNoticeAtMs = this.#clock.now();
+    this.#listener.onDropped?.(problem);
+  }
+
+  /** A plain log is no evidence, so dropping a part of it is never a problem. */
+  #log(line: string): undefined {
+    if (this.#listener.onLine === undefined) return;
     this.#crash.take(withoutColours(line), this.#clock.now());
-    this.#listener.onLine(line);
-    return undefined;
+    if (this.#bytes.trySpend(line.length + LINE_OVERHEAD, this.#clock.now())) this.#listener.onLine(line);
+    else
+      this.#drop(
+        `printed more than ${outputLimit.perSecond / 1_024} KiB of log per second. Lower its log level, or log to a file`,
+      );
   }
 
   /** Returns the line's problem, if it has one. */
@@ -188,6 +202,9 @@ export class ProgramOutput {
       return junk(
         'Name a metric with letters, digits and underscores, and start in lower case, such as delayMs',
       );
+    const tooMany = `recorded more than ${strategyLimits.metrics} metrics. Record fewer`;
+    const after = new Map<string, unknown>([...this.metrics, ...values]);
+    if ([...after.values()].filter((value) => value !== null).length > strategyLimits.metrics) return tooMany;
     for (const [name, value] of values) {
       if (isTrafficMetric(name)) return junk(`Skep counts ${name} itself. Choose another name`);
       if (value === null) this.metrics.delete(name);
@@ -197,8 +214,6 @@ export class ProgramOutput {
           `The value of ${name} must be a number, or a text of up to ${strategyLimits.textLength} characters`,
         );
     }
-    const tooMany = `recorded more than ${strategyLimits.metrics} metrics. Record fewer`;
-    if (this.metrics.size > strategyLimits.metrics) return tooMany;
     if (values.length > 0) this.#listener.onMetrics();
     for (const [name, value] of observations) {
       if (typeof value !== 'number' || value < 0 || value > MAX_OBSERVATION)

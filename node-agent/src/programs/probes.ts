@@ -34,9 +34,11 @@ export async function missingSign(target: ProbeTarget): Promise<string | undefin
   const endpoint = target.command.scrape;
   if (tcp !== undefined && !(await accepts(target, tcp)))
     return `nothing listens at ${host}:${tcp}. It may be slow, or it does not listen at $SKEP_ADDRESS`;
-  const answer = http === undefined ? undefined : await get(target, http);
-  if (answer !== undefined && answer.body === undefined)
-    return `${host}${http} ${answer.problem}, and Skep waits for 2xx`;
+  const response = http === undefined ? undefined : await get(target, http);
+  if (response?.problem !== undefined) {
+    const answer = response.answer?.trim() ? `. The answer was: ${response.answer.trim()}` : '';
+    return `${host}${http} ${response.problem}, and Skep waits for 2xx${answer}`;
+  }
   const problem = endpoint === undefined ? undefined : await scrape(target);
   if (problem !== undefined) return `Skep got no metrics: ${problem}. Check \`scrape\``;
   return command && problemOf(target, command);
@@ -104,11 +106,15 @@ async function get(
   { context, address, signal }: ProbeTarget,
   portAndPath: string,
   timeoutMs = HTTP_TIMEOUT_MS,
-): Promise<{ body?: string; problem?: string }> {
+): Promise<{ body?: string; problem?: string; answer?: string }> {
   try {
     const response = await context.host.http.fetch(`http://${address}${portAndPath}`, { signal, timeoutMs });
     const body = await readAtMost(response.body, MAX_SCRAPE_BYTES);
-    if (!response.ok) return { problem: `answered with the status ${response.status}` };
+    if (!response.ok)
+      return {
+        problem: `answered with the status ${response.status}`,
+        answer: new TextDecoder().decode(body?.subarray(0, 200)),
+      };
     if (body === undefined) return { problem: `answered with more than ${MAX_SCRAPE_BYTES / 2 ** 20} MiB` };
     return { body: new TextDecoder().decode(body) };
   } catch (error) {

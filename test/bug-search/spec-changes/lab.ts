@@ -4,9 +4,11 @@ import {
   ApiError,
   formatMachineId,
   isUpdating,
+  prefixOf,
   runnerAbilities,
   type UpdateView,
 } from '@skep/contract';
+import type { Launcher } from '@skep/control-api';
 import { ADMIN_TOKEN, createWorld, FakeAgent, type World } from '@skep/control-api/testing';
 import { Machine } from './machine.ts';
 
@@ -20,6 +22,10 @@ export function ignoreRefusal(error: unknown): undefined {
 export class Lab {
   readonly world: World;
   readonly api: ApiClient;
+  /** The slots that should leave. The programs of their group no longer count them as members. */
+  surplus: readonly string[] = [];
+  /** Called just before the control API stops a program that is ready. */
+  onReadyStop: ((slot: string) => void) | undefined;
   /** All machines so far, by their tokens. */
   readonly #machines = new Map<string, Machine>();
 
@@ -34,6 +40,10 @@ export class Lab {
     const abilities = { ...runnerAbilities[runner], startMs: 120_000 };
     Object.assign(world.launcher, { abilities, baseRevision: async () => ({ image: 'skep' }) });
     return new Lab(world);
+  }
+
+  get losesDisks(): boolean {
+    return (this.world.launcher as Launcher).abilities!.losesDisks === true;
   }
 
   async close(): Promise<void> {
@@ -52,7 +62,7 @@ export class Lab {
       await this.world.advance(1_000);
       for (const [token, { request }] of launcher.machines)
         if (!this.#machines.has(token))
-          this.#machines.set(token, new Machine(new FakeAgent(this.world, request)));
+          this.#machines.set(token, this.#newMachine(new FakeAgent(this.world, request)));
       for (const machine of this.living().values()) {
         if (await machine.act(host.clock.now()).catch(ignoreRefusal))
           launcher.crash(machine.agent.launched.machine, 'stopped');
@@ -70,6 +80,20 @@ export class Lab {
       await this.pass(1);
     }
     throw new Error('The update does not end.');
+  }
+
+  membersOf(group: string): Machine[] {
+    return [...this.living().values()].filter(
+      ({ slot }) => prefixOf(slot) === group && !this.surplus.includes(slot),
+    );
+  }
+
+  #newMachine(agent: FakeAgent): Machine {
+    const { slot } = agent.id;
+    return new Machine(agent, {
+      group: () => this.membersOf(prefixOf(slot)),
+      onReadyStop: () => this.onReadyStop?.(slot),
+    });
   }
 
   /** Plays a ring of one node, which holds the lease and asks for replacements. */

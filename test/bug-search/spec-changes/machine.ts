@@ -1,8 +1,22 @@
 /** A machine without processes. It has the agent's real state machine, and plays the program that its settings name. */
-import type { Report, RunProgram } from '@skep/contract';
+import type { AgentEvent, Report, RunProgram } from '@skep/contract';
 import type { FakeAgent } from '@skep/control-api/testing';
 import { ProgramLife } from '../../../node-agent/src/programs/life.ts';
 import type { LifeInput, LifeOutput } from '../../../node-agent/src/programs/life-step.ts';
+
+/**
+ * The commands of bad programs. `crash` fails at once, and `crash late` after 15 s. `hang` stops answering after 3 s, and `exit` ends
+ * with 0 at that time. `break quorum` then makes all checks of its group fail. The command `quorum` is good, but
+ * it is ready only while most of its group runs.
+ */
+export const badCommands = ['crash', 'crash late', 'hang', 'exit', 'break quorum'];
+
+export interface Surroundings {
+  /** The machines of this one's group, with itself. */
+  group(): Machine[];
+  /** Called just before the control API stops a program that is ready. */
+  onReadyStop(): void;
+}
 
 export class Machine {
   readonly agent: FakeAgent;
@@ -12,9 +26,16 @@ export class Machine {
   readonly #life = new ProgramLife({ firstStart: 1, scrapeEveryMs: 1_000 });
   #command: RunProgram | undefined;
   #hasJoined = false;
+  #events: AgentEvent[] = [];
+  #eventCount = 0;
   #nowMs = 0;
+  #startedAtMs = 0;
+  /** Since when the control API has known that the program is not ready. */
+  notReadySinceMs = Infinity;
+  readonly #surroundings: Surroundings;
 
-  constructor(agent: FakeAgent) {
+  constructor(agent: FakeAgent, surroundings: Surroundings) {
+    this.#surroundings = surroundings;
     this.agent = agent;
     this.slot = agent.id.slot;
   }
@@ -30,15 +51,30 @@ export class Machine {
   /** Lets the program run until `nowMs`, and reports once. Resolves with true if the machine must end. */
   async act(nowMs: number): Promise<boolean> {
     this.#nowMs = nowMs;
+    // The control API has decided on the basis of the last report.
+    const wasReady = this.isReady;
     if (!this.#hasJoined) await this.agent.join();
     this.#hasJoined = true;
+    this.#endIfDue();
     this.#step({ kind: 'timer' });
     const fields: Partial<Report> = this.#isProgram
-      ? { program: { ...this.#life.status(), metrics: {} } }
+      ? { program: { ...this.#life.status(nowMs), metrics: {} } }
       : {};
     const state = this.#isProgram && !this.#life.hasBeenReady ? 'joined' : 'serving';
-    const { commands = [] } = await this.agent.report(state, { term: 1, ringVersion: 1_000, fields });
+    const { commands = [], eventsTaken } = await this.agent.report(state, {
+      term: 1,
+      ringVersion: 1_000,
+      fields,
+      events: this.#events,
+    });
+    this.#events = this.#events.filter(({ sequence }) => sequence > eventsTaken);
+    const isWell = this.isReady || this.#life.state === 'exited';
+    this.notReadySinceMs = isWell ? Infinity : Math.min(nowMs, this.notReadySinceMs);
     for (const command of commands) {
+      const stops =
+        command.kind === 'stop' ||
+        (command.kind === 'run-program' && command.specVersion !== this.started?.specVersion);
+      if (stops && wasReady && this.#isProgram) this.#surroundings.onReadyStop();
       if (command.kind !== 'run-program') continue;
       this.#command = command;
       this.#step({ kind: 'command', command });
@@ -50,17 +86,55 @@ export class Machine {
     for (const output of this.#life.step(this.#nowMs, input)) this.#perform(output);
   }
 
+  /** Undefined while the program is down. */
+  get #behaviour(): unknown {
+    if (!['starting', 'ready', 'unready'].includes(this.#life.state)) return undefined;
+    return this.started?.image === 'crash' ? 'crash' : this.started?.command;
+  }
+
+  #endIfDue(): void {
+    const endsAfterMs = { crash: 0, 'crash late': 15_000, exit: 3_000 }[String(this.#behaviour)] ?? Infinity;
+    const exit = { code: this.#behaviour === 'exit' ? 0 : 1, signal: null };
+    if (this.#nowMs - this.#startedAtMs >= endsAfterMs)
+      this.#step({ kind: 'exited', start: this.#life.start, exit });
+  }
+
+  /** Says why the check fails. */
+  #check(): string | undefined {
+    const own = this.#behaviour;
+    const group = this.#surroundings.group().map((machine) => machine.#behaviour);
+    const actsAs = (behaviour: string) => (machine: Machine) =>
+      machine.#behaviour === behaviour && this.#nowMs - machine.#startedAtMs >= 3_000;
+    if (actsAs('hang')(this)) return 'no answer';
+    if (this.#surroundings.group().some(actsAs('break quorum'))) return 'no quorum';
+    // Only an operator can undo this one, because an update must not stop the last ready node.
+    if (own !== 'break others' && group.includes('break others')) return 'no quorum';
+    const working = group.filter((each) => each !== undefined && each !== 'hang');
+    return own === 'quorum' && group.length > 0 && working.length * 2 <= group.length
+      ? 'no quorum'
+      : undefined;
+  }
+
   #perform(output: LifeOutput): void {
     const { start } = this.#life;
-    if (output.kind === 'task') {
-      if (output.task.kind === 'launch')
-        this.started = { ...this.#command!, image: this.agent.launched.config.image };
-      this.#step({ kind: 'task-done' });
-    } else if (output.kind === 'check-ready') {
-      const crashes = this.started!.command === 'crash' || this.started!.image === 'crash';
-      this.#step(
-        crashes ? { kind: 'exited', start, exit: { code: 1, signal: null } } : { kind: 'checked', start },
-      );
+    if (output.kind === 'check-ready') this.#step({ kind: 'checked', start, missing: this.#check() });
+    if (output.kind === 'recheck') this.#step({ kind: 'rechecked', start, missing: this.#check() });
+    if (output.kind === 'failed') {
+      const { cause, problem } = output.failure;
+      this.#eventCount += 1;
+      this.#events.push({
+        kind: 'program-failed',
+        data: { cause, message: `It ${problem}.` },
+        sequence: this.#eventCount,
+        lamport: 1,
+      });
     }
+    if (output.kind !== 'task') return;
+    if (output.task.kind === 'launch') {
+      this.started = { ...this.#command!, image: this.agent.launched.config.image };
+      this.#startedAtMs = this.#nowMs;
+      this.#endIfDue();
+    }
+    this.#step({ kind: 'task-done' });
   }
 }

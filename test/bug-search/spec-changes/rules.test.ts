@@ -3,7 +3,9 @@ import { formatMachineId } from '@skep/contract';
 import { expect, it, onTestFinished } from 'vitest';
 import { Lab, params } from './lab.ts';
 
-const db = (fields: object = {}) => ({ db: { count: 3, command: 'serve', ready: { tcp: 80 }, ...fields } });
+const db = (fields: object = {}) => ({
+  db: { count: 3, command: 'serve', ready: { command: 'check' }, ...fields },
+});
 
 async function start(body: object, runner?: 'kubernetes') {
   const lab = await Lab.open(runner);
@@ -133,4 +135,77 @@ it('can lose its last group of programs beside a ring, and get it back', async (
   await apply({ bootstrap: 1, peers: 1 });
   await apply(withPrograms);
   expect(await machines()).toBe('bootstrap-1@1 peer-1@1 db-1@2 db-2@2 db-3@2');
+});
+
+it.each([
+  ['crash late', 'keeps failing. It ended with exit code 1.', 2],
+  ['exit', 'has exited with 0, but the old one kept running', 1],
+  ['hang', 'did not become ready within 1m, and keeps running. It is unready (no answer)', 1],
+  ['break quorum', 'It is unready (no quorum)', 1],
+])('stops the version `%s` twice, and goes back', async (command, reason, reached) => {
+  const { lab, apply } = await start({ groups: db() });
+  const commands = () => lab.membersOf('db').map(({ started }) => started!.command);
+  for (const _ of [1, 2]) {
+    expect(await apply({ groups: db({ command }) })).toMatchObject({
+      state: 'failed',
+      message: expect.stringContaining(reason),
+    });
+    expect(commands().filter((each) => each === command)).toHaveLength(reached);
+  }
+  expect(await apply({ groups: db() })).toMatchObject({ state: 'complete' });
+});
+
+it('does not spread a version that breaks only the other nodes, and names the way back', async () => {
+  const { api, apply } = await start({ groups: db() });
+  for (const _ of [1, 2])
+    expect(await apply({ groups: db({ command: 'break others' }) })).toMatchObject({
+      state: 'failed',
+      pending: ['db-2@1', 'db-3@1'],
+    });
+  expect((await apply({ groups: db() })).message).toContain('redeploy db-1 with --force');
+  await api.redeployNode({ params: { ...params, slot: 'db-1' } });
+  expect(await apply({ groups: db() })).toMatchObject({ state: 'complete' });
+});
+
+it('lets a program exit after a forced redeployment', async () => {
+  const { api, apply } = await start({ groups: db({ count: 1 }) });
+  await apply({ groups: db({ count: 1, command: 'exit' }) });
+  await api.redeployNode({ params: { ...params, slot: 'db-1' } });
+  expect(await apply({ groups: db({ count: 1, command: 'exit' }) })).toMatchObject({ state: 'complete' });
+});
+
+it('waits for a long `within` without a restart, until a newer spec takes over', async () => {
+  const { lab, api, put, apply } = await start({ groups: db({ count: 1 }) });
+  await apply({ groups: db({ count: 1, command: 'hang' }) });
+  await put({ groups: db({ count: 1, command: 'hang', ready: { command: 'check', withinMs: 7_200_000 } }) });
+  await lab.pass(600);
+  expect(await api.getCluster({ params })).toMatchObject({
+    update: { state: 'running' },
+    nodes: [{ program: { starts: 2 } }],
+  });
+  expect(await apply({ groups: db({ count: 1 }) })).toMatchObject({ state: 'complete' });
+});
+
+it('gives REST, Prometheus and CloudWatch the same health', async () => {
+  const { lab, api, breakProgram } = await start({
+    groups: { ...db({ command: 'quorum' }), app: { command: 'serve' } },
+  });
+  for (const slot of ['db-1', 'db-2']) await breakProgram(slot);
+  await lab.pass(10);
+  expect((await api.listNodes({ params })).map(({ health }) => health)).toEqual([
+    'stopped',
+    'stopped',
+    'unready',
+    'healthy',
+  ]);
+  expect(await (await api.getMetrics({})).text()).toContain('role="peer",health="healthy"} 1');
+  expect(lab.world.api.countHealth()).toEqual({ ServingNodes: 1, UnreadyPrograms: 3 });
+});
+
+it('stops if an operator removes the node that has a bad version', async () => {
+  const { lab, api, put } = await start({ groups: db() });
+  await put({ groups: db({ command: 'hang' }) });
+  await lab.pass(20);
+  await api.removeNode({ params: { ...params, slot: 'db-1' } });
+  expect(await lab.finish()).toMatchObject({ state: 'failed', pending: ['db-2@1', 'db-3@1'] });
 });

@@ -4,15 +4,18 @@ import type { Tables } from '@skep/control-api/decisions';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ignoreRefusal, Lab, params } from './lab.ts';
-import type { Machine } from './machine.ts';
+import { badCommands, type Machine } from './machine.ts';
 
 const rarely = <T>(rare: T, ...usual: T[]) =>
   fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...usual) }, { weight: 1, arbitrary: fc.constant(rare) });
 const group = fc.record({
   count: fc.integer({ min: 0, max: 4 }),
-  command: rarely('crash', 'serve', 'serve', 'serve --fast'),
+  command: fc.oneof(
+    { weight: 4, arbitrary: fc.constantFrom('serve', 'quorum', 'quorum') },
+    { weight: 1, arbitrary: fc.constantFrom(...badCommands) },
+  ),
   image: rarely('crash', 'one', 'one', 'two'),
-  ready: rarely({ tcp: 81 }, { tcp: 80 }),
+  ready: rarely({ command: 'check more' }, { command: 'check' }),
   maxUnavailable: fc.constantFrom(1, 2),
   replaceable: rarely(false, true),
 });
@@ -53,7 +56,10 @@ function specFrom({ groups, torrentPeers }: ValueOf<typeof wish>, hasRing: boole
   });
 }
 
-const isGood = ({ groups }: ClusterSpec) => !JSON.stringify(groups).includes('crash');
+const isGood = ({ groups }: ClusterSpec) =>
+  Object.values(groups!).every(
+    ({ command, image }) => image !== 'crash' && !badCommands.includes(String(command)),
+  );
 const settingsOf = ({ command, image, ready }: Partial<NonNullable<Machine['started']>> = {}) => ({
   command,
   image,
@@ -124,6 +130,15 @@ class Operator {
     this.#removed.clear();
     this.#set.clear();
     const isQuiet = during.length === 0;
+    lab.surplus = plan.remove;
+    lab.onReadyStop = (slot) => this.#expectAvailability(slot);
+    const isWell = (name: string) =>
+      lab
+        .membersOf(name)
+        .every(({ isReady, started }) => isReady && !badCommands.includes(String(started!.command)));
+    const healthyGroups = Object.keys(body.groups!).filter(isWell);
+    // Without their disks, the nodes of a broken group get the new version only one at a time.
+    const canRepair = !lab.losesDisks || plan.replace.every(({ slot }) => isWell(prefixOf(slot)));
     const checkRemovals = this.#removalCheck(plan);
     const ended =
       update &&
@@ -134,7 +149,17 @@ class Operator {
       }));
     for (const slot of ended?.removed ?? []) this.#added.delete(slot);
     const { state = 'complete', message } = ended ?? {};
-    if (isQuiet && isGood(body)) expect(state, `a good spec succeeds: ${message}`).toBe('complete');
+    if (isQuiet && isGood(body) && canRepair)
+      expect(state, `a good spec succeeds: ${message}`).toBe('complete');
+    for (const name of isQuiet ? healthyGroups : []) {
+      const reached = lab
+        .membersOf(name)
+        .filter(
+          ({ slot, started }) =>
+            before.has(slot) && ['crash', 'hang', 'exit', 'break quorum'].includes(String(started?.command)),
+        );
+      expect(reached.length, 'a bad version does not spread').toBeLessThanOrEqual(1);
+    }
     await lab.pass(isQuiet ? 5 : 20);
     if (state !== 'complete') return;
     this.#expectToMeet(body);
@@ -146,6 +171,18 @@ class Operator {
       undefined,
       cluster!.specVersion,
     ]);
+  }
+
+  #expectAvailability(slot: string): void {
+    if (this.#removed.has(slot)) return;
+    const nowMs = this.#lab.world.host.clock.now();
+    const notReady = this.#lab
+      .membersOf(prefixOf(slot))
+      .filter(({ notReadySinceMs }) => notReadySinceMs < nowMs - 1_000);
+    const { maxUnavailable = 2 } = this.specs.at(-1)!.groups![prefixOf(slot)] ?? {};
+    expect(notReady.length, `${slot} stops only while enough of its group is ready`).toBeLessThan(
+      Number(maxUnavailable),
+    );
   }
 
   /** By slot: a text that changes with each new machine and each new version. Undefined for a program that has not started. */
@@ -178,7 +215,9 @@ class Operator {
           (slot) => prefixOf(slot) === pool && !remove.includes(slot),
         );
         expect(
-          [...survivors, ...add].filter((slot) => !living.get(slot)?.isReady),
+          [...survivors, ...add].filter(
+            (slot) => (living.get(slot)?.notReadySinceMs ?? 0) < this.#lab.world.host.clock.now() - 1_000,
+          ),
           'ready nodes leave last',
         ).toEqual([]);
         expect(length).toBeLessThanOrEqual(Number(this.specs.at(-1)!.groups![pool]?.maxUnavailable ?? 2));

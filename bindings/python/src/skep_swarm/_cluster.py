@@ -104,6 +104,8 @@ class Cluster:
             if update["id"] != number:
                 raise SkepError(f"Rolling update {update['id']} has taken over.", "update-replaced")
             if update["state"] == "complete":
+                if killed := ", ".join(update["killed"]):
+                    warnings.warn(f"Skep had to kill {killed}. Increase stopGracePeriod.", stacklevel=3)
                 return
             if update["state"] in ("failed", "cancelled"):
                 reason = f"{update.get('message', 'It was cancelled.')}\n{update.get('log', '')}".strip()

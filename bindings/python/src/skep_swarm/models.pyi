@@ -29,6 +29,10 @@ class BuiltImage(TypedDict):
     """
     The `ENTRYPOINT` and the `CMD` of the image. Only Kubernetes needs them.
     """
+    stopSignal: NotRequired[str]
+    """
+    The `STOPSIGNAL` of the image. Only Kubernetes needs it.
+    """
 
 
 class ClusterFileGroupsBuild(TypedDict):
@@ -69,7 +73,7 @@ class ClusterFileGroupsReady(TypedDict):
     """
     log: NotRequired[str]
     """
-    A text that the program must print.
+    A text that the program must print. Unlike the other checks, this one cannot repeat.
     """
     command: NotRequired[str | list[str | float | bool]]
     """
@@ -77,7 +81,7 @@ class ClusterFileGroupsReady(TypedDict):
     """
     within: NotRequired[Literal[0] | str]
     """
-    Max time to become ready, from the start or from the end of the last fault. Default: 1m.
+    Max time to become ready, from the start or from the end of the last fault. A run allows at most 280 s. Default: 1m.
     """
 
 
@@ -209,7 +213,7 @@ class ClusterSpecGroupsReady(TypedDict):
     """
     log: NotRequired[str]
     """
-    A text that the program must print.
+    A text that the program must print. Unlike the other checks, this one cannot repeat.
     """
     command: NotRequired[str | list[str | float | bool]]
     """
@@ -217,7 +221,7 @@ class ClusterSpecGroupsReady(TypedDict):
     """
     withinMs: int
     """
-    Max time to become ready, from the start or from the end of the last fault.
+    Max time to become ready, from the start or from the end of the last fault. A run allows at most 280 s.
     """
 
 
@@ -476,6 +480,23 @@ class NodeTally(TypedDict):
     honestBans: float
 
 
+NodeHealth: TypeAlias = Literal[
+    'healthy',
+    'starting',
+    'restarting',
+    'unready',
+    'paused',
+    'silent',
+    'stopping',
+    'stopped',
+    'failed',
+    'dead',
+]
+"""
+Combines the states of the machine, its reports and its program.
+"""
+
+
 class NodeLoad(TypedDict):
     forMs: float
     """
@@ -558,10 +579,17 @@ class ProgramStatusWorkload(TypedDict):
 
 class ProgramStatus(TypedDict):
     state: Literal[
-        'starting', 'ready', 'paused', 'restarting', 'stopped', 'exited', 'failed'
+        'starting',
+        'ready',
+        'unready',
+        'paused',
+        'restarting',
+        'stopped',
+        'exited',
+        'failed',
     ]
     """
-    `restarting`: down, and will come back. `stopped`: down after a fault without `for`. `exited`: finished with exit code 0.
+    `unready`: runs, but has failed several checks in a row, or has missed `ready.within`. `restarting`: down, and will come back. `stopped`: down after a fault without `for`. `exited`: finished with exit code 0.
     """
     starts: int
     """
@@ -581,7 +609,15 @@ class ProgramStatus(TypedDict):
     """
     waitsFor: NotRequired[str]
     """
-    Why the program is not ready, after its first seconds.
+    Why the program is not ready, after its first seconds. For a ready one, why its latest check has failed.
+    """
+    waitedMs: NotRequired[float]
+    """
+    For how long an `unready` program has not been ready.
+    """
+    passedAgoMs: NotRequired[float]
+    """
+    Time since its last successful check began. Missing unless `ready` repeats.
     """
     metrics: dict[str, float | str]
     """
@@ -1087,6 +1123,10 @@ class Update(TypedDict):
     """
     The nodes that the update has told to leave.
     """
+    killed: list[str]
+    """
+    The machines whose programs did not end within `stopGracePeriod`.
+    """
     skipped: list[SlotName]
     """
     Programs that stay outdated, because they are not `replaceable`.
@@ -1167,6 +1207,10 @@ class ClusterFileGroups(TypedDict):
     ready: NotRequired[ClusterFileGroupsReady]
     """
     When the program counts as ready. By default, when it has run for one second or exited with 0.
+    """
+    stopGracePeriod: NotRequired[Literal[0] | str]
+    """
+    How long the program may take to end in a planned stop, before Skep kills it. By default, 10 s.
     """
     scrape: NotRequired[str]
     """
@@ -1484,6 +1528,10 @@ class ClusterSpecGroups(TypedDict):
     ready: NotRequired[ClusterSpecGroupsReady]
     """
     When the program counts as ready. By default, when it has run for one second or exited with 0.
+    """
+    stopGracePeriodMs: NotRequired[int]
+    """
+    How long the program may take to end in a planned stop, before Skep kills it. By default, 10 s.
     """
     scrape: NotRequired[str]
     """
@@ -1834,6 +1882,7 @@ class Node(TypedDict):
     attempt: int
     reportIntervalMs: NotRequired[int]
     state: NodeState
+    health: NodeHealth
     address: NotRequired[Address]
     placement: NotRequired[MachinePlacement]
     revision: NotRequired[Revision]
@@ -2498,6 +2547,6 @@ class Cluster(TypedDict):
     """
     update: NotRequired[Update]
     """
-    The rolling update, until it has ended.
+    The latest rolling update, while it runs or if it has failed.
     """
     nodes: list[Node]

@@ -1,59 +1,68 @@
 /** `skep down` deletes a cluster. After the last cluster, it also stops the local control API. */
+
+import { programTimesOf } from '@skep/contract';
 import { Command } from 'commander';
 import { listUnfinishedStudies } from '../../api/client.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { readDaemonRecord } from '../../api/records.ts';
 import { timeOption } from '../../basics/arguments.ts';
-import type { Perform } from '../../basics/context.ts';
+import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../operations/daemon/connect.ts';
 import { claimDaemon, releaseDaemon } from '../../operations/daemon/daemon.ts';
 
+const DELETION_MS = 120_000;
+
 interface DownFlags extends ApiFlags {
   /** Milliseconds. */
-  readonly timeout: number;
+  readonly timeout?: number;
 }
 
 export function downCommand(perform: Perform): Command {
   return withApiOptions(new Command('down'))
     .description('Delete a cluster: stop its nodes and remove their data')
     .argument('[name]', 'cluster name; optional if there is only one cluster')
-    .addOption(timeOption('--timeout', 'maximum time to wait for the deletion', { byDefault: '2m' }))
+    .addOption(
+      timeOption('--timeout', 'maximum time to wait for the deletion (default: `stopGracePeriod` plus 2m)'),
+    )
     .addHelpText('after', EXIT_CODE_HELP)
     .action((named: string | undefined, flags: DownFlags) =>
-      perform(flags, async (context) => {
-        const { host, interrupts, output, env } = context;
-        const connection = await connect(context, flags);
-        const { api } = connection;
-        const directory = stateDirectory(env);
-        const own = readDaemonRecord(directory);
-        const isOwn = own?.url === connection.url;
-        // Another `skep down` must not stop the daemon while this one waits for its deletion.
-        if (isOwn) claimDaemon(directory);
-        // The dashboard or the API may have deleted the daemon's last cluster.
-        const isIdle = isOwn && named === undefined && (await api.listClusters({})).length === 0;
-        const name = isIdle ? undefined : (await chooseCluster(connection, named)).name;
-        const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: flags.timeout };
-        if (name !== undefined) await deleteCluster(api, name, limits);
-        const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
-        const stopped = isOwn && (await releaseDaemon(directory, api, host.clock, interrupts.hurry));
-        output.result({
-          cluster: name,
-          controlApiStopped: Boolean(stopped),
-          ...(unfinishedStudies.length > 0 && { unfinishedStudies }),
-        });
-        const said = [name && `Deleted cluster ${name}.`, stopped].filter(Boolean).join(' ');
-        output.line(said || 'There is no cluster to delete. The control API is still in use.');
-        if (unfinishedStudies.length > 0) {
-          const noun = unfinishedStudies.length === 1 ? 'study' : 'studies';
-          const studies = `the unfinished ${noun} ${unfinishedStudies.join(', ')}`;
-          output.line(
-            stopped
-              ? `Paused ${studies}. The finished runs are saved, and the next \`skep up\` continues the others.`
-              : `The control API keeps running and continues ${studies}.`,
-          );
-        }
-      }),
+      perform(flags, (context) => down(context, named, flags)),
     );
+}
+
+async function down(context: Context, named: string | undefined, flags: DownFlags): Promise<void> {
+  const { host, interrupts, output, env } = context;
+  const connection = await connect(context, flags);
+  const { api } = connection;
+  const directory = stateDirectory(env);
+  const own = readDaemonRecord(directory);
+  const isOwn = own?.url === connection.url;
+  // Another `skep down` must not stop the daemon while this one waits for its deletion.
+  if (isOwn) claimDaemon(directory);
+  // The dashboard or the API may have deleted the daemon's last cluster.
+  const isIdle = isOwn && named === undefined && (await api.listClusters({})).length === 0;
+  const { name, spec } = isIdle ? {} : await chooseCluster(connection, named);
+  const timeoutMs = flags.timeout ?? DELETION_MS + (spec ? programTimesOf(spec).stopMs : 0);
+  const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs };
+  if (name !== undefined) await deleteCluster(api, name, limits);
+  const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
+  const stopped = isOwn && (await releaseDaemon(directory, api, host.clock, interrupts.hurry));
+  output.result({
+    cluster: name,
+    controlApiStopped: Boolean(stopped),
+    ...(unfinishedStudies.length > 0 && { unfinishedStudies }),
+  });
+  const said = [name && `Deleted cluster ${name}.`, stopped].filter(Boolean).join(' ');
+  output.line(said || 'There is no cluster to delete. The control API is still in use.');
+  if (unfinishedStudies.length > 0) {
+    const noun = unfinishedStudies.length === 1 ? 'study' : 'studies';
+    const studies = `the unfinished ${noun} ${unfinishedStudies.join(', ')}`;
+    output.line(
+      stopped
+        ? `Paused ${studies}. The finished runs are saved, and the next \`skep up\` continues the others.`
+        : `The control API keeps running and continues ${studies}.`,
+    );
+  }
 }

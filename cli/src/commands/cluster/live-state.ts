@@ -55,3 +55,11 @@ export function describeOutdated({ name, nodes, update }: ClusterView, flags: Ap
   const parts = describeParts(outdated.flatMap((node) => node.outdated ?? []));
   return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${redeployAdvice('--outdated', { ...flags, cluster: name })}\`.`;
 }
+
+/** Says why the first few unhealthy programs are not ready. */
+export function describeTroubles(nodes: readonly NodeView[]): string[] {
+  return nodes
+    .filter(({ health, program }) => health !== 'healthy' && health === program?.state && program.waitsFor)
+    .slice(0, MAX_SHOWN_NODES)
+    .map(({ slot, program }) => `${slot}: ${printable(program!.waitsFor!.replace(/\s+/g, ' '))}`);
+}

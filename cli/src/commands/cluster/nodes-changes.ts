@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
+import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
 export function addNodeCommand(perform: Perform): Command {
@@ -23,6 +24,7 @@ export function removeNodeCommand(perform: Perform): Command {
       perform(flags, async (context) => {
         const { api, cluster } = await connectToCluster(context, flags);
         const node = await api.removeNode({ params: { cluster, slot } });
+        await awaitProgramStops(context, { api, cluster }, [node]);
         context.output.result(node);
         context.output.line(`Removing ${slot}. Watch the progress with \`skep events -f\`.`);
       }),

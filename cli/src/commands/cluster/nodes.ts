@@ -5,7 +5,7 @@ import type { Perform } from '../../basics/context.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../basics/terminal/format.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
-import { activeFaults, describeMetrics, describeOutdated, timeLeft } from './live-state.ts';
+import { activeFaults, describeMetrics, describeOutdated, describeTroubles, timeLeft } from './live-state.ts';
 import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
 import { redeployCommand } from './redeploy.ts';
 import { redeploymentsCommand } from './redeployments.ts';
@@ -43,6 +43,7 @@ export function nodesCommand(perform: Perform): Command {
             rows.map((row) => row.filter(isShown)),
           );
           for (const line of table) context.output.line(line);
+          for (const line of describeTroubles(cluster.nodes)) context.output.note(line);
           const outdated = describeOutdated(cluster, flags);
           if (outdated !== undefined) context.output.note(outdated);
         }),
@@ -105,7 +106,10 @@ function addressOf({ slot, address }: NodeView): string {
   return kindOf(slot).hasEngine ? formatAddress(address) : address.host;
 }
 
-function stateOf({ state, reason, held, silent }: NodeView): string {
+function stateOf(node: NodeView): string {
+  const { reason, held, silent, program, health } = node;
+  // The machine of a failed program still runs, but the node does not serve.
+  const state = node.state === 'serving' && health === program?.state ? 'running' : node.state;
   const why = [held ? 'held' : [], silent ? 'silent' : [], reason === undefined ? [] : printable(reason)]
     .flat()
     .join(', ');

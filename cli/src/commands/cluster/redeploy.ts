@@ -5,6 +5,7 @@ import { type Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
+import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
 import {
   followUpdate,
   redeployAdvice,
@@ -41,11 +42,10 @@ export function redeployCommand(perform: Perform): Command {
       ),
     )
     .addOption(
-      new Option('--force', 'replace the nodes at once and do not wait, even if that loses data').conflicts([
-        'outdated',
-        'cancel',
-        'maxUnavailable',
-      ]),
+      new Option(
+        '--force',
+        'replace the nodes at once and do not wait for the new ones, even if that loses data',
+      ).conflicts(['outdated', 'cancel', 'maxUnavailable']),
     )
     .action((text: string | undefined, flags: RedeployFlags) =>
       perform(flags, (context) => redeploy(context, text, flags)),
@@ -82,6 +82,11 @@ async function replaceAtOnce(context: Context, target: UpdateTarget, selector: N
     throw usageError('--force would stop the whole cluster at once. Name the nodes, or remove --force.');
   const { slots } = await selectNodes(context, target, selector);
   const views = await Promise.all(slots.map((slot) => api.redeployNode({ params: { cluster, slot } })));
+  await awaitProgramStops(
+    context,
+    target,
+    views.map(({ slot, fromGeneration }) => ({ slot, generation: fromGeneration })),
+  );
   context.output.result(views);
   context.output.line(
     `Launching ${shortList(views.map(({ id }) => id))}. Check the progress with \`skep nodes redeployments\`.`,

@@ -13,7 +13,14 @@ import {
   readOnlyAddress,
   withApiOptions,
 } from '../../operations/daemon/connect.ts';
-import { activeFaults, describeFault, describeMetrics, describeOutdated, timeLeft } from './live-state.ts';
+import {
+  activeFaults,
+  describeFault,
+  describeMetrics,
+  describeOutdated,
+  describeTroubles,
+  timeLeft,
+} from './live-state.ts';
 
 const MIN_FREE_BYTES = 16 * 2 ** 20;
 const MAX_NODES_WITH_METRICS = 12;
@@ -81,6 +88,7 @@ function describeCluster(
     `  nodes   ${byState(nodes)}`,
     ...(electsLeader ? [`  leader  ${leader}, term ${lease.term}`] : []),
     ...(reportDelayMs ? [`  load    ${describeOverload(reportDelayMs)}`] : []),
+    ...describeTroubles(nodes).map((line) => `  problem ${line}`),
     ...describeIndex(nodes),
     ...describeValues(nodes),
     ...redeployments
@@ -119,11 +127,11 @@ function describeIndex(nodes: readonly NodeView[]): string[] {
   return [`  index   ${rows.length} of ${countOf(all.length, 'node')} ready${size}`];
 }
 
-/** Formats the total and the count per state, for example `5: 3 serving, 1 launching, 1 silent`. */
+/** Formats the total and the count per state, for example `5: 3 serving, 1 starting, 1 silent`. */
 function byState(nodes: readonly NodeView[]): string {
   const counts = new Map<string, number>();
   for (const node of nodes) {
-    const state = node.silent ? 'silent' : (node.state === 'serving' && node.program?.state) || node.state;
+    const state = node.health === 'healthy' ? (node.program?.state ?? 'serving') : node.health;
     counts.set(state, (counts.get(state) ?? 0) + 1);
   }
   const states = [...counts].map(([state, count]) => `${count} ${state}`).join(', ');

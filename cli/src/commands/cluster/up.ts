@@ -39,7 +39,7 @@ export function upCommand(perform: Perform): Command {
     .addOption(
       timeOption(
         '--timeout',
-        'maximum time to wait for all nodes to start (default: 2m, 20m on Kubernetes, 15m on AWS, and none for an update)',
+        'maximum time to wait for all nodes to start (default: `ready.within` plus 2m, 20m on Kubernetes or 15m on AWS; none for an update)',
       ),
     )
     .addHelpText('after', `${UP_HELP}${EXIT_CODE_HELP}`)

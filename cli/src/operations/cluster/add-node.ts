@@ -1,12 +1,12 @@
 /** The work of `skep nodes add`. */
-import { obstacleAmong, type Role, runnerAbilities } from '@skep/contract';
+import { obstacleAmong, programTimesOf, type Role, runnerAbilities } from '@skep/contract';
 import { isRefused, obstacleNotes, refusalError } from '../../api/refusals.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, isTransient, notFoundError } from '../../basics/failure.ts';
 import { until } from '../../basics/timing.ts';
 import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
-import { START_MS } from './up.ts';
+import { requireReadyInTime, START_MS } from './up.ts';
 
 export interface AddNodeFlags extends ClusterFlags {
   readonly role: Role;
@@ -22,13 +22,14 @@ export async function addNode(context: Context, flags: AddNodeFlags): Promise<vo
   const { runner = '' } = await api.getSession({});
   const { startMs = START_MS } = runnerAbilities[runner] ?? {};
   const params = { cluster };
+  const { spec } = await api.getCluster({ params });
   const { slot } = await api.addNode({ params, body: { role: flags.role, group: flags.group } });
   const advice = `Check \`skep logs ${slot}\`, or remove it with \`skep nodes remove ${slot}\``;
   const showObstacle = obstacleNotes((text) => output.note(text));
   const wait = {
     clock: host.clock,
     signal: interrupts.signal,
-    timeoutMs: flags.timeout ?? startMs,
+    timeoutMs: flags.timeout ?? startMs + programTimesOf(spec).readyMs,
     everyMs: 500,
     awaited: () => `${slot} to start. ${advice}`,
   };
@@ -40,7 +41,8 @@ export async function addNode(context: Context, flags: AddNodeFlags): Promise<vo
     if (nodes === undefined) return undefined;
     const node = nodes.find((each) => each.slot === slot);
     if (node === undefined) throw notFoundError(`${slot} was removed before it served. Add a node again.`);
-    if (node.state === 'serving') return node;
+    if (node.health === 'healthy') return node;
+    requireReadyInTime(spec, node);
     if (isRefused(node)) {
       await api.removeNode({ params: { cluster, slot } });
       throw refusalError(node, ` Skep has removed ${slot}. Correct the cause, and run this command again.`);

@@ -25,6 +25,7 @@ function node(slot: string, holding?: Partial<TorrentHolding>): NodeView {
     generation: 1,
     attempt: 1,
     state: 'serving',
+    health: 'healthy',
     address: { host: '127.0.0.1', port: 1 },
     torrents: holding === undefined ? [] : [torrent],
   };

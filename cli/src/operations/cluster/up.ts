@@ -7,8 +7,11 @@ import {
   type ClusterView,
   emptyPlan,
   hasPrograms,
+  memberOf,
   type NodeView,
   prefixOf,
+  programTimesOf,
+  READY_WITHIN_MS,
   runnerAbilities,
   type Session,
   withNodePaths,
@@ -97,7 +100,8 @@ export async function up(context: Context, specPath: string | undefined, flags: 
   const target = given ?? (await connectOrStart(context, flags));
   const { connection } = target;
   const { startMs = START_MS } = runnerAbilities[runner] ?? {};
-  const request = { spec, flags, hasFile: specPath !== undefined, timeoutMs: flags.timeout ?? startMs };
+  const timeoutFor = (wanted: ClusterSpec) => flags.timeout ?? startMs + programTimesOf(wanted).readyMs;
+  const request = { spec, flags, hasFile: specPath !== undefined, timeoutFor };
   const { plan, cluster } = await bringUp(context, target, request).catch(async (error) => {
     await target.abandon();
     throw error;
@@ -137,7 +141,7 @@ interface UpRequest {
   readonly flags: UpFlags;
   readonly hasFile: boolean;
   /** The time for the nodes to start. */
-  readonly timeoutMs: number;
+  readonly timeoutFor: (spec: ClusterSpec) => number;
 }
 
 /** `cluster` is missing after a dry run. */
@@ -145,7 +149,7 @@ type UpResult = Pick<AppliedSpec, 'plan' | 'cluster'>;
 
 /** Creates, starts or changes the cluster, and waits until all nodes are serving. */
 async function bringUp(context: Context, target: Target, request: UpRequest): Promise<UpResult> {
-  const { spec, flags, hasFile, timeoutMs } = request;
+  const { spec, flags, hasFile, timeoutFor } = request;
   const { api } = target.connection;
   const clusters = await api.listClusters({});
   const { name, ...options } = defined(overridesOf(flags));
@@ -168,7 +172,7 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
   if (hasFile) await sendPacks(context, api, wanted.packs);
   await restartDeadNodes(context, api, known.name, plan);
   if (hasSpec) plan = await change(context, api, { spec: wanted, flags }, known.specVersion);
-  return { plan, cluster: await awaitServing(context, target.connection, known.name, timeoutMs) };
+  return { plan, cluster: await awaitServing(context, target.connection, known.name, timeoutFor(wanted)) };
 }
 
 async function showPlan({ output }: Context, api: ApiClient, spec: ClusterSpec): Promise<ClusterPlan> {
@@ -205,7 +209,7 @@ async function change(
 async function create(
   context: Context,
   { connection, cleanupApi }: Target,
-  { spec, timeoutMs }: UpRequest,
+  { spec, timeoutFor }: UpRequest,
 ): Promise<UpResult> {
   const { host, interrupts, output } = context;
   const { api } = connection;
@@ -216,7 +220,8 @@ async function create(
       query: { ifVersion: 0 },
       body: spec,
     });
-    return { plan, cluster: await awaitServing(context, connection, spec.name, timeoutMs) };
+    for (const note of plan.notes) output.note(note);
+    return { plan, cluster: await awaitServing(context, connection, spec.name, timeoutFor(spec)) };
   } catch (error) {
     if (interrupts.signal.aborted) {
       output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to exit without waiting.`);
@@ -293,7 +298,7 @@ async function awaitServing(
         const cluster = await api.getCluster({ params: { cluster: name } });
         waiting = cluster.nodes
           .filter((node) => !node.held && !isServing(node))
-          .map((node) => `${node.slot} (${node.program?.state ?? node.state})`);
+          .map((node) => `${node.slot} (${node.health})`);
         board.show(servingRows(cluster));
         const request = { params: { cluster: name }, query: { after, limit: 1_000 } };
         await checkRefusals(cluster.nodes);
@@ -305,6 +310,7 @@ async function awaitServing(
           const message = `A program failed. Correct it and run this command again, or remove the cluster with \`skep down ${name}\`.`;
           throw new CliError('program-failed', exitCodes.failed, message);
         }
+        for (const node of cluster.nodes) requireReadyInTime(cluster.spec, node);
         return waiting.length === 0 ? cluster : undefined;
       },
     );
@@ -313,12 +319,20 @@ async function awaitServing(
   }
 }
 
-/** A control API that has just started knows only the stored state. Only a report proves that the node runs. */
-const isServing = ({ state, silent, heardAgoMs, program }: NodeView): boolean =>
-  state === 'serving' &&
-  silent !== true &&
-  heardAgoMs !== undefined &&
-  ['ready', 'exited', undefined].includes(program?.state);
+/** Throws `CliError` if a program has missed `ready.within`. */
+export function requireReadyInTime(spec: ClusterSpec, { slot, program }: NodeView): void {
+  const withinMs = memberOf(spec, slot)?.ready?.withinMs ?? READY_WITHIN_MS;
+  if ((program?.waitedMs ?? 0) <= withinMs) return;
+  const reason = printable(program!.waitsFor ?? '').replace(/\.$/, '');
+  const advice = `It keeps running. Check \`skep logs ${slot}\`, and then correct the program or its \`ready\`.`;
+  throw new CliError(
+    'program-failed',
+    exitCodes.failed,
+    `${slot} was not ready after ${withinMs / 1_000} s: ${reason}. ${advice}`,
+  );
+}
+
+const isServing = ({ health }: NodeView): boolean => health === 'healthy';
 
 /** Returns one progress row for each role and each group of programs. */
 function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {

@@ -1,6 +1,7 @@
 /** Follows a rolling update, for `skep up` and `skep nodes redeploy`. */
 import {
   type ApiClient,
+  describeKills,
   describeProgress,
   describeStop,
   isUpdating,
@@ -51,7 +52,8 @@ export async function followUpdate(
           exitCodes.failed,
           `Rolling update ${update.id} has taken over. See \`skep status\`.`,
         );
-      const { starting, done, removed, message } = update;
+      const { starting, done, removed, killed, message } = update;
+      for (const name of killed) printOnce(describeKills([name]));
       for (const name of done) printOnce(`${name} is healthy.`);
       for (const name of starting) printOnce(`Starting ${name}.`);
       for (const slot of removed) printOnce(`Removing ${slot}.`);

@@ -1,5 +1,5 @@
 /** CloudFormation shows only that it waits for the cluster. The deploy function knows how far its rolling update is. */
-import { describeProgress, isUpdating, UpdateView } from '@skep/contract';
+import { describeKills, describeProgress, isUpdating, UpdateView } from '@skep/contract';
 import { shortList } from '@skep/contract/words';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
@@ -26,7 +26,9 @@ export async function watchUpdate(
       .invoke(outputs.DeployFunction, request, { stack, answer: UpdateView, timeoutMs: POLL_MS })
       .catch(() => undefined);
     if (update && (isUpdating(update) || (update.id === last?.id && update.state === 'complete'))) {
-      const text = printable(describeUpdate(update));
+      const text = printable(
+        describeUpdate(update) + (update.killed.length > 0 ? ` ${describeKills(update.killed)}` : ''),
+      );
       if (text !== last?.text) note(text);
       last = { id: update.id, text };
     }

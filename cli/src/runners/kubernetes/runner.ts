@@ -37,8 +37,8 @@ export const kubernetesRunner: Runner = {
     async buildImage(source, architecture) {
       if (flags.registry === undefined) throw usageError(NEEDS_REGISTRY);
       const { buildLocally, pushImage } = await import('../shared/docker-build.ts');
-      const { image, command } = await buildLocally(context, source, architecture);
-      return { image: await pushImage(context, image, flags.registry), command };
+      const { image, ...program } = await buildLocally(context, source, architecture);
+      return { image: await pushImage(context, image, flags.registry), ...program };
     },
   }),
   clusters: {

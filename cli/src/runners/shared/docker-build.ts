@@ -31,7 +31,11 @@ const INSTALL_BUILDX =
 interface ImageFacts {
   readonly Id: string;
   readonly Architecture: string;
-  readonly Config: { readonly Entrypoint?: string[] | null; readonly Cmd?: string[] | null };
+  readonly Config: {
+    readonly Entrypoint?: string[] | null;
+    readonly Cmd?: string[] | null;
+    readonly StopSignal?: string;
+  };
 }
 
 /**
@@ -44,7 +48,7 @@ export async function buildLocally(
   source: BuildSource,
   architecture: Architecture,
   repository = BUILD_REPOSITORY,
-): Promise<{ image: string; command: string[] }> {
+): Promise<{ image: string; command: string[]; stopSignal: string | undefined }> {
   const engine = await docker(context, ['version', '--format={{.Server.Arch}}']);
   if (!engine.isOk) {
     const message = `Skep needs a Docker engine to build ${source.title}. ${engine.lastLine}`;
@@ -76,7 +80,11 @@ export async function buildLocally(
     const tagged = await docker(context, ['tag', draft, image]);
     if (!tagged.isOk) throw progress.failure(tagged.lastLine);
     progress.finish();
-    return { image, command: [...(Config.Entrypoint ?? []), ...(Config.Cmd ?? [])] };
+    return {
+      image,
+      command: [...(Config.Entrypoint ?? []), ...(Config.Cmd ?? [])],
+      stopSignal: Config.StopSignal,
+    };
   } finally {
     await docker(context, ['image', 'rm', draft]);
   }

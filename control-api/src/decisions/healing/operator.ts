@@ -92,5 +92,10 @@ export function decideRedeployNode(
     term: lease.term,
   } as const;
   const next = machine.state === 'dead' ? slot : withCurrentSpec(state, slot);
-  return replace(state, next, machine, { ...input, ...by }, now);
+  const replaced = replace(state, next, machine, { ...input, ...by }, now);
+  const { update } = state;
+  if (machine.state === 'dead' || !update?.servers.includes(slot.slot)) return replaced;
+  // This is how an operator says that the program may exit from now on.
+  const servers = update.servers.filter((other) => other !== slot.slot);
+  return { ...replaced, changes: [...replaced.changes, put.update({ ...update, servers })] };
 }

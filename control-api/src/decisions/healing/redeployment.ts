@@ -25,6 +25,7 @@ import {
   refuse,
   remove,
   specOf,
+  stopGraceOf,
 } from '../decision.ts';
 import { placementFor } from '../placement.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
@@ -233,7 +234,7 @@ export function replace(
   };
   const placement = placementFor(specOf(state, slot), slot, next.attempt);
   const { held: _, ...filled } = slot;
-  const drainUntilMs = !dead && input.heard ? now + input.drainMs : now;
+  const drainUntilMs = !dead && input.heard ? now + input.drainMs + stopGraceOf(state, slot) : now;
   return {
     answer: redeployment,
     changes: [

@@ -54,6 +54,7 @@ import {
   type Refused,
   refuse,
   remove,
+  stopGraceOf,
 } from '../decision.ts';
 import { type AboutRow, machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
 import { rewire } from '../topology.ts';
@@ -331,7 +332,7 @@ function drainSlot(state: ClusterState, slot: SlotRow, drainMs: number, now: num
             slot: name,
             generation,
             attempt,
-            notBeforeMs: drains ? now + drainMs : now,
+            notBeforeMs: drains ? now + drainMs + stopGraceOf(state, slot) : now,
           }),
         ]),
   ];

@@ -3,6 +3,7 @@ import {
   attackOf,
   formatMachineId,
   groupingOf,
+  healthOf,
   isTorrentPeer,
   type MachineId,
   prefixOf,
@@ -41,6 +42,8 @@ interface HeardNode {
   readonly report: Report | undefined;
   /** Undefined while the reports arrive on time. */
   readonly silentMs: number | undefined;
+  /** When the last successful check of its program began. Infinity if it has no check that repeats. */
+  readonly passedAtMs: number;
 }
 
 interface Judgement {
@@ -62,13 +65,15 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
     const latest = isUp(machine) ? reports.of(machine) : undefined;
     const heardAtMs = latest?.atMs ?? Math.max(machine.sinceMs, reports.sinceMs);
     const silentMs = latest?.isOverdue === false ? undefined : now - heardAtMs;
-    return { slot, machine, name: formatMachineId(machine), report: latest?.report, silentMs };
+    const passedAtMs = heardAtMs - (latest?.report.program?.passedAgoMs ?? -Infinity);
+    return { slot, machine, name: formatMachineId(machine), report: latest?.report, silentMs, passedAtMs };
   });
   const reporting = nodes.filter(({ silentMs }) => silentMs === undefined);
   // If most nodes are silent, the control API is probably the one that is cut off.
   const maxSilentMs =
     reporting.length * 2 > nodes.length ? state.about.spec.graceMs + RECONNECT_MS : Infinity;
   const available = availableTorrents(state, nodes);
+  const servers = new Set(state.update?.state === 'complete' ? [] : state.update?.servers);
   const judge = (node: HeardNode): Judgement => {
     const { slot, machine, report, silentMs } = node;
     if (machine.state !== 'serving') return { health: 'down', status: describeStart(node) };
@@ -79,7 +84,7 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
       return report!.index?.isCaughtUp
         ? ready
         : { health: 'unhealthy', status: 'has not copied the index yet' };
-    return isTorrentPeer(slot.slot) ? judgePeer(state, node, available) : judgeProgram(report!);
+    return isTorrentPeer(slot.slot) ? judgePeer(state, node, available) : judgeProgram(node, servers);
   };
   return nodes.map((node) => ({ ...node, ...judge(node) }));
 }
@@ -91,6 +96,10 @@ export const isFailing = ({ health }: JudgedNode): boolean => health === 'down' 
 
 /** Whether the node is known to do its job. */
 export const isWell = ({ health }: JudgedNode): boolean => health === 'ready' || health === 'downloading';
+
+/** Whether the node has done its job after `sinceMs`. A check that hangs takes seconds to fail, so only a passed one shows that. */
+export const isWellSince = (node: JudgedNode, sinceMs: number): boolean =>
+  isWell(node) && node.passedAtMs >= sinceMs;
 
 /** Whether the node is down, and is no program that has once been ready. Such a program may return with its data. */
 export function hasNothingToLose({ health, machine }: JudgedNode): boolean {
@@ -111,8 +120,7 @@ function describeStart({ machine: { state, reason }, report }: HeardNode): strin
     failed: 'could not start',
   };
   const status = words[state] ?? `is ${state}`;
-  const detail = reason ?? report?.program?.waitsFor;
-  return detail === undefined ? status : `${status} (${detail.replace(/\.$/, '')})`;
+  return status + inBrackets(reason ?? report?.program?.waitsFor);
 }
 
 function judgeMember({ ring }: ClusterState, node: HeardNode, reporting: readonly HeardNode[]): Judgement {
@@ -126,10 +134,20 @@ function judgeMember({ ring }: ClusterState, node: HeardNode, reporting: readonl
   return accuser ? { health: 'unknown', status: `does not answer ${accuser.slot.slot}` } : ready;
 }
 
-function judgeProgram({ program }: Report): Judgement {
-  if (program?.state === 'ready' || program?.state === 'exited') return ready;
-  return { health: 'unhealthy', status: `has a program in the state ${program?.state ?? 'starting'}` };
+/** An update is stricter than `healthOf`. One failed check makes it wait, and an exit can be a failure. */
+function judgeProgram({ machine, report }: HeardNode, servers: ReadonlySet<string>): Judgement {
+  const { program } = report!;
+  const health = healthOf({ ...machine, program, heardAgoMs: 0 });
+  const reason = inBrackets(program?.waitsFor);
+  if (health !== 'healthy')
+    return { health: 'unhealthy', status: `${health === 'failed' ? 'has' : 'is'} ${health}${reason}` };
+  if (program?.state === 'exited' && servers.has(machine.slot))
+    return { health: 'unhealthy', status: 'has exited' };
+  return reason === '' ? ready : { health: 'unknown', status: `has failed its latest check${reason}` };
 }
+
+const inBrackets = (reason: string | undefined) =>
+  reason === undefined ? '' : ` (${reason.replace(/\s+/g, ' ').replace(/\.$/, '')})`;
 
 function judgePeer(
   { about, torrents }: ClusterState,

@@ -1,9 +1,26 @@
 /** Moves the machines of a rolling update between its lists, and notices if a new one fails. */
-import { formatTime, MAX_STARTING } from '@skep/contract';
+import {
+  formatMachineId,
+  formatTime,
+  isUpdating,
+  MAX_STARTING,
+  memberOf,
+  programGroups,
+  programTimesOf,
+  runsProgram,
+} from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import type { ClusterState } from '../decision.ts';
-import type { MachineRow, StartingMachine, UpdateRow } from '../rows.ts';
-import type { JudgedNode } from './health.ts';
+import { firstLineOf } from '@skep/contract/words';
+import {
+  type Change,
+  type ClusterState,
+  type DecidedEvent,
+  put,
+  readyWithinOf,
+  stopGraceOf,
+} from '../decision.ts';
+import type { MachineRow, SlotRow, StartingMachine, UpdateRow } from '../rows.ts';
+import { isFailing, isWellSince, type JudgedNode } from './health.ts';
 import { remedyOf, slotChanges, slotOfMachine, staysEmpty, stopped, watched } from './update-row.ts';
 
 export interface Timing {
@@ -28,6 +45,10 @@ export function withProgress(
 ): UpdateRow {
   const sorted = withCurrentMachines(state, update, nodes, timing.now);
   const bySlot = new Map(nodes.map((node) => [node.slot.slot, node]));
+  // Otherwise the removal of a node with a bad version would let that version reach the next one.
+  const lost = update.starting.find(({ name }) => runsProgram(name) && !bySlot.has(slotOfMachine(name)));
+  if (lost !== undefined)
+    return stopped(sorted, `${lost.name} was removed before it was healthy.`, timing.now);
   const starting: StartingMachine[] = [];
   const done = [...sorted.done];
   for (const before of sorted.starting) {
@@ -35,12 +56,54 @@ export function withProgress(
     const entry = withSignsOfLife(before, node, timing);
     const failure = failureOf(state, entry, node, timing);
     if (failure !== undefined) return stopped(sorted, failure, timing.now, entry.name);
-    const readyMs = timing.now - (entry.readySinceMs ?? Infinity);
-    if (node.health === 'ready' && readyMs >= timing.minReadyMs) done.push(entry.name);
+    const { readySinceMs = Infinity, minReadyMs = timing.minReadyMs } = entry;
+    const hasServed =
+      timing.now - readySinceMs >= minReadyMs && node.passedAtMs >= readySinceMs + minReadyMs / 2;
+    if (node.health === 'ready' && hasServed) done.push(entry.name);
     else starting.push(entry);
   }
   const changedAtMs = starting.length < sorted.starting.length ? timing.now : update.changedAtMs;
-  return { ...sorted, starting, done, changedAtMs };
+  const notReady = update.notReady.filter(
+    (slot) => bySlot.has(slot) && !isWellSince(bySlot.get(slot)!, update.startedAtMs),
+  );
+  return { ...sorted, starting, done, notReady, changedAtMs };
+}
+
+/** The longest time for which a program must prove itself again after a crash. */
+const MAX_WATCH_MS = 600_000;
+
+/** Notes the kills and the crashes among a machine's new events. Its state could hide a crash, because a restart is quick. */
+export function followProgram(
+  { update }: ClusterState,
+  machine: MachineRow,
+  events: readonly DecidedEvent[],
+  now: number,
+): Change[] {
+  if (update === undefined || !isUpdating(update) || update.failure) return [];
+  const name = formatMachineId(machine);
+  let next = update;
+  for (const { kind, data } of events) {
+    if (kind === 'program-killed' && !next.killed.includes(name))
+      next = { ...next, killed: [...next.killed, name] };
+    if (kind === 'program-failed') next = afterCrash(next, machine, firstLineOf(data.message), now);
+  }
+  return next === update ? [] : [put.update(next)];
+}
+
+/** One crash of a healthy node may be an accident. The program must then run for longer than it has before that crash. */
+function afterCrash(update: UpdateRow, machine: MachineRow, reason: string, now: number): UpdateRow {
+  const name = formatMachineId(machine);
+  const entry = update.starting.find((each) => each.name === name);
+  if (entry?.minReadyMs !== undefined)
+    return stopped(update, `The new program on ${name} keeps failing. ${reason}`, now, name);
+  if (!update.done.includes(name) && !entry?.wasHealthy) return update;
+  const minReadyMs = Math.min(MAX_WATCH_MS, 2 * (now - update.startedAtMs));
+  const others = update.starting.filter((each) => each !== entry);
+  return {
+    ...update,
+    done: update.done.filter((each) => each !== name),
+    starting: [...others, { ...watched(machine, now), minReadyMs }],
+  };
 }
 
 /** Until a program has restarted, its health says nothing about its new settings. */
@@ -66,7 +129,8 @@ function withCurrentMachines(
   const starting: StartingMachine[] = [];
   const done: string[] = [];
   const diedOnce = [...update.diedOnce];
-  const sort = ({ slot: row, machine, name }: JudgedNode): void => {
+  const sort = (node: JudgedNode): void => {
+    const { slot: row, machine, name } = node;
     const { slot } = row;
     const entry = wasStarting.get(slot);
     const old = wasPending.get(slot);
@@ -83,6 +147,8 @@ function withCurrentMachines(
     } else if (old !== undefined) {
       // Healing has replaced the old machine, or its revision is the current one again.
       if (old !== name || machine.state !== 'serving') starting.push(watched(machine, now));
+    } else if (finished === name && runsProgram(slot) && isFailing(node)) {
+      starting.push({ ...watched(machine, now), wasHealthy: true });
     } else if (finished === name) {
       done.push(name);
     } else if (finished !== undefined) {
@@ -126,9 +192,9 @@ function failureOf(
   node: JudgedNode,
   timing: Timing,
 ): string | undefined {
-  const { machine, slot, report } = node;
+  const { machine, slot } = node;
   const { name, isRestart } = entry;
-  const subject = isRestart ? name : `The new machine ${name}`;
+  const subject = isRestart || entry.wasHealthy ? name : `The new machine ${name}`;
   if (node.name !== name || machine.state === 'dead') {
     const reason = state.machines.get(name)?.reason ?? state.redeployments.get(node.name)?.reason;
     return `${subject} has ended (${reason}).`;
@@ -136,10 +202,43 @@ function failureOf(
   if (slot.held) return `${subject} could not start (${machine.reason}).`;
   const { count = 0, reason } = machine.failedStarts ?? {};
   if (count - entry.failedStarts >= MAX_FAILED_STARTS) return `${subject} could not start (${reason}).`;
-  if ((report?.program?.starts ?? 0) - (entry.firstProgramStart ?? Infinity) >= MAX_RESTARTS)
-    return `The new program on ${name} keeps failing.`;
-  if (node.health === 'ready' || !isLate(entry.sinceMs, timing)) return undefined;
-  return `${subject} did not become healthy within ${formatTime(timing.deadlineMs)}. It ${node.status}.`;
+  const ofProgram = programFailure(state, entry, node, timing);
+  if (ofProgram !== undefined) return ofProgram;
+  // The deadline is for the machine. The old program may also need time to stop, and the new one to become ready.
+  const programMs = runsProgram(name)
+    ? stopGraceOf(state, slot) + startTimeOf(state, slot) + (entry.minReadyMs ?? 0)
+    : 0;
+  const limit = { ...timing, deadlineMs: timing.deadlineMs + programMs };
+  if (node.health === 'ready' || !isLate(entry.sinceMs, limit)) return undefined;
+  return `${subject} did not become healthy within ${formatTime(limit.deadlineMs)}. It ${node.status}.`;
+}
+
+/** A group with `after` may have to wait for each other group. */
+function startTimeOf(state: ClusterState, slot: SlotRow): number {
+  const { spec } = state.about;
+  if (!memberOf(spec, slot.slot)?.after?.length) return readyWithinOf(state, slot);
+  return programGroups(spec).length * programTimesOf(spec).readyMs;
+}
+
+function programFailure(
+  state: ClusterState,
+  entry: StartingMachine,
+  node: JudgedNode,
+  { now }: Timing,
+): string | undefined {
+  const program = node.report?.program;
+  if (program === undefined) return undefined;
+  const subject = `The new program on ${entry.name}`;
+  if (program.starts - (entry.firstProgramStart ?? Infinity) >= MAX_RESTARTS)
+    return `${subject} keeps failing.`;
+  if (program.state === 'failed' && state.about.spec.restart === 'never')
+    return `${subject} has failed: ${program.waitsFor}.`;
+  if (program.state === 'exited' && node.health === 'unhealthy')
+    return `${subject} has exited with 0, but the old one kept running. If you want that, redeploy the group with --force.`;
+  // The program may have waited for something that only this update brings, so the time before it does not count.
+  const withinMs = readyWithinOf(state, node.slot);
+  if (Math.min(program.waitedMs ?? 0, now - entry.sinceMs) <= withinMs) return undefined;
+  return `${subject} did not become ready within ${formatTime(withinMs)}, and keeps running. It ${node.status}.`;
 }
 
 /** Whether the deadline has passed for a wait that began at `fromMs`. */

@@ -3,11 +3,13 @@ import {
   choicesOf,
   formatMachineId,
   isUpdating,
+  MAX_STARTING,
   type NewUpdate,
   planOutdated,
   prefixOf,
   replaceablePools,
   replacementRefusal,
+  runsProgram,
   wordOf,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
@@ -20,7 +22,8 @@ import {
   type Refused,
   refuse,
 } from '../decision.ts';
-import type { UpdateRow } from '../rows.ts';
+import type { StartingMachine, UpdateRow } from '../rows.ts';
+import { poolOf } from './health.ts';
 import { runningCluster, slotOfMachine, watched, withUndoneOverride } from './update-row.ts';
 
 /** Replaces the outdated machines. If an update does that already, answers with that one. */
@@ -75,7 +78,7 @@ export function decideUpdateSelected(
       `${slot} would lose its disk, and groups.${group}.replaceable is not set. If the program survives that, name ${group} in the selector.`,
     );
   }
-  return begin(state, slots, { request }, now);
+  return begin(state, slots, { request, losesDisks }, now);
 }
 
 /** Refuses a second update. A request for the work of the running one gets that, so a client can repeat its request. */
@@ -100,13 +103,14 @@ export function begin(
 ): Decided<UpdateRow> {
   const { pools = [], toRemove = [], additions = {} } = fields;
   const planned = new Set([...slots, ...toRemove]);
-  // A machine that has failed the last update is not outdated. Without a second look, a repeated update would succeed.
-  const unproven = (state.update?.starting ?? []).flatMap(({ name, isRestart, wasDown }) => {
-    const slot = state.slots.get(slotOfMachine(name));
-    if (slot === undefined || slot.held || slot.leaving || pools.length === 0 || planned.has(slot.slot))
-      return [];
-    return { ...watched(currentMachine(state, slot), now), ...defined({ isRestart, wasDown }) };
-  });
+  const last = state.update?.state === 'complete' ? undefined : state.update;
+  const unproven = pools.length > 0 ? unprovenMachines(state, last, planned, now) : [];
+  // The version of those machines may be the reason why the rest of their group is not ready. It must not spread as a repair.
+  const doubted = new Set(unproven.map(poolOf));
+  const wasNotReady = new Set(last?.notReady);
+  const notReady = slots.filter(
+    (slot) => runsProgram(slot) && (!doubted.has(prefixOf(slot)) || wasNotReady.has(slot)),
+  );
   const update: UpdateRow = {
     id: (state.update?.id ?? 0) + 1,
     state: 'running',
@@ -116,6 +120,9 @@ export function begin(
     pending: slots.map((slot) => formatMachineId(state.slots.get(slot)!)),
     starting: unproven,
     done: [],
+    notReady,
+    servers: last?.servers ?? [],
+    killed: [],
     diedOnce: [],
     skipped: [],
     losesDisks: false,
@@ -133,6 +140,29 @@ export function begin(
     changes: [put.update(update)],
     events: [{ kind: 'update-started', data: { update: update.id, machines } }],
   };
+}
+
+/**
+ * The new machines of an update that has not succeeded. They are not outdated, so a repeated update would succeed without a second
+ * look. A program that had become healthy gets one too, because it may have failed since.
+ */
+function unprovenMachines(
+  state: ClusterState,
+  last: UpdateRow | undefined,
+  planned: ReadonlySet<string>,
+  now: number,
+): StartingMachine[] {
+  const { starting = [], done = [] } = last ?? {};
+  const programs = done.filter(runsProgram).slice(0, MAX_STARTING);
+  const entries: Omit<StartingMachine, 'sinceMs' | 'failedStarts'>[] = [
+    ...starting,
+    ...programs.map((name) => ({ name })),
+  ];
+  return entries.flatMap(({ name, isRestart, wasDown, minReadyMs }) => {
+    const slot = state.slots.get(slotOfMachine(name));
+    if (slot === undefined || slot.held || slot.leaving || planned.has(slot.slot)) return [];
+    return { ...watched(currentMachine(state, slot), now), ...defined({ isRestart, wasDown, minReadyMs }) };
+  });
 }
 
 /** The update starts no more replacements, and ends when its new machines are healthy. Idempotent. */

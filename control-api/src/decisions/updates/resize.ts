@@ -3,7 +3,7 @@ import { batchSize, describesSlot, MAX_STARTING, prefixOf, roleOf, runsProgram }
 import { type ClusterState, type Decision, put, specOf } from '../decision.ts';
 import { decideAddSlot, decideRemoveNode, type RingReports } from '../healing/ring-change.ts';
 import type { SlotPlace, UpdateRow } from '../rows.ts';
-import { describeNode, hasNothingToLose, isWell, type JudgedNode, poolOf } from './health.ts';
+import { describeNode, hasNothingToLose, isWell, isWellSince, type JudgedNode, poolOf } from './health.ts';
 import { riskToTorrents } from './safety.ts';
 import { type Addition, firstStep, MACHINES_START, type Situation, type Step } from './situation.ts';
 import { isAdded, save, staysEmpty, watched } from './update-row.ts';
@@ -99,8 +99,10 @@ export function withFinishedRemovals(situation: Situation): UpdateRow {
   const { survivedSinceMs = now, ...update } = situation.update;
   const [slot] = update.leaving;
   if (slot === undefined || troubleAfterRemoval(situation) !== undefined) return update;
-  const mustWatch = runsProgram(slot) && survivorsOf(situation, prefixOf(slot)).length > 0;
-  if (mustWatch && now - survivedSinceMs < input.minReadyMs) return { ...update, survivedSinceMs };
+  const survivors = runsProgram(slot) ? survivorsOf(situation, prefixOf(slot)) : [];
+  const hasSurvived = (node: JudgedNode) =>
+    now - survivedSinceMs >= input.minReadyMs && isWellSince(node, survivedSinceMs + input.minReadyMs / 2);
+  if (!survivors.every(hasSurvived)) return { ...update, survivedSinceMs };
   return { ...update, leaving: [], changedAtMs: now };
 }
 
@@ -111,7 +113,10 @@ function troubleAfterRemoval(situation: Situation): string | undefined {
 }
 
 function troubleOfSurvivors(situation: Situation, pool: string): string | undefined {
-  const troubled = survivorsOf(situation, pool).find((node) => !isWell(node));
+  const troubled = survivorsOf(situation, pool).find(
+    (node) => !isWellSince(node, situation.update.startedAtMs),
+  );
+  if (troubled && isWell(troubled)) return `The nodes of ${pool} must pass their checks.`;
   return troubled && `The nodes that stay must be ready, but ${describeNode(troubled)}`;
 }
 

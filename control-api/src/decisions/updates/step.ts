@@ -16,12 +16,13 @@ import {
   MAX_STARTING,
   partsOf,
   prefixOf,
+  programTimesOf,
   replacementRefusal,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { formatActor } from '../actor.ts';
-import { type ClusterState, type Decided, put } from '../decision.ts';
+import { type ClusterState, type Decided, put, storedSpecs } from '../decision.ts';
 import { isHeld } from '../healing/lease.ts';
 import { replace } from '../healing/redeployment.ts';
 import { withCurrentSpec } from '../programs.ts';
@@ -30,7 +31,9 @@ import {
   describeNode,
   hasNothingToLose,
   isFailing,
+  isUp,
   isWell,
+  isWellSince,
   type JudgedNode,
   judgeNodes,
   poolOf,
@@ -46,7 +49,17 @@ import {
   type Step,
   type StepInput,
 } from './situation.ts';
-import { ended, isAdded, remedyOf, save, slotChanges, staysEmpty, stopped, watched } from './update-row.ts';
+import {
+  ended,
+  isAdded,
+  remedyOf,
+  save,
+  slotChanges,
+  slotOfMachine,
+  staysEmpty,
+  stopped,
+  watched,
+} from './update-row.ts';
 
 export function decideUpdateStep(state: ClusterState, input: StepInput, now: number): Decided<Next> {
   const stored = state.update;
@@ -73,10 +86,15 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const awaited = nodes.find(({ name }) => name === update.starting[0]?.name);
   if (awaited !== undefined) return save(state, { ...update, message: describeNode(awaited) });
   if (step === undefined) return ended(update, isRunning ? 'complete' : 'cancelled', now);
-  if (!isLate(update.changedAtMs, timing)) return save(state, { ...update, message: step });
+  // The update may be waiting for a program that stops, or for one that catches up after healing.
+  const { readyMs } = programTimesOf(state.about.spec);
+  const stopMs = Math.max(...storedSpecs(state).map((spec) => programTimesOf(spec).stopMs));
+  const deadlineMs = input.deadlineMs + readyMs + stopMs;
+  if (!isLate(update.changedAtMs, { ...timing, deadlineMs }))
+    return save(state, { ...update, message: step });
   return save(
     state,
-    stopped(update, `The update could not go on for ${formatTime(input.deadlineMs)}. ${step}`, now),
+    stopped(update, `The update could not go on for ${formatTime(deadlineMs)}. ${step}`, now),
   );
 }
 
@@ -109,16 +127,43 @@ function updateNext(situation: Situation): Step {
     poolOf,
   );
   for (const [pool, pending] of update.starting.length < MAX_STARTING ? byPool : []) {
-    const hasRoom = roomIn(situation, pool) > 0;
-    const failing = pending.find(
-      (node) => isFailing(node) && (hasRoom || hasNothingToLose(node)) && !riskOf(situation, node),
-    );
+    const failing = nextFailing(situation, pool, pending);
     if (failing !== undefined) return updateNode(situation, failing);
   }
   // Skep's own pools keep their order. A group of programs that must wait lets the next one pass.
   const pools = [...byPool.keys()];
   const candidates = pools.every(runsProgram) ? pools : pools.slice(0, 1);
   return firstStep(candidates, (pool) => updateInPool(situation, pool, byPool.get(pool)!));
+}
+
+/**
+ * The next unhealthy node that need not wait for its turn. Programs that were not ready from the start go together, because none may
+ * become ready without a quorum. If many fail later, the new version may be the cause, so it must not reach them.
+ */
+function nextFailing(
+  situation: Situation,
+  pool: string,
+  pending: readonly JudgedNode[],
+): JudgedNode | undefined {
+  const { state, update, staying } = situation;
+  const hasRoom = roomIn(situation, pool) > 0;
+  const failing = pending.filter((node) => isFailing(node) && !riskOf(situation, node));
+  if (!runsProgram(pool)) return failing.find((node) => hasRoom || hasNothingToLose(node));
+  const notReady = new Set(update.notReady);
+  // Wait for the open checks. Afterwards, nobody could tell whether a node has failed before the new version or because of it.
+  const hasOpenCheck = (node: JudgedNode) =>
+    notReady.has(node.slot.slot) && !isFailing(node) && node.silentMs === undefined;
+  if (pending.some(hasOpenCheck)) return undefined;
+  const group = staying.filter((node) => poolOf(node) === pool);
+  const isUntouched = group.length === pending.length;
+  const isMostlyWell = group.filter(isWell).length * 2 > group.length;
+  return failing.find((node) => {
+    if (hasNothingToLose(node)) return true;
+    if (!notReady.has(node.slot.slot)) return hasRoom && (isUntouched || isMostlyWell);
+    const keepsData =
+      !update.losesDisks || !isUp(node.machine) || remedyOf(state, update, node.machine) === 'restart';
+    return keepsData || hasRoom;
+  });
 }
 
 function updateInPool(situation: Situation, pool: string, candidates: readonly JudgedNode[]): Step {
@@ -147,14 +192,19 @@ function roomIn({ state, update, nodes }: Situation, pool: string): number {
   );
 }
 
-/** Explains why the healthy machines of a pool must wait. A slot that stays empty on purpose is no reason. */
+/** Explains why the healthy machines of a pool must wait. A slot of Skep's own that stays empty on purpose is no reason. */
 function troubleOf({ state, update, nodes, staying, now }: Situation, pool: string): string | undefined {
   const { spec } = state.about;
   const starting = new Set(update.starting.map(({ name }) => name));
   const troubled = staying.find((node) => {
-    if (staysEmpty(state, node.slot, node.machine) || starting.has(node.name) || isWell(node)) return false;
-    return !runsProgram(node.name) || poolOf(node) === pool;
+    if (starting.has(node.name) || isWellSince(node, update.startedAtMs)) return false;
+    return runsProgram(node.name) ? poolOf(node) === pool : !staysEmpty(state, node.slot, node.machine);
   });
+  if (troubled !== undefined && isWell(troubled)) return `The nodes of ${pool} must pass their checks.`;
+  if (troubled !== undefined && runsProgram(troubled.name)) {
+    const next = slotOfMachine(update.pending.find((name) => prefixOf(name) === pool)!);
+    return `The group must heal first: ${describeNode(troubled)} To go on anyway, redeploy ${next} with --force.`;
+  }
   if (troubled !== undefined) return `The cluster must heal first: ${describeNode(troubled)}`;
   const hasLeader =
     isHeld(state.lease, now) && nodes.some(({ name }) => name === formatActor(state.lease.holder));
@@ -179,9 +229,11 @@ function updateNode(situation: Situation, node: JudgedNode): Decided<Next> {
     ...(isRestart && { isRestart }),
     ...(runsProgram(slot.slot) && isFailing(node) && { wasDown: true }),
   };
+  const wasRunning = ['ready', 'unready', 'paused'].includes(node.report?.program?.state ?? '');
   const pending = update.pending.filter((name) => name !== node.name);
   const next = defined({
     ...update,
+    servers: wasRunning ? [...new Set([...update.servers, slot.slot])] : update.servers,
     pending,
     starting: [...update.starting, entry],
     message: undefined,

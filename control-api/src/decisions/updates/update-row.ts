@@ -97,7 +97,20 @@ export function ended(
 }
 
 export function updateView(row: UpdateRow): UpdateView {
-  const { id, state, startedAtMs, endedAtMs, pending, done, toRemove, removed, skipped, message, log } = row;
+  const {
+    id,
+    state,
+    startedAtMs,
+    endedAtMs,
+    pending,
+    done,
+    toRemove,
+    removed,
+    killed,
+    skipped,
+    message,
+    log,
+  } = row;
   const starting = row.starting.map(({ name }) => name);
   const toAdd = Object.values(row.additions).flat();
   return {
@@ -111,6 +124,7 @@ export function updateView(row: UpdateRow): UpdateView {
     toAdd,
     toRemove,
     removed,
+    killed,
     skipped,
     message,
     log,

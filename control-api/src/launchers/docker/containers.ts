@@ -51,6 +51,7 @@ export function containerOf(
   return {
     Image: image,
     Cmd: ['agent'],
+    ...stopTimeoutOf(config),
     Hostname: hostName(machine),
     Labels: {
       ...machineLabels(owner, machine),
@@ -82,6 +83,9 @@ export function containerOf(
   };
 }
 
+const stopTimeoutOf = ({ shutdownMs }: LaunchRequest['config']) =>
+  shutdownMs === undefined ? {} : { StopTimeout: Math.ceil(shutdownMs / 1_000) };
+
 /** Returns the containers that run beside a machine's agent. */
 export async function companionsOf(
   engine: DockerEngine,
@@ -91,8 +95,11 @@ export async function companionsOf(
 ): Promise<Companion[]> {
   const { image, upgradeImages = [], user, shapesInKernel, programGroup } = request.config;
   const companions: Companion[] = [];
+  // An engine that shuts down signals all containers at once. These must last until the agent has stopped the program.
+  const endsWithAgent = programGroup && { StopSignal: 'SIGCONT', ...stopTimeoutOf(request.config) };
   if (shapesInKernel) {
     const container = {
+      ...endsWithAgent,
       Image: parts.image,
       Entrypoint: [...networkHelperCommand],
       User: '0',
@@ -103,12 +110,14 @@ export async function companionsOf(
   }
   if (image === undefined) return companions;
   const addProgram = async (name: string, Image: string, mounts: HostConfig) => {
+    const { command, stopSignal } = await engine.programOf(Image);
     const container = {
+      ...endsWithAgent,
       Image,
       ...(user && { User: user }),
       Entrypoint: [`${TOOLS_DIRECTORY}/busybox`, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
-      Cmd: await engine.commandOf(Image),
-      Env: [`SKEP_CONTAINER=${name}`],
+      Cmd: command,
+      Env: [`SKEP_CONTAINER=${name}`, ...(stopSignal ? [`SKEP_STOP_SIGNAL=${stopSignal}`] : [])],
       // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
       HostConfig: {
         ...mounts,

@@ -172,6 +172,7 @@ export function podOf(
     command: [BUSYBOX, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
     // Kubernetes would replace $(NAME) and $$ in these words, unless each dollar sign is doubled.
     args: config.imageCommand?.map((word) => word.split('$').join('$$')),
+    env: config.imageStopSignal ? [{ name: 'SKEP_STOP_SIGNAL', value: config.imageStopSignal }] : undefined,
     // As on Docker, an image needs the default capabilities to change its user. Raw sockets would bypass faults.
     securityContext: keepsUser
       ? { allowPrivilegeEscalation: false, capabilities: { drop: ['NET_RAW'] } }
@@ -192,7 +193,7 @@ export function podOf(
       tolerations: [...tolerations, ...earlyEviction],
       hostname: hostName(machine),
       restartPolicy: 'Never',
-      terminationGracePeriodSeconds: 5,
+      terminationGracePeriodSeconds: Math.ceil((config.shutdownMs ?? 5_000) / 1_000),
       automountServiceAccountToken: false,
       enableServiceLinks: false,
       securityContext: {

@@ -8,7 +8,7 @@ import { firstLineOf } from '@skep/contract/words';
 import { countOf, formatDuration } from '../../model/format.ts';
 import type { Words } from '../../model/headline.ts';
 import { faultLabel } from '../../model/lines.ts';
-import type { Moment } from '../../model/moment.ts';
+import type { Moment, State } from '../../model/moment.ts';
 import type { Recording } from '../../model/recording.ts';
 import { cached } from '../shared.ts';
 
@@ -23,10 +23,26 @@ export const rowsOf = (recording: Recording) => rowsOfStory(recording.story, rec
 
 export const programsOf = ({ nodes }: Moment) => nodes.filter(({ slot }) => runsProgram(slot));
 
-export const outagesAt = cached(
-  ({ timeMs }: Moment, recording: Recording) =>
-    new Map(rowsOf(recording).map((row) => [row.slot, outageAt(row, timeMs)])),
-);
+/** A program tells nothing while its machine is replaced or silent. The state of its node then decides. */
+const outageByState: Partial<Record<State, Outage>> = {
+  starting: 'starting',
+  joining: 'starting',
+  ending: 'starting',
+  unready: 'not ready',
+  silent: 'not ready',
+  stopped: 'down',
+  failed: 'down',
+  dead: 'down',
+};
+
+export const outagesAt = cached(({ timeMs, nodes }: Moment, recording: Recording) => {
+  const outages = new Map(rowsOf(recording).map((row) => [row.slot, outageAt(row, timeMs)]));
+  for (const { slot, state } of nodes) {
+    // A removed node can return.
+    if ((outages.get(slot) ?? 'gone') === 'gone') outages.set(slot, outageByState[state]);
+  }
+  return outages;
+});
 
 function trafficAt({ traffic }: Recording, timeMs: number): Map<string, number> {
   const rates = new Map<string, number>();
@@ -83,9 +99,9 @@ export function wordsOf(moment: Moment, recording: Recording): Words {
     const verb = outage === 'finished' ? ['has', 'have'] : ['is', 'are'];
     return slots.length === 0 ? [] : `${listOf(slots)} ${verb[Number(slots.length > 1)]} ${outage}.`;
   };
-  const troubles = (['down', 'cut off', 'paused', 'slowed down', 'starting', 'finished'] as const).flatMap(
-    sentence,
-  );
+  const troubles = (
+    ['down', 'not ready', 'cut off', 'paused', 'slowed down', 'starting', 'finished'] as const
+  ).flatMap(sentence);
   const state =
     troubles.join(' ') ||
     `${nodes.length === 1 ? 'The program runs' : `All ${countOf(nodes.length, 'program')} run`}.`;

@@ -22,6 +22,7 @@ import {
   PROGRAM_STOP_MS,
   peerNames,
   prefixOf,
+  programTimesOf,
   recoveryOf,
   roleOf,
   runsProgram,
@@ -120,13 +121,17 @@ export function candidatesOf(plan: ScenarioPlan, selector: NodeSelector): string
 }
 
 /** The time from a fault's start until its nodes can begin to recover. A program may ignore SIGTERM. */
-export function lengthOf(fault: Pick<Fault, 'kind'> & { forMs?: number | undefined }): number {
-  return faultDurationMs(fault) + (fault.kind === 'stop' ? PROGRAM_STOP_MS : 0);
+export function lengthOf(
+  fault: Pick<Fault, 'kind'> & { forMs?: number | undefined },
+  stopMs = PROGRAM_STOP_MS,
+): number {
+  return faultDurationMs(fault) + (fault.kind === 'stop' ? stopMs : 0);
 }
 
 function entryLength(plan: ScenarioPlan, { fault, churn, upgrade }: TimelineEntry): number {
-  if (upgrade) return candidatesOf(plan, upgrade.nodes).length * (PROGRAM_STOP_MS + PROGRAM_START_MS);
-  return fault ? lengthOf(fault) : (churn?.forMs ?? 0);
+  const { stopMs } = programTimesOf(plan.cluster);
+  if (upgrade) return candidatesOf(plan, upgrade.nodes).length * (stopMs + PROGRAM_START_MS);
+  return fault ? lengthOf(fault, stopMs) : (churn?.forMs ?? 0);
 }
 
 const timesOf = (entry: TimelineEntry) =>

@@ -5,6 +5,7 @@ import {
   faultDurationMs,
   faultName,
   isFallible,
+  programTimesOf,
   resolveFault,
 } from '@skep/contract';
 import { faultEventOf } from '@skep/contract/events/story';
@@ -36,7 +37,7 @@ export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<
       return injectNow(fault, run);
     }
     waitsSinceMs ??= monitor.now();
-    if (monitor.now() > restart.dueMs + RESTART_TIMEOUT_MS)
+    if (monitor.now() > restart.dueMs + programTimesOf(run.plan.cluster).stopMs + RESTART_TIMEOUT_MS)
       throw new InconclusiveRun(
         `The ${fault.kind} fault waited for ${restart.slot}, whose restart is a minute late. Check its log and the load of its computer.`,
       );

@@ -56,7 +56,7 @@ const [command, ...rest] = withoutConfig(process.argv.slice(2));
 if (command === 'pull') await pull(rest.at(-1)!);
 else if (command === 'login') writeFileSync(loginFile(rest.at(-1)!), readFileSync(0, 'utf8').trim());
 else if (command === 'run') await run(rest);
-else if (command === 'image' && rest[0] === 'inspect') printCommand(rest.at(-1)!);
+else if (command === 'image' && rest[0] === 'inspect') inspectImage(rest.at(-2)!, rest.at(-1)!);
 else if (command === 'rm') remove(rest.at(-1)!);
 else fail(`the fake docker does not support ${command}`);
 
@@ -98,10 +98,11 @@ function readImage(reference: string): ImageConfig {
   return JSON.parse(readFileSync(imageFile(reference), 'utf8'));
 }
 
-/** Ignores the format, and prints the one that the user data asks for: each word of the command, and a NUL after it. */
-function printCommand(reference: string): void {
-  const { Entrypoint, Cmd } = readImage(reference);
-  console.log([...(Entrypoint ?? []), ...(Cmd ?? []), ''].join('\0'));
+/** Knows the two formats of the user data: the configuration as JSON, and each word of the command with a NUL after it. */
+function inspectImage(format: string, reference: string): void {
+  const config = readImage(reference);
+  const words = [...(config.Entrypoint ?? []), ...(config.Cmd ?? []), ''];
+  console.log(format === '{{json .Config}}' ? JSON.stringify(config) : words.join('\0'));
 }
 
 async function run(args: string[]): Promise<void> {

@@ -32,7 +32,7 @@ const PriceTable = z.strictObject({
     betweenZonesPerGB: price,
     secretPerMonth: price,
     hostedZonePerMonth: price,
-    /** One dashboard, four custom metrics, and alarms on four metrics. */
+    /** One dashboard, five custom metrics, and alarms on five metrics. */
     monitoringPerMonth: price,
     lambdaPerMillionCalls: price,
     lambdaPerGBSecond: price,

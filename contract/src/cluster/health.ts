@@ -1,0 +1,23 @@
+/** Decides whether a node is healthy. Updates, the commands, the dashboard, Prometheus and CloudWatch all show this answer. */
+import type { NodeView } from './cluster.ts';
+import { runsProgram } from './kinds.ts';
+
+type Facts = Pick<NodeView, 'slot' | 'state' | 'silent' | 'heardAgoMs' | 'program'>;
+
+/**
+ * Returns `healthy`, or one word for the reason why the node is not. A control API that has just started knows only the stored
+ * state, so only a report proves that a node runs. A program that has finished with exit code 0 is healthy.
+ */
+export function healthOf({ slot, state, silent, heardAgoMs, program }: Facts): NodeView['health'] {
+  if (state === 'launching') return 'starting';
+  if (state !== 'joined' && state !== 'serving') return state;
+  if (silent || heardAgoMs === undefined) return silent || state === 'serving' ? 'silent' : 'starting';
+  const ofProgram = runsProgram(slot) ? (program?.state ?? 'starting') : 'ready';
+  if (ofProgram !== 'ready' && ofProgram !== 'exited') return ofProgram;
+  return state === 'serving' ? 'healthy' : 'starting';
+}
+
+/** Whether a node is unhealthy, and not just on its way up or down. */
+export function isTroubled({ health }: Pick<NodeView, 'health'>): boolean {
+  return !['healthy', 'starting', 'restarting', 'stopping'].includes(health);
+}
