@@ -63,12 +63,12 @@ it('one `skep up` repairs three etcd members that are all down, with their data'
   const health = async () => (await json('nodes')).map((node: NodeView) => node.health).join(' ');
   const breakNode = (slot: string) => skep('exec', slot, 'touch $SKEP_DATA/broken');
   for (const slot of ['db-1', 'db-2', 'db-3']) await breakNode(slot);
-  await json('fault', '{ kind: restart, nodes: [db-1, db-2] }');
+  await json('fault', '{ kind: restart, disk: keep, nodes: [db-1, db-2] }');
   await expect.poll(health, { timeout: 90_000 }).toBe('failed failed unready');
   expect((await skep('status')).stdout).toMatch(
     /problem db-3: its ready command ended with exit code 1.*unhealthy/,
   );
-  await json('fault', '{ kind: restart, nodes: db-3 }');
+  await json('fault', '{ kind: restart, disk: keep, nodes: db-3 }');
   await expect.poll(health).toBe('failed failed failed');
 
   await json('up', fileWith({ db: { ...group, command: etcd } }));

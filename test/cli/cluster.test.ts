@@ -133,7 +133,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
         'index-1',
         'peer-1',
       ]);
-      expect((await run('up', spec)).code).toBe(5);
+      expect(await run('up', spec)).toMatchObject({ code: 2, stderr: expect.stringContaining('--yes') });
       const status = JSON.parse((await run('status', '--json')).stdout);
       expect(status.clusters[0]).toMatchObject({ name: 'lab', state: 'active' });
       expect((await run('kill', 'bootstrap-9')).code).toBe(3);

@@ -209,3 +209,8 @@ it('stops if an operator removes the node that has a bad version', async () => {
   await api.removeNode({ params: { ...params, slot: 'db-1' } });
   expect(await lab.finish()).toMatchObject({ state: 'failed', pending: ['db-2@1', 'db-3@1'] });
 });
+
+it('repairs a group whose programs have all exited with 0', async () => {
+  const { apply } = await start({ groups: db({ command: 'exit' }) });
+  expect(await apply({ groups: db({ command: 'quorum' }) })).toMatchObject({ state: 'complete' });
+});

@@ -160,6 +160,7 @@ class Operator {
         );
       expect(reached.length, 'a bad version does not spread').toBeLessThanOrEqual(1);
     }
+    lab.surplus = [];
     await lab.pass(isQuiet ? 5 : 20);
     if (state !== 'complete') return;
     this.#expectToMeet(body);

@@ -1,6 +1,7 @@
 import { existsSync, statfsSync } from 'node:fs';
 import { type ClusterView, clusterKindOf, type NodeView, type RedeploymentView } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
+import { sleep } from '@skep/host/timing';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
@@ -35,10 +36,13 @@ export function statusCommand(perform: Perform): Command {
         if (flags.api === undefined) warnIfDiskIsFull(context);
         const connection = await connect(context, flags);
         const { api, url } = connection;
-        const clusters =
-          name === undefined
-            ? await api.listClusters({})
-            : [await api.getCluster({ params: { cluster: name } })];
+        const read = async () =>
+          name === undefined ? api.listClusters({}) : [await api.getCluster({ params: { cluster: name } })];
+        let clusters = await read();
+        while (clusters.some(({ nodes }) => nodes.some(awaitsFirstReport))) {
+          await sleep(context.host.clock, 250, context.interrupts.signal);
+          clusters = await read();
+        }
         const healing = await Promise.all(
           clusters.map((cluster) => api.listRedeployments({ params: { cluster: cluster.name } })),
         );
@@ -64,6 +68,9 @@ export function statusCommand(perform: Perform): Command {
       }),
     );
 }
+
+/** The control API has just started. Within a few seconds, the node reports or is overdue. */
+const awaitsFirstReport = ({ health, silent }: NodeView) => health === 'silent' && !silent;
 
 /** The cluster's own state shows only the effects of a full disk: silent nodes and no leader. */
 function warnIfDiskIsFull({ env, output }: Context): void {

@@ -73,7 +73,7 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
   const maxSilentMs =
     reporting.length * 2 > nodes.length ? state.about.spec.graceMs + RECONNECT_MS : Infinity;
   const available = availableTorrents(state, nodes);
-  const servers = new Set(state.update?.state === 'complete' ? [] : state.update?.servers);
+  const servers = serversOf(state);
   const judge = (node: HeardNode): Judgement => {
     const { slot, machine, report, silentMs } = node;
     if (machine.state !== 'serving') return { health: 'down', status: describeStart(node) };
@@ -87,6 +87,13 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
     return isTorrentPeer(slot.slot) ? judgePeer(state, node, available) : judgeProgram(node, servers);
   };
   return nodes.map((node) => ({ ...node, ...judge(node) }));
+}
+
+/** The slots whose exit with 0 is no success. An old program counts if the new version has a check, which may need that node. */
+function serversOf({ about, machines, update }: ClusterState): ReadonlySet<string> {
+  if (update === undefined || update.state === 'complete') return new Set();
+  const needed = update.pending.filter((name) => about.spec.groups?.[prefixOf(name)]?.ready);
+  return new Set([...update.servers, ...needed.flatMap((name) => machines.get(name)?.slot ?? [])]);
 }
 
 const ready: Judgement = { health: 'ready', status: 'must serve for a while' };

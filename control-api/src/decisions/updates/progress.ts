@@ -46,9 +46,15 @@ export function withProgress(
   const sorted = withCurrentMachines(state, update, nodes, timing.now);
   const bySlot = new Map(nodes.map((node) => [node.slot.slot, node]));
   // Otherwise the removal of a node with a bad version would let that version reach the next one.
-  const lost = update.starting.find(({ name }) => runsProgram(name) && !bySlot.has(slotOfMachine(name)));
+  const lost = update.starting.find(
+    (entry) => !bySlot.has(slotOfMachine(entry.name)) && isSuspect(entry, timing),
+  );
   if (lost !== undefined)
-    return stopped(sorted, `${lost.name} was removed before it was healthy.`, timing.now);
+    return stopped(
+      sorted,
+      `${lost.name} was removed while it was not ready, so its version may be bad.`,
+      timing.now,
+    );
   const starting: StartingMachine[] = [];
   const done = [...sorted.done];
   for (const before of sorted.starting) {
@@ -67,6 +73,11 @@ export function withProgress(
     (slot) => bySlot.has(slot) && !isWellSince(bySlot.get(slot)!, update.startedAtMs),
   );
   return { ...sorted, starting, done, notReady, changedAtMs };
+}
+
+/** Whether a new program has had some time, and is not ready. */
+function isSuspect({ name, sinceMs, readySinceMs }: StartingMachine, { now, minReadyMs }: Timing): boolean {
+  return runsProgram(name) && readySinceMs === undefined && now - sinceMs > minReadyMs;
 }
 
 /** The longest time for which a program must prove itself again after a crash. */

@@ -195,6 +195,8 @@ function roomIn({ state, update, nodes }: Situation, pool: string): number {
 /** Explains why the healthy machines of a pool must wait. A slot of Skep's own that stays empty on purpose is no reason. */
 function troubleOf({ state, update, nodes, staying, now }: Situation, pool: string): string | undefined {
   const { spec } = state.about;
+  const leaving = state.slots.values().find((row) => row.leaving && prefixOf(row.slot) === pool);
+  if (leaving !== undefined) return `${leaving.slot} is leaving.`;
   const starting = new Set(update.starting.map(({ name }) => name));
   const troubled = staying.find((node) => {
     if (starting.has(node.name) || isWellSince(node, update.startedAtMs)) return false;
