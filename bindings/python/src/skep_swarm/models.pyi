@@ -1927,6 +1927,14 @@ class Node(TypedDict):
     torrents: list[TorrentHolding]
 
 
+class OutdatedNode(TypedDict):
+    slot: SlotName
+    parts: list[str]
+    """
+    The reasons, as in `outdated` of a node.
+    """
+
+
 class ReasonAssertion(TypedDict):
     kind: Literal['assertion']
     message: str
@@ -2180,6 +2188,40 @@ class Torrent(TypedDict):
     warnings: NotRequired[list[str]]
     """
     Only in the response to an import: what it left out.
+    """
+
+
+class ClusterPlan(TypedDict):
+    """
+    The work that makes a cluster meet a spec.
+    """
+
+    changed: list[str]
+    """
+    The fields in which the spec differs from the stored one.
+    """
+    add: list[SlotName]
+    adopt: list[SlotName]
+    """
+    Nodes that were added by hand, and that the spec counts from now on.
+    """
+    restart: list[OutdatedNode]
+    """
+    Programs that restart on their machines, and so keep their disks.
+    """
+    replace: list[OutdatedNode]
+    """
+    Nodes that get new machines.
+    """
+    remove: list[SlotName]
+    stayOutdated: list[OutdatedNode]
+    spareMachines: int
+    """
+    New nodes start before old ones leave. Meanwhile the cluster exceeds its old and its new size by this number.
+    """
+    notes: list[str]
+    """
+    Further consequences, as sentences.
     """
 
 
@@ -2550,3 +2592,15 @@ class Cluster(TypedDict):
     The latest rolling update, while it runs or if it has failed.
     """
     nodes: list[Node]
+
+
+class AppliedSpec(TypedDict):
+    plan: ClusterPlan
+    cluster: NotRequired[Cluster]
+    """
+    Missing in the dry run of a new cluster.
+    """
+    update: NotRequired[Update]
+    """
+    The rolling update that performs the plan, if it needs one.
+    """
