@@ -19,18 +19,22 @@ export const MANUAL_UPDATE_ADVICE =
 
 /** The estimated time of the plan's replacements, restarts and removals. It does not include downloads. */
 function estimatedUpdateMs({ nodes }: RunningCluster, { spec, plan }: PlannedChange): number {
-  const countBatches = (slots: readonly string[]) => {
-    let batches = 0;
+  const timeOf = (slots: readonly string[], batchMs: number) => {
+    let totalMs = 0;
     for (const [pool, { length }] of Map.groupBy(slots, prefixOf)) {
       const size = nodes.filter(({ slot }) => prefixOf(slot) === pool).length;
       // The first machine of each pool goes alone.
-      batches += 1 + Math.ceil((length - 1) / batchSize(spec, pool, size));
+      const batches = 1 + Math.ceil((length - 1) / batchSize(spec, pool, size));
+      totalMs += batches * (batchMs + (spec.groups?.[pool]?.minReadyMs ?? 0));
     }
-    return batches;
+    return totalMs;
   };
-  const replacements = countBatches(plan.replace.map(({ slot }) => slot));
-  const restarts = countBatches(plan.restart.map(({ slot }) => slot));
-  return replacements * BATCH_MS + (restarts + countBatches(plan.remove)) * RESTART_MS;
+  const slotsOf = (list: ClusterPlan['replace']) => list.map(({ slot }) => slot);
+  return (
+    timeOf(slotsOf(plan.replace), BATCH_MS) +
+    timeOf(slotsOf(plan.restart), RESTART_MS) +
+    timeOf(plan.remove, RESTART_MS)
+  );
 }
 
 /** Reads the spec from the properties of a custom resource. Throws if it is not valid. */
@@ -58,6 +62,6 @@ export function planStackUpdate(
   const updated = plan.replace.length + plan.restart.length;
   const advice =
     updated > 0 ? MANUAL_UPDATE_ADVICE : 'Increase maxUnavailable, or remove fewer nodes in each deployment.';
-  const problem = `Updating ${updated + plan.remove.length} machines takes about ${estimatedMs / 60_000} minutes, which is too long for CloudFormation.`;
+  const problem = `Updating ${updated + plan.remove.length} machines takes about ${Math.round(estimatedMs / 60_000)} minutes, which is too long for CloudFormation.`;
   return { refusal: `${problem} ${advice}` };
 }

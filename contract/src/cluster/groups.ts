@@ -65,6 +65,14 @@ const Group = z
       client: ClientName.optional().describe('The BitTorrent client that these peers run.'),
       ...commandFields,
       ...programFields,
+      minReadyMs: z
+        .int()
+        .min(1_000)
+        .max(86_400_000)
+        .optional()
+        .describe(
+          'How long a new program must stay ready before an update goes on. By default, 10 s, or 30 s on AWS.',
+        ),
       replaceable: z
         .boolean()
         .optional()
@@ -115,7 +123,16 @@ const Group = z
       [group.env && !hasCommand, 'env', 'there is no command to pass these to: add command, image or build'],
       [group.files && !hasCommand, 'files', 'no command would use these: add command, image or build'],
       ...(
-        ['ready', 'scrape', 'after', 'user', 'stopGracePeriodMs', 'replaceable', 'maxUnavailable'] as const
+        [
+          'ready',
+          'scrape',
+          'after',
+          'user',
+          'stopGracePeriodMs',
+          'minReadyMs',
+          'replaceable',
+          'maxUnavailable',
+        ] as const
       ).map((field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const),
       [scrape && !metrics, 'scrape', 'name the series to keep, such as metrics: { open: process_open_fds }'],
       [metrics && !scrape, 'metrics', 'these come from Prometheus: add scrape, or remove this field'],

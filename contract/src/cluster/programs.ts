@@ -308,6 +308,10 @@ export const ProgramStatus = z
         'Why the program is not ready, after its first seconds. For a ready one, why its latest check has failed.',
       ),
     waitedMs: z.number().optional().describe('For how long an `unready` program has not been ready.'),
+    failures: z
+      .object({ count: z.int(), lastAgoMs: z.number() })
+      .optional()
+      .describe('The failures of the current version on this machine.'),
     passedAgoMs: z
       .number()
       .optional()

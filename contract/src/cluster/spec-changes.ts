@@ -102,6 +102,7 @@ const group: Rows<NonNullable<ClusterSpec['groups']>[string]> = {
   count: resize,
   after: atOnce,
   stopGracePeriodMs: atOnce,
+  minReadyMs: atOnce,
   replaceable: atOnce,
   maxUnavailable: atOnce,
   command: restart,

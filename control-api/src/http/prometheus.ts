@@ -214,6 +214,13 @@ function addNode(text: MetricsText, labels: Labels, node: NodeView): void {
   const { role, state, suspectedBy = [], index } = node;
   text.add('node_info', 'The role and state of a node.', { ...labels, role, state }, 1);
   text.add('node_healthy', 'Whether the node is healthy.', labels, node.health === 'healthy');
+  const failures = node.program && (node.program.failures?.count ?? 0);
+  text.add(
+    'node_program_failures_total',
+    'Failures of the current version of its program.',
+    labels,
+    failures,
+  );
   text.add('node_generation', 'Generation of the current machine.', labels, node.generation);
   text.add('node_report_age_seconds', 'Time since the last report.', labels, seconds(node.heardAgoMs));
   text.add('node_dht_contacts', 'Entries in the DHT routing table.', labels, node.dhtNodes);

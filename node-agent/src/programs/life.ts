@@ -117,6 +117,8 @@ export class ProgramLife {
   readonly #history: {
     start: number;
     failures: number;
+    /** All failures of the current version. */
+    ofVersion?: { count: number; lastAtMs: number } | undefined;
     hasBeenReady: boolean;
     specVersion?: number | undefined;
   };
@@ -178,6 +180,7 @@ export class ProgramLife {
   status(nowMs: number): Omit<ProgramStatus, 'metrics'> {
     const phase = this.#phase;
     const running = phase.name === 'running' ? phase : undefined;
+    const { ofVersion } = this.#history;
     return {
       state: this.state,
       starts: this.start,
@@ -188,6 +191,7 @@ export class ProgramLife {
         running?.state === 'unready'
           ? Math.round(runTimeMs(running, nowMs) - running.waitsSinceMs)
           : undefined,
+      failures: ofVersion && { count: ofVersion.count, lastAgoMs: Math.round(nowMs - ofVersion.lastAtMs) },
       passedAgoMs: running?.rechecks && Math.round(nowMs - running.rechecks.passedAtMs),
     };
   }
@@ -267,6 +271,7 @@ export class ProgramLife {
     const delayMs = backoffMs(restartAfterFailure, this.#history.failures);
     const startAtMs = this.#command!.restartsOnFailure ? nowMs + delayMs : Infinity;
     this.#history.failures += 1;
+    this.#history.ofVersion = { count: (this.#history.ofVersion?.count ?? 0) + 1, lastAtMs: nowMs };
     this.#phase = {
       name: 'down',
       state: 'failed',
@@ -392,6 +397,7 @@ export class ProgramLife {
   #takeVersion(nowMs: number, outputs: LifeOutput[]): void {
     this.#faults.holding = [];
     this.#history.failures = 0;
+    this.#history.ofVersion = undefined;
     if (this.#phase.name === 'running') {
       this.#stop(nowMs, { state: 'restarting', graceMs: this.stopGraceMs }, outputs);
       return;

@@ -120,6 +120,9 @@ async function get(
   } catch (error) {
     if (error instanceof HostError && error.code === 'timeout')
       return { problem: `did not answer within ${timeoutMs / 1_000} s` };
+    // The relay into a node's own network turns a refusal into a reset.
+    if (error instanceof HostError && error.code === 'reset')
+      return { problem: 'is closed, or has dropped the connection' };
     return { problem: `did not answer (${messageOf(error).replace(/\.$/, '')})` };
   }
 }

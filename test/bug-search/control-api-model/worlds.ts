@@ -21,6 +21,8 @@ const blank: ModelState = {
   machines: new Map(),
   redeployments: new Map(),
   torrents: new Map(),
+  earlierSpecs: new Map(),
+  removedSlots: new Map(),
   effects: new Map(),
   faults: new Map(),
   vms: new Map(),

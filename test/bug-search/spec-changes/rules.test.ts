@@ -214,3 +214,12 @@ it('repairs a group whose programs have all exited with 0', async () => {
   const { apply } = await start({ groups: db({ command: 'exit' }) });
   expect(await apply({ groups: db({ command: 'quorum' }) })).toMatchObject({ state: 'complete' });
 });
+
+it('keeps a late crash on the first node with a longer `minReady`, and counts the failures', async () => {
+  const { api, apply } = await start({ groups: db() });
+  const groups = db({ command: 'crash late', minReadyMs: 60_000 });
+  expect(await apply({ groups })).toMatchObject({ state: 'failed', pending: ['db-2@1', 'db-3@1'] });
+  expect(await (await api.getMetrics({ query: { peers: 'each' } })).text()).toMatch(
+    /program_failures_total.*db-1.* [1-9]/,
+  );
+});

@@ -567,6 +567,15 @@ class Placement(TypedDict):
 ProgramStatusAppliedFault: TypeAlias = str
 
 
+class ProgramStatusFailures(TypedDict):
+    """
+    The failures of the current version on this machine.
+    """
+
+    count: int
+    lastAgoMs: float
+
+
 class ProgramStatusWorkload(TypedDict):
     """
     The operations that this node has finished.
@@ -614,6 +623,10 @@ class ProgramStatus(TypedDict):
     waitedMs: NotRequired[float]
     """
     For how long an `unready` program has not been ready.
+    """
+    failures: NotRequired[ProgramStatusFailures]
+    """
+    The failures of the current version on this machine.
     """
     passedAgoMs: NotRequired[float]
     """
@@ -1220,6 +1233,10 @@ class ClusterFileGroups(TypedDict):
     """
     The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
     """
+    minReady: NotRequired[Literal[0] | str]
+    """
+    How long a new program must stay ready before an update goes on. By default, 10 s, or 30 s on AWS.
+    """
     replaceable: NotRequired[bool]
     """
     Lets a rolling update replace the outdated machines of this program. A new machine may have an empty disk.
@@ -1540,6 +1557,10 @@ class ClusterSpecGroups(TypedDict):
     metrics: NotRequired[dict[str, str]]
     """
     The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
+    """
+    minReadyMs: NotRequired[int]
+    """
+    How long a new program must stay ready before an update goes on. By default, 10 s, or 30 s on AWS.
     """
     replaceable: NotRequired[bool]
     """

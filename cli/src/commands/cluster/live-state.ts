@@ -56,10 +56,18 @@ export function describeOutdated({ name, nodes, update }: ClusterView, flags: Ap
   return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${redeployAdvice('--outdated', { ...flags, cluster: name })}\`.`;
 }
 
-/** Says why the first few unhealthy programs are not ready. */
+/** A program that restarts quickly looks ready, so its failures stay visible for this long. */
+const RECENT_MS = 3_600_000;
+
+/** Says why the first few unhealthy programs are not ready, and then names those that have failed recently. */
 export function describeTroubles(nodes: readonly NodeView[]): string[] {
-  return nodes
+  const unready = nodes
     .filter(({ health, program }) => health !== 'healthy' && health === program?.state && program.waitsFor)
-    .slice(0, MAX_SHOWN_NODES)
     .map(({ slot, program }) => `${slot}: ${printable(program!.waitsFor!.replace(/\s+/g, ' '))}`);
+  const recovered = nodes.flatMap(({ slot, health, program }) => {
+    const { count = 0, lastAgoMs = Infinity } = program?.failures ?? {};
+    if (health !== 'healthy' || lastAgoMs > RECENT_MS) return [];
+    return `${slot}: ${countOf(count, 'failure')}, the last one ${formatDuration(lastAgoMs)} ago. See \`skep events\`.`;
+  });
+  return [...unready, ...recovered].slice(0, MAX_SHOWN_NODES);
 }

@@ -282,7 +282,7 @@ async function awaitServing(
     api,
     name,
     (text) => board.print(text),
-    ` Correct the cause and run this command again, or remove the cluster with \`skep down ${name}\`.`,
+    ` Correct the cause and run this command again, or delete the cluster and its data with \`skep down ${name}\`.`,
   );
   try {
     return await until(
@@ -292,7 +292,7 @@ async function awaitServing(
         timeoutMs,
         everyMs: 200,
         awaited: () =>
-          `${waiting.join(', ')} to start. Check \`skep logs NODE\`, or remove the cluster with \`skep down ${name}\``,
+          `${waiting.join(', ')} to start. Check \`skep logs NODE\`, or delete the cluster and its data with \`skep down ${name}\``,
       },
       async () => {
         const cluster = await api.getCluster({ params: { cluster: name } });
@@ -307,7 +307,7 @@ async function awaitServing(
           if (event.kind !== 'program-failed' || event.atMs < startedAtMs) continue;
           board.settle();
           for (const line of event.data.message.split('\n')) output.note(printable(line));
-          const message = `A program failed. Correct it and run this command again, or remove the cluster with \`skep down ${name}\`.`;
+          const message = `A program failed. Correct it and run this command again, or delete the cluster and its data with \`skep down ${name}\`.`;
           throw new CliError('program-failed', exitCodes.failed, message);
         }
         for (const node of cluster.nodes) requireReadyInTime(cluster.spec, node);

@@ -20,7 +20,7 @@ import {
   stopGraceOf,
 } from '../decision.ts';
 import type { MachineRow, SlotRow, StartingMachine, UpdateRow } from '../rows.ts';
-import { isFailing, isWellSince, type JudgedNode } from './health.ts';
+import { isFailing, isWellSince, type JudgedNode, poolOf } from './health.ts';
 import { remedyOf, slotChanges, slotOfMachine, staysEmpty, stopped, watched } from './update-row.ts';
 
 export interface Timing {
@@ -62,7 +62,8 @@ export function withProgress(
     const entry = withSignsOfLife(before, node, timing);
     const failure = failureOf(state, entry, node, timing);
     if (failure !== undefined) return stopped(sorted, failure, timing.now, entry.name);
-    const { readySinceMs = Infinity, minReadyMs = timing.minReadyMs } = entry;
+    const { readySinceMs = Infinity } = entry;
+    const minReadyMs = watchTimeOf(state, entry, timing);
     const hasServed =
       timing.now - readySinceMs >= minReadyMs && node.passedAtMs >= readySinceMs + minReadyMs / 2;
     if (node.health === 'ready' && hasServed) done.push(entry.name);
@@ -73,6 +74,11 @@ export function withProgress(
     (slot) => bySlot.has(slot) && !isWellSince(bySlot.get(slot)!, update.startedAtMs),
   );
   return { ...sorted, starting, done, notReady, changedAtMs };
+}
+
+/** How long a new node must stay ready. */
+function watchTimeOf({ about }: ClusterState, entry: StartingMachine, timing: Timing): number {
+  return Math.max(entry.minReadyMs ?? 0, about.spec.groups?.[poolOf(entry)]?.minReadyMs ?? timing.minReadyMs);
 }
 
 /** Whether a new program has had some time, and is not ready. */
@@ -217,7 +223,7 @@ function failureOf(
   if (ofProgram !== undefined) return ofProgram;
   // The deadline is for the machine. The old program may also need time to stop, and the new one to become ready.
   const programMs = runsProgram(name)
-    ? stopGraceOf(state, slot) + startTimeOf(state, slot) + (entry.minReadyMs ?? 0)
+    ? stopGraceOf(state, slot) + startTimeOf(state, slot) + watchTimeOf(state, entry, timing)
     : 0;
   const limit = { ...timing, deadlineMs: timing.deadlineMs + programMs };
   if (node.health === 'ready' || !isLate(entry.sinceMs, limit)) return undefined;
