@@ -9,6 +9,7 @@ import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { newApp, type Resource, resourcesOf, skepStack } from '../testing/synthesis.ts';
+import { Cluster } from './cluster.ts';
 import { SkepStack, type SkepStackProps } from './skep-stack.ts';
 import { DEPLOYMENT_TAG, MACHINE_TAG, STACK_TAG } from './tags.ts';
 
@@ -404,6 +405,10 @@ describe('validation', () => {
     warned.hasWarning('*', Match.stringLikeRegexp('4 bootstrap nodes tolerate no more failures than 3'));
     warned.hasWarning('*', Match.stringLikeRegexp('This deployment never expires'));
     Annotations.fromStack(skepStack()).hasNoWarning('*', Match.anyValue());
+  });
+
+  it('refuses a second construct with the same deployment name', { tags: ['slow'] }, () => {
+    expect(() => new Cluster(skepStack(), 'Second')).toThrow('its own deploymentName');
   });
 
   it('advises rollingUpdate: false for a program that may need hours', { tags: ['slow'] }, () => {

@@ -17,7 +17,7 @@ import { type ClusterSpec, DeclaredCluster, importRepository } from './declared-
 import { createLogs, deploymentLogs, grantLogs, redirectAutoDeleteLogs } from './deployment-logs.ts';
 import { Functions } from './functions.ts';
 import { GroupBuilder } from './group-builder.ts';
-import { ImageBuilder } from './image-builder.ts';
+import { ImageBuilder, localImage } from './image-builder.ts';
 import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
 import { DEFAULT_CIDR, type INetwork, Network } from './network.ts';
@@ -122,6 +122,11 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    */
   readonly image?: string;
   /**
+   * Builds Skep's image with your own Docker engine, for an account without CodeBuild.
+   * @default false
+   */
+  readonly localBuild?: boolean;
+  /**
    * Puts a public load balancer in front of the control API.
    * @default - none; users connect through a Session Manager tunnel
    */
@@ -178,6 +183,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
     for (const type of placementTypes) checkInstanceType(type, architecture);
     if (props.expiresAt !== undefined) checkExpiry(props.expiresAt);
+    checkUniqueName(this, deploymentName);
     tagDeployment(this, deploymentName);
     this.deploymentName = deploymentName;
 
@@ -201,17 +207,18 @@ export class Cluster extends Construct implements ec2.IConnectable {
       createServiceLinkedRole(this, 'AutoScaling', lifecycle),
       ...(props.domain ? [createServiceLinkedRole(this, 'ElasticLoadBalancing', lifecycle)] : []),
     ];
-    const { baseImage, image } = props;
+    const { baseImage } = props;
+    const local = props.localBuild ? localImage(this, architecture, baseImage) : undefined;
+    const image = local?.imageUri ?? props.image;
     if (image === undefined) {
       this.imageBuilder = new ImageBuilder(this, 'Image', { architecture, logGroup, baseImage });
       this.imageBuilder.project.node.addDependency(...preparations);
       this.image = this.#buildImage(this.imageBuilder);
     } else {
-      if (baseImage !== undefined) throw new Error('A prebuilt image is not built again. Remove baseImage.');
       this.image = image;
       this.functions.get('build').addEnvironment('SKEP_PREBUILT_IMAGE', image);
     }
-    const repository = this.imageBuilder?.repository ?? repositoryOf(this, this.image);
+    const repository = (this.imageBuilder ?? local)?.repository ?? repositoryOf(this, this.image);
     const build = this.imageBuilder && this.functions.get('build');
 
     const host = { architecture, machineImage, volumeKey: props.volumeKey };
@@ -292,6 +299,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     const outputs: Record<string, string> = {
       ...(clusterName && { ClusterName: clusterName }),
       ...(running && { OutdatedNodes: running.getAttString('OutdatedNodes') }),
+      Deployment: this.deploymentName,
       ControlSettings: Lazy.string({ produce: () => controlPlane.settingsHash }),
       ControlGroup: controlPlane.group.autoScalingGroupName,
       ControlName: controlPlane.name,
@@ -313,9 +321,9 @@ export class Cluster extends Construct implements ec2.IConnectable {
       Spot: spotRoles.join(',') || 'false',
       OnDemandFallback: String(onDemandFallback),
     };
-    const stack = Stack.of(this);
-    const first = stack.node.findAll().find((each) => each instanceof Cluster && Stack.of(each) === stack);
+    const [first] = clustersBeside(this);
     const descriptions: Record<string, string> = {
+      Deployment: contract.CONSTRUCT_OUTPUT + pathInStack(this),
       DeployFunction: contract.deployOutputDescription(this.deploymentName),
     };
     for (const [key, value] of Object.entries(outputs))
@@ -359,6 +367,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     const others = parts.filter((each) => each !== this.functions && each !== lifecycle);
     const check = lifecycleResource(this, 'UpdateCheck', 'Custom::SkepUpdateCheck', lifecycle, {
       Kind: 'update-check',
+      Constructs: Lazy.list({ produce: () => clustersBeside(this).map(pathInStack) }),
       Cluster: spec?.name,
       Declared: spec && this.#declared(props, this.imageBuilder?.sourceHash ?? this.image),
       Replace: replace,
@@ -401,10 +410,10 @@ export class Cluster extends Construct implements ec2.IConnectable {
     for (const subnets of [nodeSubnets, peerSubnets])
       serving.node.addDependency(vpc.selectSubnets(subnets).internetConnectivityEstablished);
     if (spec === undefined) return undefined;
-    if ((spec.orphanMs ?? Infinity) < contract.runnerAbilities.aws!.orphanMs!) {
+    if (spec.orphanMs !== undefined) {
       Annotations.of(this).addWarningV2(
         'skep:shortOrphan',
-        'With this `orphan`, the nodes may end themselves before a failed deployment has rolled back. Remove the field.',
+        'With `orphan`, a long outage of the control API ends all nodes, and deletes their data. Remove the field.',
       );
     }
     const isSlow = Object.values(spec.groups ?? {}).some(
@@ -429,6 +438,27 @@ export class Cluster extends Construct implements ec2.IConnectable {
     running.node.addDependency(serving);
     return running;
   }
+}
+
+/** All `Cluster` constructs of this one's stack, including itself. */
+function clustersBeside(cluster: Cluster): Cluster[] {
+  const stack = Stack.of(cluster);
+  return stack.node
+    .findAll()
+    .filter((each): each is Cluster => each instanceof Cluster && Stack.of(each) === stack);
+}
+
+const pathInStack = (cluster: Cluster) => cluster.node.path.slice(Stack.of(cluster).node.path.length + 1);
+
+/** A teardown finds its instances by the deployment's name. */
+function checkUniqueName(cluster: Cluster, name: string): void {
+  const other = clustersBeside(cluster).find(
+    (each) => each !== cluster && each.deploymentName.toLowerCase() === name.toLowerCase(),
+  );
+  if (other === undefined) return;
+  throw new Error(
+    `${pathInStack(other)} already has the deployment name ${name}, so deleting one construct would end the nodes of both. Give the new construct its own deploymentName.`,
+  );
 }
 
 /** Returns the repository of an image in ECR. Throws if the image has no digest. */
@@ -468,6 +498,10 @@ function checkExpiry(expiresAt: string): void {
 }
 
 function checkCluster(props: ClusterProps, spec: ClusterSpec | undefined): void {
+  if (props.image !== undefined && (props.baseImage || props.localBuild))
+    throw new Error(
+      `A prebuilt image is not built again. Remove ${props.localBuild ? 'localBuild' : 'baseImage'}.`,
+    );
   if (spec !== undefined && props.replace === spec.name)
     throw new Error(
       `Cluster ${spec.name} cannot replace itself. Give the new cluster another name, or remove replace.`,

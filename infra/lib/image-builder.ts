@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type CopyOptions, Duration, IgnoreMode } from 'aws-cdk-lib';
 import * as codebuild from 'aws-cdk-lib/aws-codebuild';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
+import { DockerImageAsset, Platform } from 'aws-cdk-lib/aws-ecr-assets';
 import type * as iam from 'aws-cdk-lib/aws-iam';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Asset } from 'aws-cdk-lib/aws-s3-assets';
@@ -105,6 +106,20 @@ export class ImageBuilder extends Construct {
   grantBuild(grantee: iam.IGrantable): void {
     grantBuild(grantee, this);
   }
+}
+
+/** Lets the CDK build Skep's image with the user's own Docker engine. */
+export function localImage(
+  scope: Construct,
+  architecture: Architecture,
+  baseImage = DEFAULT_BASE_IMAGE,
+): DockerImageAsset {
+  return new DockerImageAsset(scope, 'LocalImage', {
+    directory: defaultSource,
+    ignoreMode: IgnoreMode.DOCKER,
+    buildArgs: { BASE_IMAGE: baseImage, CLIENTS: '1', VERSION: packageVersion() },
+    platform: architecture === 'arm64' ? Platform.LINUX_ARM64 : Platform.LINUX_AMD64,
+  });
 }
 
 /** Selects the files in `source` that the image build needs. */

@@ -73,9 +73,9 @@ export const MAKE_DATA_DIRECTORY = `install -d -m 0700 -o ${CONTAINER_UID} -g ${
 export const MOUNT_DATA_DIRECTORY = `--mount type=bind,source=${DATA_DIRECTORY},target=/data`;
 
 /** The last lines of a systemd service that runs a container. `stopMs` is the extra time that its shutdown may take. */
-export const serviceEnd = (stopMs = 0) => `KillMode=mixed
+export const serviceEnd = (stopMs = 0, output = 'journal+console') => `KillMode=mixed
 TimeoutStopSec=${60 + Math.ceil(stopMs / 1_000)}
-StandardOutput=journal+console
+StandardOutput=${output}
 StandardError=journal+console
 
 [Install]

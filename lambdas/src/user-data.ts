@@ -44,7 +44,8 @@ const forPrograms = {
   memoryAdvice: 'To raise the limit, choose a larger instance type in `placement.instanceTypes`.',
 };
 
-const imagePattern = /^[a-z0-9.:-]+\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
+/** A digest, or the tag of a CDK asset, which never moves either. */
+const imagePattern = /^[a-z0-9.:-]+\/[a-z0-9._/-]+(@sha256)?:[0-9a-f]{64}$/;
 /** EC2's limit on user data, before base64 encoding. */
 const MAX_BYTES = 16_384;
 
@@ -104,7 +105,10 @@ function serviceOption(region: string): string {
   return `--env SKEP_INSTANCE_SERVICES=${hosts.join()} `;
 }
 
-/** The agent enforces `stopGracePeriod`, which can grow while the instance runs. */
+/**
+ * The agent enforces `stopGracePeriod`, which can grow while the instance runs. A program's log stays off the serial console, which
+ * is slow and can block its writers.
+ */
 function agentUnit(machine: string, config: MachineOrder['config']): string {
   return `[Unit]
 Description=Skep agent ${machine}
@@ -115,7 +119,7 @@ FailureAction=poweroff
 [Service]
 ExecStart=${boot.PROGRAMS}/run-agent
 Restart=no
-${boot.serviceEnd(config.programGroup ? MAX_PROGRAM_STOP_MS : 0)}`;
+${config.programGroup ? boot.serviceEnd(MAX_PROGRAM_STOP_MS, 'journal') : boot.serviceEnd()}`;
 }
 
 function setupScript(

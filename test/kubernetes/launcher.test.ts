@@ -175,8 +175,20 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
       metadata: { name: containerName(second.machine), labels: { 'skep.control-api': 'skep' } },
       spec: { nodeName: namespace.name, tolerations: pod.tolerations, containers: [container] },
     });
-    await world.restart().stop(second.machine, { graceMs: 0 });
+    const launcher = world.restart();
+    const stopWithProof = () => launcher.stop(second.machine, { graceMs: 0, needsProof: true });
+    await expect(stopWithProof()).rejects.toThrow('does not confirm the end');
+    expect(await namespace.kubectl('get', 'pods', '--output', 'name')).not.toBe('');
+    await launcher.stop(second.machine, { graceMs: 0 });
     expect(await namespace.kubectl('get', 'pods', '--output', 'name')).toBe('');
+    await expect(stopWithProof()).rejects.toThrow('deleted by force');
+  });
+
+  it.each(['Skep', 'kubectl'])('has proof of the end after a graceful deletion by %s', async (who) => {
+    const world = await worldOfTest();
+    const { machine, name } = await world.launcher.launch(await requestFor(world));
+    if (who === 'kubectl') await namespace.kubectl('delete', 'pod', name);
+    await expect(world.launcher.stop(machine, { graceMs: 1_000, needsProof: true })).resolves.toBeUndefined();
   });
 
   it('names the path that a firewall blocks', async () => {

@@ -15,7 +15,8 @@ export const agentEndpoints = {
     method: 'GET',
     path: '/healthz',
     access: 'anyone',
-    summary: 'Checks that the control API and its store respond.',
+    summary:
+      'Checks that the control API responds. It ignores the store, because a restart would not repair that.',
     status: 200,
     response: z.object({
       ok: z.boolean(),

@@ -107,7 +107,9 @@ export const DeployRequest = z.discriminatedUnion('action', [
   z.strictObject({
     action: z.literal('stand-up'),
     ...Declaration.shape,
-    /** A rollback keeps waiting if EC2 refuses a launch. */
+    /** The id of CloudFormation's request. All calls with one id count as one deployment, and replace `declaredAtMs`. */
+    requestId: z.string().max(128).optional(),
+    /** A rollback keeps waiting if EC2 refuses a launch. Its order stays until the control API takes it. */
     isRollback: z.boolean().optional(),
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
@@ -129,7 +131,7 @@ export const DeployRequest = z.discriminatedUnion('action', [
   /** Waits up to `waitMs` for an answer of the control API. Changes nothing. */
   z.strictObject({ action: z.literal('ping'), waitMs: z.int().min(0).max(840_000).default(30_000) }),
   /** Lists the clusters that have not been torn down. Works without the control API. */
-  z.strictObject({ action: z.literal('clusters') }),
+  z.strictObject({ action: z.literal('clusters'), owner: Declaration.shape.owner }),
   /** Launches machines in parallel and returns an outcome for each. */
   z.strictObject({ action: z.literal('launch'), machines: z.array(MachineOrder).min(1).max(100) }),
   /** Lists the deployment's instances that are not terminated, optionally filtered by cluster or id. */
@@ -146,7 +148,9 @@ export const DeployRequest = z.discriminatedUnion('action', [
   z.strictObject({
     action: z.literal('console'),
     machine: MachineToken,
-    tailBytes: z.int().min(1).max(65_536),
+    tailBytes: z.int().min(1),
+    /** The `earlier` of an answer. */
+    before: z.string().optional(),
   }),
 ]);
 export type DeployRequest = z.infer<typeof DeployRequest>;
@@ -190,7 +194,8 @@ export const ListedInstance = z.object({
 });
 export type ListedInstance = z.infer<typeof ListedInstance>;
 export const ListAnswer = z.object({ instances: z.array(ListedInstance) });
-export const ConsoleAnswer = z.object({ text: z.string() });
+/** An answer has about a megabyte at most. With `earlier`, another call gets the text before it. */
+export const ConsoleAnswer = z.object({ text: z.string(), earlier: z.string().optional() });
 
 export const TeardownRequest = z.discriminatedUnion('scope', [
   /**
@@ -325,6 +330,9 @@ export type DeclaredCluster = z.infer<typeof DeclaredCluster>;
 /** The description of the stack's output that names a deployment's `deploy` function. */
 export const deployOutputDescription = (deployment: string): string => `The deploy function of ${deployment}`;
 
+/** Begins the description of the output that has a deployment's name. The path of its construct in the stack follows. */
+export const CONSTRUCT_OUTPUT = 'The Skep deployment of the construct ';
+
 /**
  * Properties of the custom resources that the `lifecycle` function handles. CloudFormation converts all
  * values to strings, so the spec is passed as JSON.
@@ -336,6 +344,8 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
   /** Refuses an update that loses a cluster or an option by mistake, or that cannot work. Other resources wait for it. */
   z.object({
     Kind: z.literal('update-check'),
+    /** The paths of all `Cluster` constructs in the stack. */
+    Constructs: z.array(z.string()).default([]),
     /** The name of the declared cluster. */
     Cluster: z.string().optional(),
     Declared: DeclaredCluster.optional(),
@@ -409,6 +419,8 @@ export const Order = z.object({
     z.object({ kind: z.literal('run-script'), cluster: ClusterName, test: SelfTestId, script: Script }),
   ]),
   askedAtMs: z.number(),
+  /** Set if nobody waits for the result. The order is then valid for as long as this cluster exists. */
+  keptFor: ClusterUid.optional(),
   state: z.enum(['asked', 'working', 'done', 'failed']),
   /** The result of `apply-spec`. */
   clusterUid: ClusterUid.optional(),
@@ -426,6 +438,8 @@ export type Order = z.infer<typeof Order>;
 export const tableKeys = {
   order: (id: string) => `order/${id}`,
   orders: 'order/',
+  /** `{ declaredAtMs, uid }` of a request of CloudFormation. */
+  request: (id: string) => `request/${id}`,
   /** `{ atMs, version, health }`, written by the control API every ten seconds. */
   heartbeat: 'heartbeat/control-api',
   /** Coordinates the deploy and teardown functions for one launch token. */
@@ -440,4 +454,4 @@ export const tableKeys = {
 
 /** Begins the message of a build that the account's quota has refused. That quota can be 0 even if AWS shows another. */
 export const CODEBUILD_REFUSES =
-  'CodeBuild refuses to build in this account. `skep aws deploy --local-build` uses your own Docker engine instead';
+  'CodeBuild refuses to build in this account. To use your own Docker engine, run `skep aws deploy --local-build`. In your own CDK project, give `Cluster` the property `localBuild: true`';

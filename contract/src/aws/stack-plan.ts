@@ -15,7 +15,7 @@ const BATCH_MS = 3 * 60_000;
 const RESTART_MS = 60_000;
 
 export const MANUAL_UPDATE_ADVICE =
-  'Deploy with rollingUpdate set to false (--context rollingUpdate=false), and then run `skep nodes redeploy --outdated`.';
+  'Deploy with the property `rollingUpdate: false` in your own CDK project, or else with --context rollingUpdate=false. Then run `skep nodes redeploy --outdated`.';
 
 /** The estimated time of the plan's replacements, restarts and removals. It does not include downloads. */
 function estimatedUpdateMs({ nodes }: RunningCluster, { spec, plan }: PlannedChange): number {

@@ -21,3 +21,8 @@ export function healthOf({ slot, state, silent, heardAgoMs, program }: Facts): N
 export function isTroubled({ health }: Pick<NodeView, 'health'>): boolean {
   return !['healthy', 'starting', 'restarting', 'stopping'].includes(health);
 }
+
+/** Whether so many of the running programs are silent that the network is the likely cause. Skep then replaces none of them. */
+export function isOutage(silent: number, running: number): boolean {
+  return silent > 1 && silent * 2 >= running;
+}

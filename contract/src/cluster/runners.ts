@@ -12,6 +12,7 @@ import { hasGroupWith, hasOnlyPrograms, sizedGroups, withNodePaths } from './gro
 import { hasPrograms } from './kinds.ts';
 import { isTrafficMetric } from './node-figures.ts';
 import { isUsageMetric } from './programs.ts';
+import { MAX_ORPHAN_MS } from './report-interval.ts';
 
 export interface Abilities {
   /** Whether a machine can take more IP addresses. */
@@ -49,6 +50,8 @@ export interface Abilities {
   readonly placesMachines?: boolean;
   /** The default of a cluster's `orphanMs`, for a runner that needs minutes to replace its control API. */
   readonly orphanMs?: number;
+  /** Whether the platform can end machines without the control API. Those of a lasting cluster then never end themselves. */
+  readonly outlivesControlApi?: boolean;
   /** Time to allow between a node's printing of a line and the reading of its log. */
   readonly logDelayMs?: number;
   /** Whether a program can get a disk that loses its unsynced writes. */
@@ -124,6 +127,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     ...containers,
     losesDisks: true,
     hasQuota: true,
+    outlivesControlApi: true,
     kernelNeedsRights: true,
     usesImage: true,
     usesChart: true,
@@ -136,12 +140,12 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     readsImages: true,
     losesDisks: true,
     hasQuota: true,
+    outlivesControlApi: true,
     placesMachines: true,
     usesStack: true,
     // An instance has five minutes to boot, and one that fails is replaced.
     startMs: 900_000,
     minReadyMs: 30_000,
-    // The nodes must outlive a deployment whose control API does not start, and its rollback.
     orphanMs: 3_600_000,
     // Docker's awslogs driver sends every five seconds, and CloudWatch does not show a line at once.
     logDelayMs: 10_000,
@@ -223,7 +227,8 @@ export function chooseShaping(spec: Spec, runner: Abilities = {}): Shaping | und
 /** Fills in the fields whose defaults depend on the runner. */
 export function withRunnerDefaults(spec: ClusterSpec, runner: Abilities = {}): ClusterSpec {
   const shaping = chooseShaping(spec, runner);
-  const orphanMs = spec.orphanMs ?? runner.orphanMs;
+  const orphanMs =
+    spec.orphanMs ?? (runner.outlivesControlApi && !spec.ephemeral ? MAX_ORPHAN_MS : runner.orphanMs);
   return { ...spec, ...(shaping && { shaping }), ...(orphanMs && { orphanMs }) };
 }
 

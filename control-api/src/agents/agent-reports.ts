@@ -30,6 +30,7 @@ import { ProblemError, tooMany } from '../decisions/problem-error.ts';
 import { decideStart, isDueToStart } from '../decisions/programs.ts';
 import { changesAnything, decideReport, hasNewTags, isOver, journalCharacters } from '../decisions/report.ts';
 import { type MachineRow, machineKey } from '../decisions/rows.ts';
+import { StoreError } from '../ports/store.ts';
 import { Allowance } from './allowance.ts';
 import type { Liveness } from './liveness.ts';
 import { NodeLists } from './node-lists.ts';
@@ -115,15 +116,17 @@ export class AgentReports {
    */
   async answer(record: ClusterRecord, report: Report, signal: AbortSignal): Promise<ReportAnswer> {
     const { clusters, liveness, selfTests, swarmWatch, wakeups } = this.#components;
-    const eventsTaken = await this.#take(record, report);
+    const eventsTaken = await this.#take(record, report).catch((error) => {
+      // A machine must not look silent only because the store cannot take its events.
+      if (error instanceof StoreError) this.#remember(record, report);
+      throw error;
+    });
     if (isDueToStart(record)) await clusters.transact(record, decideStart);
     if (report.selfTest !== undefined) await selfTests.take(record, report.machine, report.selfTest);
     for (const script of report.scripts ?? []) await selfTests.take(record, report.machine, script);
     // Check again: the machine may have been replaced during the commits above.
     this.#machine(record, report);
-    const torrents = knownTorrents(record, report, liveness.of(record.uid, report.machine)?.report);
-    const group = groupOf(groupingOf(record.about), report.machine.slot);
-    liveness.record(record.uid, { ...report, torrents }, clusters.now(), group);
+    this.#remember(record, report);
     clusters.mergeLamport(record, report.lamport);
     wakeups.wake(viewTopic(record.uid));
     const topic = machineTopic(record.uid, report.machine);
@@ -147,6 +150,13 @@ export class AgentReports {
     const answer = this.#nodeLists.parts(record, version, from);
     this.#commandAllowance.spend(record, machine, JSON.stringify(answer).length);
     return answer;
+  }
+
+  #remember(record: ClusterRecord, report: Report): void {
+    const { clusters, liveness } = this.#components;
+    const torrents = knownTorrents(record, report, liveness.of(record.uid, report.machine)?.report);
+    const group = groupOf(groupingOf(record.about), report.machine.slot);
+    liveness.record(record.uid, { ...report, torrents }, clusters.now(), group);
   }
 
   async #take(record: ClusterRecord, report: Report): Promise<number> {

@@ -3,17 +3,28 @@
  * replacements.
  *
  * The ring pings an index node or a peer only once it is on this list. If most of them are silent at once, a
- * shared network or host is the likely cause. The control API then waits for `orphanMs`, after which the
- * agents have shut themselves down.
+ * shared network or host is the likely cause. The control API then waits for `orphanMs`, but at most ten
+ * minutes. The programs of a lasting cluster have data, so it lists none of those until such an outage is over.
  *
  * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
  * starting. That is wrong if the member hung before the other members were replaced.
  */
-import { kindOf, memberOf, orphanMsOf, type Role, slowRetryMs, strategyLimits } from '@skep/contract';
+import {
+  hasPrograms,
+  isOutage,
+  kindOf,
+  memberOf,
+  orphanMsOf,
+  type Role,
+  runsProgram,
+  slowRetryMs,
+  strategyLimits,
+} from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/commands.ts';
-import { specOf } from '../decisions/decision.ts';
+import { isLasting, specOf } from '../decisions/decision.ts';
 import type { MachineRow } from '../decisions/rows.ts';
+import { isUp } from '../decisions/updates/health.ts';
 import type { Liveness } from './liveness.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
 
@@ -29,12 +40,13 @@ const MIN_MACHINES_FOR_OUTAGE = 4;
  */
 const MIN_GRACE_MS = 6_000;
 
-/** On AWS, `orphanMs` covers a failed deployment and its rollback. Healing must not wait that long. */
+/** `orphanMs` can be hours or years. Healing must not wait that long. */
 const MAX_WAIT_MS = 600_000;
 
 export class Silence {
   readonly #liveness: Liveness;
   readonly #silent = new WeakMap<ClusterRecord, readonly Silent[]>();
+  readonly #lastOutageMs = new WeakMap<ClusterRecord, number>();
 
   constructor(liveness: Liveness) {
     this.#liveness = liveness;
@@ -51,6 +63,7 @@ export class Silence {
     const maxWaitMs = Math.min(orphanMsOf(record.about.spec), MAX_WAIT_MS);
     const timeoutOf = (role: Role) => Math.max(graceMs, MIN_GRACE_MS) + maxReportGapMs(record, role);
     const retryMsOf = (role: Role) => slowRetryMs(record.about.spec, reportIntervalOf(record, role));
+    const lastOutageMs = this.#trackOutage(record, timeoutOf('peer'), now);
     let silent: Silent[] = [];
     let unprobed = 0;
     let silentUnprobed = 0;
@@ -71,10 +84,9 @@ export class Silence {
       // After an outage of the control API, the machines that ran through it may still be waiting to retry.
       const sawOutage = machine.sinceMs < silenceSinceMs;
       if (sawOutage && now - silenceSinceMs <= timeoutMs + retryMsOf(slot.role)) continue;
-      // The program may still run, and a replacement would spoil the experiment. After `orphanMs`, its agent has
-      // certainly exited.
+      // The program may still run, and a replacement would spoil an experiment, or cost its data.
       if (
-        now - sinceMs <= maxWaitMs + this.#liveness.delayOf(record, slot) &&
+        now - Math.max(sinceMs, lastOutageMs) <= maxWaitMs + this.#liveness.delayOf(record, slot) &&
         kindOf(slot.slot).isOnlyWatched
       )
         continue;
@@ -97,5 +109,18 @@ export class Silence {
     if (same) return false;
     this.#silent.set(record, silent);
     return true;
+  }
+
+  /** Returns the last time at which many programs of a lasting cluster were silent, or 0. */
+  #trackOutage(record: ClusterRecord, timeoutMs: number, now: number): number {
+    if (!isLasting(record) || !hasPrograms(record.about.spec)) return 0;
+    const running = [...record.machines.values()].filter(
+      (machine) => isUp(machine) && runsProgram(machine.slot),
+    );
+    const silent = running.filter(
+      (machine) => (this.#liveness.of(record.uid, machine)?.atMs ?? machine.sinceMs) < now - timeoutMs,
+    );
+    if (isOutage(silent.length, running.length)) this.#lastOutageMs.set(record, now);
+    return this.#lastOutageMs.get(record) ?? 0;
   }
 }

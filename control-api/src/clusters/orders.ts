@@ -101,6 +101,11 @@ export class Orders {
   async #execute({ key, version, value }: Row): Promise<void> {
     const { clock, store } = this.#components;
     const order = Order.safeParse(value).data;
+    if (order?.keptFor !== undefined) {
+      await this.#executeKept(order);
+      await store.commit([{ key, expectedVersion: version, remove: true }]);
+      return;
+    }
     const isStale = order === undefined || clock.wallTime() - order.askedAtMs > TIMEOUT_MS;
     if (order?.state === 'done' || order?.state === 'failed' || isStale) {
       if (!isStale) return;
@@ -119,6 +124,13 @@ export class Orders {
     if (outcome.state === 'working') return;
     // A conflict is harmless: another control API finished the order, or the requester withdrew it.
     await store.commit([{ key, expectedVersion, put: { ...order, ...outcome } as unknown as Json }]);
+  }
+
+  async #executeKept({ ask, keptFor }: Order): Promise<void> {
+    const clusters = await this.#components.client.listClusters({ query: { nodes: 'none' } });
+    if (!clusters.some(({ uid, state }) => uid === keptFor && state === 'active')) return;
+    const { state, message } = await this.#outcomeOf(ask);
+    if (state === 'failed') this.#options.onError(`dropping a delayed rollback: ${message}`);
   }
 
   async #outcomeOf(ask: Order['ask']): Promise<Outcome> {

@@ -4,12 +4,15 @@
  * An exit before joining counts as a failed launch, and the reconciler starts the next attempt. An exit after
  * joining is a death, and the leader or the watchdog must request the replacement.
  */
+
+import { runsProgram } from '@skep/contract';
 import type { LaunchedMachine } from '../ports/launcher.ts';
 import { completeRing } from './addresses.ts';
 import {
   type Change,
   type ClusterState,
   type Decided,
+  isLasting,
   pendingLaunches,
   put,
   remove,
@@ -236,4 +239,30 @@ function launchDueMs(
     }
   }
   return {};
+}
+
+/** Whether this is the stop of a program that will get a replacement. Two copies of one member could break its group. */
+export function needsProofOfEnd(
+  state: ClusterState,
+  { kind, slot, generation, attempt, isForced }: EffectRow,
+): boolean {
+  if (kind !== 'stop' || isForced || !runsProgram(slot) || !isLasting(state)) return false;
+  const machine = state.machines.get(machineKey(slot, generation));
+  const next = state.machines.get(machineKey(slot, generation + 1));
+  return (
+    machine?.attempt === attempt &&
+    machine.tokenSha256 !== undefined &&
+    next !== undefined &&
+    isWanted(state, next)
+  );
+}
+
+/** Shows on the waiting replacement that the end of the old machine is not confirmed. */
+export function decideUnconfirmed(state: ClusterState, stop: EffectRow, why: string): Decided<undefined> {
+  const { slot, generation } = stop;
+  const advice = `If you are sure that it has ended, run \`skep nodes redeploy ${slot} --force\`.`;
+  const launch = { ...stop, kind: 'launch', generation: generation + 1, attempt: 1 } as const;
+  return decideLaunchError(state, launch, `${slot}@${generation} may still run. ${why} ${advice}`, {
+    isRefused: true,
+  });
 }

@@ -268,6 +268,8 @@ export interface EffectRow extends Attempt {
   readonly kind: 'kill' | 'launch' | 'pause' | 'resume' | 'stop';
   /** Makes a kill simulate a power failure, which loses unsynced data. */
   readonly power?: true;
+  /** Lets a stop end without the runner's proof. An operator has asked for that. */
+  readonly isForced?: true;
   /** For a launch, the end of the back-off. For a stop, the deadline for the machine to exit on its own. */
   readonly notBeforeMs: number;
 }

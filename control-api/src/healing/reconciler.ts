@@ -27,11 +27,14 @@ import {
   decideLaunched,
   decideRefused,
   decideStopped,
+  decideUnconfirmed,
+  needsProofOfEnd,
 } from '../decisions/machine-life.ts';
 import { placementCount } from '../decisions/placement.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { type Attempt, type EffectRow, effectKey, machineKey } from '../decisions/rows.ts';
 import {
+  EndUnconfirmed,
   FaultDelayed,
   LaunchError,
   type LaunchedMachine,
@@ -264,7 +267,13 @@ export class Reconciler {
     } finally {
       unwatch();
     }
-    await this.#limited(() => this.#stopMachine(machine, programMs));
+    try {
+      await this.#limited(() => this.#stopMachine(machine, programMs, needsProofOfEnd(record, effect)));
+    } catch (error) {
+      if (error instanceof EndUnconfirmed)
+        await this.#transact(record, (state) => decideUnconfirmed(state, effect, error.message));
+      throw error;
+    }
     await this.#transact(record, (state, now) => decideStopped(state, effect, now));
   }
 
@@ -289,9 +298,9 @@ export class Reconciler {
     await this.#transact(record, (state) => decideDone(state, effect));
   }
 
-  #stopMachine(machine: MachineRef, programMs: number): Promise<void> {
+  #stopMachine(machine: MachineRef, programMs: number, needsProof = false): Promise<void> {
     const graceMs = this.#options.stopGraceMs + programMs;
-    return this.#components.launcher.stop(machine, { graceMs });
+    return this.#components.launcher.stop(machine, { graceMs, needsProof });
   }
 
   /**

@@ -185,8 +185,10 @@ describe('problem documents', () => {
 
   it('a store failure and an internal error', async () => {
     await create();
-    world.store.get = () => Promise.reject(new StoreError('disk full'));
-    expect(await problem(world.request('GET', '/healthz'))).toMatchObject({
+    world.store.read = () => Promise.reject(new StoreError('disk full'));
+    expect(
+      await problem(world.request('GET', '/v1/clusters/bees/events', { token: VIEWER_TOKEN })),
+    ).toMatchObject({
       code: 'store-unavailable',
       detail: expect.stringContaining('disk full'),
     });

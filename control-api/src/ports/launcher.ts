@@ -92,6 +92,11 @@ export interface MachineExit {
   readonly isEvicted?: true;
 }
 
+/** The machine may still run. The message is a sentence that says why the launcher cannot tell. */
+export class EndUnconfirmed extends Error {
+  override readonly name = 'EndUnconfirmed';
+}
+
 export type LaunchErrorCode =
   /** `stop` was called first, so this token will never have a machine. */
   | 'called-off'
@@ -164,8 +169,11 @@ export interface Launcher {
   /**
    * Asks the machine to shut down and kills it after `graceMs`. Resolves only once the machine is confirmed
    * to be gone. If the token has no machine yet, prevents it from ever being launched. Idempotent.
+   *
+   * A launcher whose generations share nothing may give up on a machine that it cannot reach. With `needsProof`, it rejects
+   * with `EndUnconfirmed` instead.
    */
-  stop(machine: MachineRef, options: { graceMs: number }): Promise<void>;
+  stop(machine: MachineRef, options: { graceMs: number; needsProof?: boolean }): Promise<void>;
   /**
    * Kills the machine to simulate a crash, without waiting for its exit. With `power`, unsynced writes are
    * lost too, if the runner supports that. Does nothing if the machine does not exist.

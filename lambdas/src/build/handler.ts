@@ -10,7 +10,7 @@ import { ImageBuilds } from './build.ts';
 import { serveGroupBuild } from './group-builds.ts';
 
 const NO_CODEBUILD =
-  'This stack builds nothing on AWS, because its image comes from --local-build or from the option image.';
+  'This stack builds nothing on AWS, because its image comes from a local build or from the setting image.';
 
 const components = once(() => {
   const { clock, compute } = createNodeHost();

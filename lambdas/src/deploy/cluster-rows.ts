@@ -1,5 +1,5 @@
 /** Reads a cluster from the table, so that these answers need no control API. */
-import type { RunningCluster, UpdateView } from '@skep/contract';
+import type { Owner, RunningCluster, UpdateView } from '@skep/contract';
 import { ClusterRecord, type Store } from '@skep/control-api';
 import { runningCluster, type TableName, updateView } from '@skep/control-api/decisions';
 
@@ -7,6 +7,11 @@ import { runningCluster, type TableName, updateView } from '@skep/control-api/de
 export async function readUpdate(store: Store, uid: string): Promise<UpdateView | undefined> {
   const { update } = await readTables(store, uid, ['update']);
   return update && updateView(update);
+}
+
+/** Throws `StoreError`. */
+export async function readOwner(store: Store, uid: string): Promise<Owner | undefined> {
+  return (await readTables(store, uid, ['about'])).about.owner;
 }
 
 /** Throws `StoreError`. */

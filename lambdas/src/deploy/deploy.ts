@@ -7,7 +7,6 @@ import {
   isUpdating,
   LaunchAnswer,
   ListAnswer,
-  type MachineToken,
   PingAnswer,
   type Revision,
   StandUpAnswer,
@@ -18,17 +17,19 @@ import type * as z from 'zod';
 import type { Instances } from '../ec2/instances.ts';
 import { keyProblemOf } from '../ec2/run-errors.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
+import type { LogRequest } from '../machine-log.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
-import { readRunningCluster, readUpdate } from './cluster-rows.ts';
+import { readOwner, readRunningCluster, readUpdate } from './cluster-rows.ts';
 import { createCluster } from './create-cluster.ts';
 import type { Launches } from './launch.ts';
+import { applyStackRequest } from './stack-request.ts';
 
 export interface DeployComponents extends OrderComponents {
   readonly agreements: LaunchAgreements;
   readonly launches: Launches;
   readonly instances: Instances;
   readonly baseRevision: Revision;
-  readonly readLog: (machine: MachineToken) => Promise<string>;
+  readonly readLog: (request: LogRequest) => Promise<z.infer<typeof ConsoleAnswer>>;
 }
 
 const POLL_MS = 2_000;
@@ -55,7 +56,8 @@ export async function deploy(
   const { launches, instances } = components;
   switch (request.action) {
     case 'stand-up': {
-      const { action, waitMs, ...declaration } = request;
+      const { action, waitMs, requestId, ...declaration } = request;
+      if (requestId !== undefined) return applyStackRequest(components, requestId, declaration, waitMs);
       return createCluster(components, declaration, waitMs);
     }
     case 'start-update': {
@@ -72,8 +74,12 @@ export async function deploy(
     }
     case 'ping':
       return ping(components, request.waitMs);
-    case 'clusters':
-      return { clusters: await components.agreements.openClusters() };
+    case 'clusters': {
+      const clusters = await components.agreements.openClusters();
+      if (request.owner === undefined) return { clusters };
+      const owners = await Promise.all(clusters.map(({ uid }) => readOwner(components.store, uid)));
+      return { clusters: clusters.filter((_, at) => owners[at] === request.owner) };
+    }
     case 'launch':
       return { outcomes: await launches.launch(request.machines) };
     case 'list': {
@@ -91,8 +97,8 @@ export async function deploy(
       };
     }
     case 'console': {
-      const log = await components.readLog(request.machine);
-      if (log !== '') return { text: tail(log, request.tailBytes) };
+      const log = await components.readLog(request);
+      if (log.text !== '' || request.before) return { ...log, text: tail(log.text, request.tailBytes) };
       const [instance] = await instances.find([request.machine]);
       const text = instance === undefined ? '' : await instances.consoleOutput(instance.instanceId);
       return { text: tail(text, request.tailBytes) };

@@ -23,7 +23,7 @@ const components = once((): DeployComponents => {
   const runs = new Ec2Runs({ ec2: new EC2Client({ maxAttempts: 1 }), clock }, deployment);
   const logs = { region: environment.AWS_REGION, group: environment.SKEP_LOG_GROUP };
   const logsClient = new CloudWatchLogsClient();
-  const readLog: DeployComponents['readLog'] = (machine) => readMachineLog(logsClient, logs.group, machine);
+  const readLog: DeployComponents['readLog'] = (request) => readMachineLog(logsClient, logs.group, request);
   const renderUserData = (options: NodeUserDataOptions) => renderNodeUserData({ ...options, logs });
   const baseRevision = environment.SKEP_BASE_REVISION;
   const launches = new Launches(

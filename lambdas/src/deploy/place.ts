@@ -22,7 +22,11 @@ export function placeOf(
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
  */
 export function withoutFleet(place: Place, attempt: number): Place {
-  return { ...place, pools: [place.pools[(attempt - 1) % place.pools.length]!], withoutFleet: true };
+  // The first zone already depends on the attempt. The type changes after each round of the zones.
+  const zones = [...Map.groupBy(place.pools, ({ subnetId }) => subnetId).values()];
+  const types = zones[0]!;
+  const round = Math.floor((attempt - 1) / zones.length);
+  return { ...place, pools: [types[round % types.length]!], withoutFleet: true };
 }
 
 /** The address determines the subnet, so the result is `no-capacity` if the placement requests another zone. */
@@ -48,7 +52,7 @@ function keptPlace(
   return { pools: [poolOf(subnet, placement?.instanceType)] };
 }
 
-/** Offers every allowed instance type in every allowed zone. The slots take turns in which zone comes first. */
+/** Offers every allowed instance type in every allowed zone. The slots and their attempts take turns in which zone comes first. */
 function fleetPlace(
   { machine, choices = {} }: MachineOrder,
   { subnets, market }: FleetSettings,
@@ -62,7 +66,7 @@ function fleetPlace(
       message: `The deployment has no subnet for peers in ${zones.join(', ')}. Choose from its zones: ${known}.`,
     };
   }
-  const first = (Number(machine.slot.split('-').at(-1)) - 1) % allowed.length;
+  const first = (Number(machine.slot.split('-').at(-1)) + machine.attempt - 2) % allowed.length;
   const pools = [...allowed.slice(first), ...allowed.slice(0, first)].flatMap((subnet) =>
     [...new Set<string | undefined>(instanceTypes)].map((instanceType) => poolOf(subnet, instanceType)),
   );

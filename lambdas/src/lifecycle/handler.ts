@@ -13,15 +13,16 @@ import { Route53Client } from '@aws-sdk/client-route-53';
 import { AwsFunctions } from '@skep/control-api/launchers/aws-functions';
 import { createNodeHost } from '@skep/host/node';
 import { type LambdaContext, readRequest } from '../lambda.ts';
-import { LifecycleEvent, serveLifecycle } from './lifecycle.ts';
+import { serveLifecycle } from './lifecycle.ts';
 import { PrivateNames } from './private-names.ts';
+import { LifecycleEvent } from './request.ts';
 import { stackParts } from './stack-parts.ts';
 
 /** Time reserved for the last call to return, for logging a failure and for responding to CloudFormation, including retries. */
 const RESERVED_MS = 45_000;
 
 export async function handler(event: unknown, context: LambdaContext): Promise<void> {
-  const { clock, random, http } = createNodeHost();
+  const { clock, compute, random, http } = createNodeHost();
   const lambda = new LambdaClient();
   const functions = new AwsFunctions({ lambda });
   const names = new PrivateNames({ route53: new Route53Client() });
@@ -48,7 +49,7 @@ export async function handler(event: unknown, context: LambdaContext): Promise<v
   }
   const withinMs = Math.max(0, context.getRemainingTimeInMillis() - RESERVED_MS);
   await serveLifecycle(
-    { clock, random, http, functions, names, parts, writeLog, invokeAgain },
+    { clock, compute, random, http, functions, names, parts, writeLog, invokeAgain },
     readRequest(LifecycleEvent, event),
     withinMs,
   );

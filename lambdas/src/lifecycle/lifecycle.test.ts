@@ -1,10 +1,11 @@
-import { ClusterSpec, runnerAbilities, withRunnerDefaults } from '@skep/contract';
+import { ClusterSpec, CONSTRUCT_OUTPUT, runnerAbilities, withRunnerDefaults } from '@skep/contract';
 import { FunctionError } from '@skep/control-api/launchers/aws-functions';
 import { createVirtualHost } from '@skep/control-api/testing';
 import type { Http, HttpInit } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 import { describe, expect, it } from 'vitest';
-import { type LifecycleEvent, serveLifecycle } from './lifecycle.ts';
+import { serveLifecycle } from './lifecycle.ts';
+import type { LifecycleEvent } from './request.ts';
 import { type StackClients, type StackParts, stackParts } from './stack-parts.ts';
 
 const properties = {
@@ -85,7 +86,15 @@ async function serve(
   const invokeAgain = async (next: LifecycleEvent) => {
     events.push(next);
   };
-  const components = { ...host, http, functions, names, parts: parts as StackParts, writeLog, invokeAgain };
+  const components = {
+    ...host,
+    http,
+    functions,
+    names,
+    parts: { hasFinishedUpdate: async () => false, ...parts } as StackParts,
+    writeLog,
+    invokeAgain,
+  };
   const serveAll = async () => {
     for (const each of events) await serveLifecycle(components, each, withinMs);
   };
@@ -188,51 +197,26 @@ describe('the cluster resource', () => {
   });
 
   it('calls teardown on deletion until the cluster is gone', async () => {
-    const { calls, answer } = await serve(
-      { RequestType: 'Delete', PhysicalResourceId: 'existing-id' },
-      (_, count) => ({ state: count < 3 ? 'ending' : 'gone', left: ['i-1 is shutting-down'], gone: [] }),
-    );
+    const { calls, answer } = await serve({ RequestType: 'Delete', PhysicalResourceId: uid }, (_, count) => ({
+      state: count < 3 ? 'ending' : 'gone',
+      left: ['i-1 is shutting-down'],
+      gone: [],
+    }));
     expect(calls.map(({ name }) => name)).toEqual(Array(3).fill('teardown-function'));
-    expect(calls[0]!.request).toEqual({ scope: 'cluster', clusterUid: 'existing-id', waitMs: 60_000 });
-    expect(answer).toMatchObject({ Status: 'SUCCESS', PhysicalResourceId: 'existing-id' });
+    expect(calls[0]!.request).toEqual({ scope: 'cluster', clusterUid: uid, waitMs: 60_000 });
+    expect(answer).toMatchObject({ Status: 'SUCCESS', PhysicalResourceId: uid });
   });
 
   const update = { RequestType: 'Update', PhysicalResourceId: uid } as const;
-  const otherUid = 'e'.repeat(32);
 
-  it.each([
-    ['deletes the new cluster', {}, [undefined, uid], [uid]],
-    ['keeps the cluster that it was resizing', update, [uid, uid], []],
-    ['deletes the cluster that it has created again', update, [undefined, otherUid], [otherUid]],
-  ])('after a failed start, %s', async (_, event, listed, deleted) => {
-    const { calls, answer } = await serve(event, () => ({ ...serving, complete: false }), {
-      withinMs: 0,
-      listed,
-    });
-    expect(answer.Status).toBe('FAILED');
-    expect(calls.slice(1).map(({ request }) => request.clusterUid)).toEqual(deleted);
-  });
-
-  it.each([{}, update])(
-    'never takes over or deletes a cluster that someone else has created',
-    async (event) => {
-      const { calls, answer } = await serve(event, () => serving, { listed: [otherUid] });
-      expect(answer).toMatchObject({
-        Status: 'FAILED',
-        Reason: expect.stringContaining('did not create it'),
-      });
-      expect(calls).toEqual([]);
-      expect(answer.PhysicalResourceId).not.toBe(otherUid);
-    },
-  );
-
-  it('deletes nothing in the rollback of a failed creation', async () => {
-    const { answer } = await serve({}, () => serving, { listed: [otherUid] });
-    const deletion = await serve(
-      { RequestType: 'Delete', PhysicalResourceId: String(answer.PhysicalResourceId) },
-      () => gone,
-    );
-    expect([deletion.calls, deletion.answer.Status]).toEqual([[], 'SUCCESS']);
+  it('does not blame the control API if only the last call was too short for it', async () => {
+    const slots = [{ slot: 'peer-1', generation: 1, state: 'failed', reason: 'no capacity' }];
+    const answerTo = ({ request }: Call) =>
+      request.waitMs === 60_000
+        ? { ...serving, complete: false, slots }
+        : { slots: [], message: 'no control API' };
+    const { answer } = await serve({}, answerTo, { withinMs: 61_000, callsTakeTime: true });
+    expect(answer.Reason).toContain('no capacity');
   });
 
   it('creates no cluster in a rollback', async () => {
@@ -296,14 +280,14 @@ describe('a rolling update', () => {
       slowly(),
     );
     expect([answer.Status, invocations, responses.length]).toEqual(['SUCCESS', 3, 1]);
-    expect(new Set(calls.flatMap(({ request }) => request.declaredAtMs ?? [])).size).toBe(1);
+    expect(new Set(calls.flatMap(({ request }) => request.requestId ?? [])).size).toBe(1);
   });
 
   it('of a first deployment is awaited in the same way', async () => {
     const { answer, invocations } = await serve(
       {},
       (_, count) => (count < 20 ? updating({}) : { ...serving, cluster: undefined }),
-      { ...slowly(), listed: [undefined, uid] },
+      slowly(),
     );
     expect([answer.Status, answer.PhysicalResourceId, invocations]).toEqual(['SUCCESS', uid, 2]);
   });
@@ -330,7 +314,7 @@ describe('a rolling update', () => {
     );
   });
 
-  it('leaves the nodes half of their time for the rollback, if the control API dies', async () => {
+  it('fails within half an hour if the control API dies', async () => {
     const silent = { ...serving, complete: false, message: 'no control API' };
     const { answer, tookMs } = await serve(
       event,
@@ -338,7 +322,7 @@ describe('a rolling update', () => {
       slowly(),
     );
     expect(answer.Status).toBe('FAILED');
-    expect(tookMs).toBeLessThan(runnerAbilities.aws!.orphanMs! / 2);
+    expect(tookMs).toBeLessThan(1_800_000);
   });
 
   it.each([
@@ -363,7 +347,7 @@ describe('a rolling update', () => {
       const check = (Declared: object) => ({
         Kind: 'update-check',
         Cluster: 'bees',
-        Fixed: {},
+        Fixed: { deploymentName: 'Bees' },
         Declared: { ...properties, ...Declared },
       });
       const spec = withRunnerDefaults(ClusterSpec.parse(specWith()), runnerAbilities.aws);
@@ -387,7 +371,12 @@ describe('a rolling update', () => {
           baseRevision,
           cluster: { spec, specVersion: 1, earlierSpecs: {}, lastNumbers: {}, openPools: [], nodes },
         }),
-        { parts: { isRollingBack: async () => false, findOutput: async () => 'deploy-function' } },
+        {
+          parts: {
+            isRollingBack: async () => false,
+            outputs: async () => new Map([['The deploy function of Bees', 'deploy-function']]),
+          },
+        },
       );
       expect(answer.Reason ?? answer.Status).toContain(expected);
     },
@@ -430,9 +419,9 @@ describe('the check of an update', () => {
   const deployed = { Kind: 'update-check', Cluster: 'bees', Fixed: { zones: 'a,b' } };
 
   it.each([
-    [{}, { Cluster: 'wasps' }, 'add -c replace=bees'],
+    [{}, { Cluster: 'wasps', Given: [] }, 'add -c replace=bees'],
     [{}, { Cluster: undefined }, 'declares no cluster'],
-    [{}, { Cluster: 'wasps', Replace: 'ants' }, 'add -c replace=bees'],
+    [{}, { Cluster: 'wasps', Replace: 'ants' }, "the property replace: 'bees'"],
     [{}, { Fixed: { zones: 'a,b,c' } }, 'cannot change zones from a,b to a,b,c'],
     [{}, { Cluster: 'wasps', Replace: 'bees' }, 'SUCCESS'],
     [{}, { Cluster: undefined, Replace: 'bees' }, 'SUCCESS'],
@@ -455,6 +444,17 @@ describe('the check of an update', () => {
     expect(await change(before, after, false)).toContain(expected);
     expect(await change(after, before, true)).toBe('SUCCESS');
   });
+});
+
+it.each([
+  [['Database'], 'Other', 'would replace the construct Nodes'],
+  [['Nodes', 'Database'], 'Shop', 'would replace the construct Nodes'],
+  [['Nodes', 'Database'], 'Other', 'SUCCESS'],
+])('checks a new construct among %j with the name %s', async (Constructs, deploymentName, expected) => {
+  const ResourceProperties = { Kind: 'update-check', Constructs, Fixed: { deploymentName } };
+  const parts = { outputs: async () => new Map([[`${CONSTRUCT_OUTPUT}Nodes`, 'Shop']]) };
+  const { answer } = await serve({ ResourceProperties }, () => undefined, { parts });
+  expect(answer.Reason ?? answer.Status).toContain(expected);
 });
 
 describe('the control API’s DNS name', () => {
@@ -572,7 +572,7 @@ describe('the parts that CloudFormation cannot manage alone', () => {
   ])('in %s, deletes the log group %j', async (StackStatus, deleted) => {
     const { sent } = await serveWith(
       { ...logs, RequestType: 'Delete' },
-      { DescribeStacks: [{ Stacks: [{ StackStatus }] }] },
+      { DescribeStacks: Array(2).fill({ Stacks: [{ StackStatus }] }) },
     );
     expect(sent.DeleteLogGroup).toEqual(deleted);
   });

@@ -37,12 +37,15 @@ export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs }
   return {
     isRollingBack,
 
-    /** The value from the last deployment. Rejects if no output has this description. */
-    async findOutput(stackId: string, description: string): Promise<string> {
+    /** Whether an update has succeeded, so that CloudFormation only deletes what is left over. */
+    async hasFinishedUpdate(stackId: string): Promise<boolean> {
+      return (await describeStack(stackId))?.StackStatus?.startsWith('UPDATE_COMPLETE') ?? false;
+    },
+
+    /** The values from the last deployment, by their descriptions. */
+    async outputs(stackId: string): Promise<ReadonlyMap<string, string | undefined>> {
       const { Outputs = [] } = (await describeStack(stackId)) ?? {};
-      const value = Outputs.find(({ Description }) => Description === description)?.OutputValue;
-      if (value === undefined) throw new Error(`the stack has no output "${description}"`);
-      return value;
+      return new Map(Outputs.map(({ Description = '', OutputValue }) => [Description, OutputValue]));
     },
 
     /** Reuses the group that a failed deployment has left. */

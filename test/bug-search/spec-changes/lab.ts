@@ -16,7 +16,8 @@ export const params = { cluster: 'lab' };
 
 /** The control API refuses many calls for good reasons, such as those of a machine that it has replaced. */
 export function ignoreRefusal(error: unknown): undefined {
-  if (!(error instanceof ApiError) || error.status >= 500) throw error;
+  if (!(error instanceof ApiError) || (error.status >= 500 && error.problem?.code !== 'store-unavailable'))
+    throw error;
 }
 
 export class Lab {
@@ -26,6 +27,8 @@ export class Lab {
   surplus: readonly string[] = [];
   /** Called just before the control API stops a program that is ready. */
   onReadyStop: ((slot: string) => void) | undefined;
+  /** The slots whose reports do not arrive. */
+  isCutOff: (slot: string) => boolean = () => false;
   /** All machines so far, by their tokens. */
   readonly #machines = new Map<string, Machine>();
 
@@ -35,7 +38,7 @@ export class Lab {
   }
 
   /** `runner` gives the abilities. */
-  static async open(runner: 'docker' | 'kubernetes' = 'docker'): Promise<Lab> {
+  static async open(runner: 'docker' | 'kubernetes' | 'aws' = 'docker'): Promise<Lab> {
     const world = await createWorld();
     const abilities = { ...runnerAbilities[runner], startMs: 120_000 };
     Object.assign(world.launcher, { abilities, baseRevision: async () => ({ image: 'skep' }) });
@@ -64,6 +67,7 @@ export class Lab {
         if (!this.#machines.has(token))
           this.#machines.set(token, this.#newMachine(new FakeAgent(this.world, request)));
       for (const machine of this.living().values()) {
+        if (this.isCutOff(machine.slot)) continue;
         if (await machine.act(host.clock.now()).catch(ignoreRefusal))
           launcher.crash(machine.agent.launched.machine, 'stopped');
         else if (machine.slot === 'bootstrap-1') await this.#lead(machine.agent).catch(ignoreRefusal);

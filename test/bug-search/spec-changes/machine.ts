@@ -82,6 +82,10 @@ export class Machine {
     return commands.some(({ kind }) => kind === 'stop');
   }
 
+  crashProgram(): void {
+    this.#step({ kind: 'exited', start: this.#life.start, exit: { code: 1, signal: null } });
+  }
+
   #step(input: LifeInput): void {
     for (const output of this.#life.step(this.#nowMs, input)) this.#perform(output);
   }

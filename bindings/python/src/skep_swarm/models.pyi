@@ -1451,7 +1451,7 @@ class ClusterFile(TypedDict):
     """
     orphan: NotRequired[Literal[0] | str]
     """
-    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour on AWS.
+    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. Lasting clusters on AWS and Kubernetes have no limit.
     """
     redeploymentsPerSlot: NotRequired[int]
     """
@@ -2519,7 +2519,7 @@ class ClusterSpec(TypedDict):
     """
     orphanMs: NotRequired[int]
     """
-    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour on AWS.
+    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. Lasting clusters on AWS and Kubernetes have no limit.
     """
     redeploymentsPerSlot: int
     """

@@ -8,8 +8,10 @@ import {
   type FaultView,
   faultWords,
   formatMetric,
+  isOutage,
   type NodeView,
   ownMetricsOf,
+  runsProgram,
   unitOf,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
@@ -59,7 +61,7 @@ export function describeOutdated({ name, nodes, update }: ClusterView, flags: Ap
 /** A program that restarts quickly looks ready, so its failures stay visible for this long. */
 const RECENT_MS = 3_600_000;
 
-/** Says why the first few unhealthy programs are not ready, and then names those that have failed recently. */
+/** Describes the first few problems of the nodes, the most serious one first. */
 export function describeTroubles(nodes: readonly NodeView[]): string[] {
   const unready = nodes
     .filter(({ health, program }) => health !== 'healthy' && health === program?.state && program.waitsFor)
@@ -69,5 +71,19 @@ export function describeTroubles(nodes: readonly NodeView[]): string[] {
     if (health !== 'healthy' || lastAgoMs > RECENT_MS) return [];
     return `${slot}: ${countOf(count, 'failure')}, the last one ${formatDuration(lastAgoMs)} ago. See \`skep events\`.`;
   });
-  return [...unready, ...recovered].slice(0, MAX_SHOWN_NODES);
+  const unlaunched = nodes
+    .filter(({ state, held, reason }) => state === 'failed' && !held && reason)
+    .map(({ slot, reason }) => `${slot}: ${printable(reason!)}`);
+  return [...describeOutage(nodes), ...unlaunched, ...unready, ...recovered].slice(0, MAX_SHOWN_NODES);
+}
+
+function describeOutage(nodes: readonly NodeView[]): string[] {
+  const running = nodes.filter(
+    ({ slot, state }) => runsProgram(slot) && (state === 'joined' || state === 'serving'),
+  );
+  const { length } = running.filter(({ silent }) => silent);
+  if (!isOutage(length, running.length)) return [];
+  return [
+    `${length} of ${running.length} programs are silent while their machines run, so Skep replaces none. Check their network.`,
+  ];
 }

@@ -9,6 +9,7 @@ import {
   refuse,
   remove,
 } from '../decision.ts';
+import { needsProofOfEnd } from '../machine-life.ts';
 import { withCurrentSpec } from '../programs.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
 import { type RedeploymentInput, replace } from './redeployment.ts';
@@ -79,7 +80,11 @@ export function decideRedeployNode(
   const machine = currentMachine(state, slot);
   if (machine.tokenSha256 === undefined && !slot.held) {
     const inProgress = state.redeployments.get(machineKey(slot.slot, slot.generation));
-    if (inProgress !== undefined) return { answer: inProgress };
+    const stops = [...state.effects.values()].filter(
+      (effect) => effect.slot === slot.slot && needsProofOfEnd(state, effect),
+    );
+    if (inProgress !== undefined)
+      return { answer: inProgress, changes: stops.map((stop) => put.effect({ ...stop, isForced: true })) };
     return refuse(
       'not-healed',
       `${slot.slot}@${slot.generation} is still being launched. Failed launches are retried automatically.`,
@@ -90,6 +95,8 @@ export function decideRedeployNode(
     cause: 'operator',
     reason: 'requested by an operator',
     term: lease.term,
+    // `skep up` asks for dead machines too, and must not force anything.
+    ...(machine.state !== 'dead' && { isForced: true as const }),
   } as const;
   const next = machine.state === 'dead' ? slot : withCurrentSpec(state, slot);
   const replaced = replace(state, next, machine, { ...input, ...by }, now);

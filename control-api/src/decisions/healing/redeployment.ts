@@ -202,6 +202,8 @@ export type Replacement = Omit<RedeploymentInput, 'slot' | 'generation' | 'by'> 
   readonly by: Actor;
   /** The new machine starts with an empty disk. */
   readonly emptyDisk?: true;
+  /** See `EffectRow`. */
+  readonly isForced?: true;
 };
 
 /** Builds the changes of a replacement. Pass `ring` if the same commit has already changed the ring. */
@@ -253,7 +255,14 @@ export function replace(
       ...(slot.role === 'bootstrap' ? [swapMember(ring, slot, next.generation, input)] : []),
       put.redeployment(redeployment),
       ...pendingLaunches(state, machine).map((key) => remove('effects', key)),
-      put.effect({ kind: 'stop', slot: name, generation, attempt, notBeforeMs: drainUntilMs }),
+      put.effect({
+        kind: 'stop',
+        slot: name,
+        generation,
+        attempt,
+        notBeforeMs: drainUntilMs,
+        ...(input.isForced && { isForced: true }),
+      }),
       put.effect({ kind: 'launch', ...next, notBeforeMs: now }),
       ...cancelPrevious(state, name, generation, now),
       ...pruneHistory(state, name, next.generation, now),

@@ -89,8 +89,6 @@ const SWEEP_MS = 60_000;
 /** Max events to keep for unknown instances. An event can arrive before the launch returns. */
 const MAX_UNKNOWN_EXITS = 1_000;
 const MAX_LISTED = 200;
-/** EC2 keeps only this much console output. */
-const MAX_CONSOLE_BYTES = 65_536;
 /** A run reads all its logs at its end, which can exceed the quotas of Lambda and CloudWatch. */
 const logRetry: Backoff = { firstMs: 250, maxMs: 4_000 };
 const MAX_LOG_RETRIES = 6;
@@ -247,10 +245,26 @@ export class AwsLauncher implements Launcher {
 
   /** Returns the tail of the machine's log in CloudWatch, or else of its console output. */
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {
-    const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, MAX_CONSOLE_BYTES) } as const;
+    let log = '';
+    let leftBytes = tailBytes;
+    for (let before: string | undefined; ; ) {
+      const { text, earlier } = await this.#readLog({
+        action: 'console',
+        machine,
+        tailBytes: leftBytes,
+        before,
+      });
+      log = text + log;
+      if (earlier === undefined) return log;
+      leftBytes -= new TextEncoder().encode(text).length;
+      before = earlier;
+    }
+  }
+
+  async #readLog(asked: DeployRequest): Promise<z.infer<typeof ConsoleAnswer>> {
     for (let retries = 0; ; retries++) {
       try {
-        return (await this.#deploy(asked, ConsoleAnswer)).text;
+        return await this.#deploy(asked, ConsoleAnswer);
       } catch (error) {
         if (!(error as FunctionError).isThrottled || retries === MAX_LOG_RETRIES) throw error;
         await sleep(this.#clock, backoffMs(logRetry, retries));

@@ -14,6 +14,7 @@ import type { Host } from '@skep/host';
 import { KeyedQueue, sleep } from '@skep/host/timing';
 import {
   calledOffError,
+  EndUnconfirmed,
   FaultDelayed,
   LaunchError,
   type LaunchedMachine,
@@ -241,8 +242,28 @@ export class KubernetesLauncher implements Launcher {
     }
   }
 
-  stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
-    return this.#queue.run(machine.token, () => this.#stop(machine, graceMs));
+  stop(
+    machine: MachineRef,
+    { graceMs, needsProof }: { graceMs: number; needsProof?: boolean },
+  ): Promise<void> {
+    return this.#queue.run(machine.token, () =>
+      needsProof ? this.#stopWithProof(machine, graceMs) : this.#stop(machine, graceMs),
+    );
+  }
+
+  /** Never deletes by force, so the kubelet can still confirm the end when it returns. */
+  async #stopWithProof(machine: MachineRef, graceMs: number): Promise<void> {
+    const name = containerName(machine);
+    await this.start();
+    const pod = this.#pods.get(name);
+    if (pod !== undefined && !hasEnded(pod)) await this.#deleteGracefully(machine, pod, graceMs);
+    if (!this.#pods.hasSeenEnd(name))
+      throw new EndUnconfirmed(
+        this.#pods.get(name)
+          ? `The Kubernetes node ${pod?.spec.nodeName} does not confirm the end of its pod.`
+          : 'Its pod was deleted by force, or while the control API was away.',
+      );
+    this.#watched.exited(machine, 'stopped');
   }
 
   async #stop(machine: MachineRef, graceMs: number): Promise<void> {
@@ -262,22 +283,36 @@ export class KubernetesLauncher implements Launcher {
 
   async #delete(machine: MachineRef, pod: Pod, graceMs: number): Promise<void> {
     const { name } = pod.metadata;
-    const node = pod.spec.nodeName ?? '';
+    // Do not wait for a silent node again, or each round of replacements would take another deadline.
+    const isSilent = isAbandoned(pod) || this.#pods.silentNodes().includes(pod.spec.nodeName ?? '');
+    if (!isSilent && (await this.#deleteGracefully(machine, pod, graceMs))) return;
+    await this.#requestDeletion(machine, 0);
+    await this.#pods.until(name, hasEnded, this.#fenceMs);
+  }
+
+  /** Resolves with false if the pod has not ended in time. */
+  async #deleteGracefully(machine: MachineRef, { metadata, spec }: Pod, graceMs: number): Promise<boolean> {
+    const { clock } = this.#host;
+    const { name, deletionTimestamp } = metadata;
+    // An earlier deletion has already used a part of the grace period.
+    const leftMs = deletionTimestamp
+      ? Math.min(graceMs, Math.max(0, Date.parse(deletionTimestamp) - clock.wallTime()))
+      : graceMs;
+    const dueMs = clock.now() + leftMs;
+    this.#keepLog(name);
+    // A grace period of 0 would delete the pod without proof of its end.
+    await this.#requestDeletion(machine, Math.max(1, Math.ceil(graceMs / 1_000)));
+    // A paused agent could not shut down. If this fails, the end of the grace period kills it.
+    if (this.#watched.get(machine.token)?.isPaused) void this.#signal(name, 'CONT').catch(() => undefined);
+    if (await this.#pods.until(name, hasEnded, leftMs + this.#fenceMs)) return true;
+    this.#pods.suspect(spec.nodeName ?? '', dueMs);
+    return false;
+  }
+
+  async #requestDeletion(machine: MachineRef, graceSeconds: number): Promise<void> {
     const watched = this.#watched.get(machine.token);
     if (watched !== undefined) watched.isStopping = true;
-    // Do not wait for a silent node again, or each round of replacements would take another deadline.
-    if (!isAbandoned(pod) && !this.#pods.silentNodes().includes(node)) {
-      const sinceMs = this.#host.clock.now();
-      this.#keepLog(name);
-      // A grace period of 0 would delete the pod without proof of its end.
-      await this.#api.delete(`pods/${name}?gracePeriodSeconds=${Math.max(1, Math.ceil(graceMs / 1_000))}`);
-      // A paused agent could not shut down. If this fails, the end of the grace period kills it.
-      if (watched?.isPaused) void this.#signal(name, 'CONT').catch(() => undefined);
-      if (await this.#pods.until(name, hasEnded, graceMs + this.#fenceMs)) return;
-      this.#pods.suspect(node, sinceMs + graceMs);
-    }
-    await this.#api.delete(`pods/${name}?gracePeriodSeconds=0`);
-    await this.#pods.until(name, hasEnded, this.#fenceMs);
+    await this.#api.delete(`pods/${containerName(machine)}?gracePeriodSeconds=${graceSeconds}`);
   }
 
   kill(machine: MachineRef): Promise<void> {

@@ -49,13 +49,18 @@ const confined = {
   readOnlyRootFilesystem: true,
   capabilities: { drop: ['ALL'] },
 };
-/** By default, Kubernetes leaves the pods of a dead node alone for five more minutes. */
-const earlyEviction = ['unreachable', 'not-ready'].map((state) => ({
-  key: `node.kubernetes.io/${state}`,
-  operator: 'Exists',
-  effect: 'NoExecute',
-  tolerationSeconds: 0,
-}));
+
+/**
+ * By default, Kubernetes evicts the pods of a silent node after five minutes. That is too slow for healing. But the node may only be
+ * cut off, so a program with data must not be evicted at all.
+ */
+const silentNodeTolerations = ({ config, ephemeral }: LaunchRequest) =>
+  ['unreachable', 'not-ready'].map((state) => ({
+    key: `node.kubernetes.io/${state}`,
+    operator: 'Exists',
+    effect: 'NoExecute',
+    ...((ephemeral || !config.programGroup) && { tolerationSeconds: 0 }),
+  }));
 
 export const networkRequests = { cpu: '10m', memory: '16Mi' };
 
@@ -190,7 +195,7 @@ export function podOf(
     spec: {
       ...placement,
       ...(silentNodes.length > 0 ? avoiding(silentNodes) : spreading(role)),
-      tolerations: [...tolerations, ...earlyEviction],
+      tolerations: [...tolerations, ...silentNodeTolerations(request)],
       hostname: hostName(machine),
       restartPolicy: 'Never',
       terminationGracePeriodSeconds: Math.ceil((config.shutdownMs ?? 5_000) / 1_000),

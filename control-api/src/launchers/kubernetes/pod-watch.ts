@@ -4,11 +4,12 @@ import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { Wakeups } from '../../basics/wakeups.ts';
 import { labels } from '../docker/naming.ts';
 import type { KubernetesApi } from './api.ts';
-import { containersOf, type Pod } from './status.ts';
+import { containersOf, hasEnded, type Pod } from './status.ts';
 
 const retry: Backoff = { firstMs: 100, maxMs: 5_000 };
 /** Kubernetes itself finds a dead node within this time. */
 const SILENT_NODE_MS = 60_000;
+const MAX_ENDED = 10_000;
 
 export class PodWatch {
   readonly #clock: Clock;
@@ -17,6 +18,8 @@ export class PodWatch {
   readonly #onChange: (token: string, pod: Pod | undefined) => void;
   readonly #wakeups: Wakeups;
   readonly #pods = new Map<string, Pod>();
+  /** The latest pods that had ended when they were deleted. A forced deletion does not wait for that. */
+  readonly #ended = new Set<string>();
   readonly #closed = new AbortController();
   /** The time of each Kubernetes node's last status update. */
   readonly #heardAtMs = new Map<string, number>();
@@ -54,6 +57,11 @@ export class PodWatch {
 
   get(name: string): Pod | undefined {
     return this.#pods.get(name);
+  }
+
+  /** Whether this process has seen the end of the pod's containers. */
+  hasSeenEnd(name: string): boolean {
+    return this.#pods.has(name) ? hasEnded(this.#pods.get(name)) : this.#ended.has(name);
   }
 
   all(): Pod[] {
@@ -125,6 +133,8 @@ export class PodWatch {
   }
 
   #remove({ metadata: { name, annotations } }: Pod): void {
+    if (this.hasSeenEnd(name)) this.#ended.add(name);
+    if (this.#ended.size > MAX_ENDED) this.#ended.delete(this.#ended.keys().next().value!);
     this.#pods.delete(name);
     this.#wakeups.wake(name);
     this.#onChange(annotations?.[labels.token] ?? '', undefined);

@@ -174,6 +174,31 @@ def _build_record(original: Callable[..., Properties]) -> Callable[..., Properti
     return build_record
 
 
+def _custom_resource_create(
+    original: Callable[..., Created], delete: Callable[..., None]
+) -> Callable[..., Created]:
+    """
+    CloudFormation also deletes a resource whose creation has failed. If it has cancelled the creation, it invents the id
+    (aws-cloudformation/cloudformation-coverage-roadmap#1814). Only a cluster can leave something behind.
+    """
+
+    def create(logical_id: str, properties: Properties, stack_name: str, resource_type: str) -> Created:
+        try:
+            return original(logical_id, properties, stack_name, resource_type)
+        except (RuntimeError, TimeoutError):
+            if resource_type == "Custom::SkepCluster":
+                delete(
+                    f"{stack_name}-{logical_id}-1A2B3C4D5E6F",
+                    properties,
+                    stack_name,
+                    logical_id,
+                    resource_type,
+                )
+            raise
+
+    return create
+
+
 def _patch() -> None:
     from ministack.core import lambda_runtime
 
@@ -193,6 +218,9 @@ def _patch() -> None:
             raise RuntimeError(f"MiniStack now supports {name}; remove this patch")
         handlers[name] = _security_group_rule(name, authorize, revoke)
     provisioners._sm_secret_string = _secret_string(provisioners._sm_secret_string)
+    provisioners._custom_resource_create = _custom_resource_create(
+        provisioners._custom_resource_create, provisioners._custom_resource_delete
+    )
     bucket = handlers["AWS::S3::Bucket"]
     bucket["create"] = _bucket_create(bucket["create"], s3._bucket_tags)
     project = handlers["AWS::CodeBuild::Project"]

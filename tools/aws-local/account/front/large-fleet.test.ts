@@ -92,7 +92,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
   );
   const callDeploy = (request: unknown) =>
     deploy(
-      { ...components, launches, baseRevision: { image: 'skep' }, readLog: async () => '' },
+      { ...components, launches, baseRevision: { image: 'skep' }, readLog: async () => ({ text: '' }) },
       DeployRequest.parse(request),
     );
   const callTeardown = (asked: unknown) => {

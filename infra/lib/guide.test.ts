@@ -1,0 +1,50 @@
+/** Synthesizes each TypeScript snippet of the pages about the CDK. */
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { stripTypeScriptTypes } from 'node:module';
+import { join } from 'node:path';
+import { compileFunction } from 'node:vm';
+import { aws_ec2 as ec2, aws_ecr as ecr, aws_rds as rds, Stack } from 'aws-cdk-lib';
+import { Template } from 'aws-cdk-lib/assertions';
+import { expect, it } from 'vitest';
+import { newApp } from '../testing/synthesis.ts';
+import { Cluster } from './cluster.ts';
+import { Network } from './network.ts';
+
+const snippets = ['how-to/use-the-cdk.md', 'reference/aws-constructs.md'].flatMap((page) => {
+  const text = readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8');
+  return [...text.matchAll(/```ts\n(.*?)```/gs)].map(([, code], at) => [at + 1, page, code!] as const);
+});
+
+/** Turns a class, some properties or some statements into the body of a function that returns their stack. */
+function bodyOf(code: string): string {
+  if (/^\w+:/.test(code)) return `new Cluster(this, 'Nodes', { ${code} }); return this;`;
+  const folder = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'image-'));
+  writeFileSync(join(folder, 'Dockerfile'), 'FROM scratch');
+  const script = stripTypeScriptTypes(code)
+    .replace(/^import .*|^export /gm, '')
+    .replace(/build: '\w+'/, `build: '${folder}'`);
+  const name = /^class (\w+)/m.exec(script)?.[1];
+  return `${script}; return ${name ? `new ${name}(this.node.root, 'Own')` : 'this'};`;
+}
+
+it.each(snippets)('synthesizes snippet %i of %s', { tags: ['slow'] }, (_at, _page, code) => {
+  const app = newApp();
+  app.node.setContext('cidr', '10.90.0.0/16');
+  app.node.setContext('amiParameter', '/ami');
+  const stack = new Stack(app, 'Shop');
+  const repository = new ecr.Repository(stack, 'Repository');
+  const client = ec2.SecurityGroup.fromSecurityGroupId(stack, 'Client', 'sg-1');
+  const names = {
+    Cluster,
+    Network,
+    Stack,
+    MachineImage: ec2.MachineImage,
+    ec2,
+    rds,
+    stack,
+    repository,
+    client,
+  };
+  const built = compileFunction(bodyOf(code), Object.keys(names)).apply(stack, Object.values(names));
+  expect(Object.keys(Template.fromStack(built).findResources('Custom::SkepCluster'))).toHaveLength(1);
+});

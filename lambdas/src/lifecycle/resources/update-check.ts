@@ -1,0 +1,94 @@
+/** Compares an update with the deployed settings. The CDK cannot do that, because it does not know the old values. */
+import {
+  CONSTRUCT_OUTPUT,
+  type DeclaredCluster,
+  DescribeAnswer,
+  deployOutputDescription,
+  planStackUpdate,
+} from '@skep/contract';
+import type * as z from 'zod';
+import { type PropertiesOf, type Resource, type ResourceRequest, whenPermitted } from '../request.ts';
+
+type Settings = PropertiesOf<'update-check'>;
+
+export const updateCheck: Resource<'update-check'> = {
+  async apply(request, settings) {
+    await (request.event.RequestType === 'Create' ? checkNewConstruct : checkChanges)(request, settings);
+  },
+};
+
+/** To CloudFormation, a construct with a new id is a new one. It would delete the old one with its table and its nodes. */
+async function checkNewConstruct(request: ResourceRequest, { Constructs, Fixed }: Settings): Promise<void> {
+  const outputs = await whenPermitted(request, () => request.parts.outputs(request.event.StackId));
+  for (const [description, deployment] of outputs) {
+    if (!description.startsWith(CONSTRUCT_OUTPUT)) continue;
+    const path = description.slice(CONSTRUCT_OUTPUT.length);
+    if (Constructs.includes(path) && deployment !== Fixed.deploymentName) continue;
+    throw new Error(
+      `This update would replace the construct ${path}, and delete its clusters with their data. Give the construct its old id and place again. ` +
+        'To delete it on purpose, remove it in one deployment, and add the new one in the next.',
+    );
+  }
+}
+
+async function checkChanges({ parts, functions, event }: ResourceRequest, after: Settings): Promise<void> {
+  const before = event.OldResourceProperties as Settings;
+  checkUpdate(before, after);
+  if (before.Declared === undefined || after.Declared === undefined || before.Cluster !== after.Cluster)
+    return;
+  const describe = async () => {
+    // The function waits for this resource, so a property with its name would be a dependency cycle.
+    const name = (await parts.outputs(event.StackId)).get(
+      deployOutputDescription(after.Fixed.deploymentName!),
+    );
+    return name
+      ? functions.call(name, { action: 'describe', cluster: after.Cluster }, DescribeAnswer)
+      : undefined;
+  };
+  // This update may be the repair of that function. The control API checks the plan again in any case.
+  const running = await describe().catch(() => undefined);
+  if (running !== undefined) checkPlan(running, before.Declared, after.Declared);
+}
+
+/** Throws if the update would lose a cluster or an option that the user has not named, or change a fixed setting. */
+function checkUpdate(before: Settings, after: Settings): void {
+  const old = before.Cluster;
+  if (old !== undefined && old !== after.Cluster && old !== after.Replace) {
+    const declared = after.Cluster === undefined ? 'no cluster' : `the cluster ${after.Cluster}`;
+    // Only Skep's own app has options. In a user's app, they would do nothing.
+    const [keep, replace] = after.Given
+      ? ['repeat the options of the last deployment, such as -c spec', `add -c replace=${old}`]
+      : ['declare it again', `give the construct the property replace: '${old}'`];
+    throw new Error(
+      `The stack declares the cluster ${old}, but this update declares ${declared}. To keep ${old}, ${keep}. To delete ${old} and its data, ${replace}.`,
+    );
+  }
+  for (const [name, value] of Object.entries(after.Fixed)) {
+    const deployed = before.Fixed[name] ?? value;
+    if (deployed === value) continue;
+    throw new Error(
+      `A deployed stack cannot change ${name} from ${deployed} to ${value}. Keep the old value, or destroy the stack first.`,
+    );
+  }
+  const missing = (before.Given ?? []).filter((name) => !after.Given?.includes(name));
+  const forgotten = missing.filter((name) => !after.Unset?.includes(name));
+  if (forgotten.length === 0) return;
+  throw new Error(
+    `This update leaves out ${forgotten.join(', ')}, which the last deployment has set. Repeat the options of that ` +
+      `deployment. To use the defaults instead, add --context unset=${missing.join(',')}.`,
+  );
+}
+
+/** Throws if the running cluster cannot become the declared one, or not in time. */
+function checkPlan(
+  { cluster, baseRevision }: z.infer<typeof DescribeAnswer>,
+  before: DeclaredCluster,
+  after: DeclaredCluster,
+): void {
+  if (cluster === undefined) return;
+  // The properties have only the hash of the image's sources, but the nodes have its digest.
+  const keepsImage = before.BaseRevision.image === after.BaseRevision.image;
+  const { image } = keepsImage ? baseRevision : after.BaseRevision;
+  const plan = planStackUpdate(cluster, after, { ...after.BaseRevision, image });
+  if ('refusal' in plan) throw new Error(plan.refusal);
+}
