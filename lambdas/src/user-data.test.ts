@@ -164,6 +164,15 @@ describe('user data of a node', () => {
     expect([...script.matchAll(/--name (\S+) .*--memory /g)].map(([, name]) => name)).toEqual(expected);
   });
 
+  it('keeps the log of a program off the serial console', () => {
+    const files = filesOf(
+      renderNodeUserData({ image: FROM_ECR, config: { ...config, programGroup: 'web' } }),
+    );
+    expect(files.get('/etc/systemd/system/skep-agent.service')!.content).toContain(
+      'StandardOutput=journal\n',
+    );
+  });
+
   it('is deterministic', () => {
     expect(renderNodeUserData({ image: FROM_ECR, config })).toBe(
       renderNodeUserData({ image: FROM_ECR, config: { ...config } }),

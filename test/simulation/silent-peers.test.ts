@@ -1,5 +1,5 @@
 /** The leader replaces peers that are silent for longer than the grace period, and no others. */
-import { CONTROL_API_NODE, type Fault } from '@skep/contract';
+import { CONTROL_API_NODE, type Fault, MAX_ORPHAN_MS } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
@@ -44,6 +44,17 @@ it.each([1, 2, 3, 4])('no living node is replaced in two minutes of heavy loss (
   });
   await pass(cluster, 120_000);
   expect(cluster.ledger.events.filter(({ kind }) => kind === 'redeployment-accepted')).toEqual([]);
+  expect(cluster.violations).toEqual([]);
+});
+
+it('real agents outlive six hours without the control API, and heal afterwards', async () => {
+  const cluster = await serving({ spec: { bootstrap: 3, peers: 1, orphanMs: MAX_ORPHAN_MS } });
+  cluster.control.crash(6 * 3_600_000);
+  await pass(cluster, 6 * 3_600_000 + 60_000);
+  cluster.inject({ kind: 'crash', nodes: ['peer-1'] });
+  await pass(cluster, 30_000);
+  await healed(cluster);
+  expect([...cluster.ledger.slots.values()].map(({ generation }) => generation)).toEqual([1, 1, 1, 2]);
   expect(cluster.violations).toEqual([]);
 });
 

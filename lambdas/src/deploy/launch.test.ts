@@ -383,7 +383,8 @@ describe('in an account that denies EC2 Fleet', () => {
     const all = calls[0]!.frozen.pools;
     for (let attempt = 2; attempt <= all.length; attempt++) await launch([peer(attempt)]);
     const tried = calls.filter(({ frozen }) => frozen.withoutFleet).map(({ frozen }) => frozen.pools);
-    expect([all.length > 2, tried]).toEqual([true, all.map((pool) => [pool])]);
+    // The zone changes first, and then the type.
+    expect(tried).toEqual([0, 2, 1, 3].map((at) => [all[at]]));
   });
 
   it('does not change the way while an earlier fleet may still launch', async () => {

@@ -273,7 +273,7 @@ describe('a redeployment', () => {
     const first = apply(state, decideRedeployNode(state, wanted, T0));
     expect(first).toMatchObject({ askedBy: { kind: 'operator' }, cause: 'operator', state: 'stopping' });
     expect(effectOf(state, 'stop').notBeforeMs).toBe(T0 + 5_000);
-    expect(decideRedeployNode(state, wanted, T0 + 1)).toEqual({ answer: first });
+    expect(decideRedeployNode(state, wanted, T0 + 1)).toEqual({ answer: first, changes: [] });
     expect(decideRedeployment(state, ask, T0 + 1)).toHaveProperty('answer');
   });
 });

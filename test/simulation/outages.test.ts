@@ -1,8 +1,8 @@
 /** A lasting cluster of programs keeps its machines through an outage, and heals afterwards. */
 import { StoreError } from '@skep/control-api';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { EndUnconfirmed, type Launcher } from '../../../control-api/src/ports/launcher.ts';
-import { Lab, params } from './lab.ts';
+import { EndUnconfirmed, type Launcher } from '../../control-api/src/ports/launcher.ts';
+import { Lab, params } from '../bug-search/spec-changes/lab.ts';
 
 const OUTAGE_SECONDS = 6 * 3_600;
 
@@ -57,7 +57,7 @@ describe.each([
     await cutOff(lab, /db-1/, 120);
     await lab.pass(10);
     expect(await generations(lab)).toBe('1 healthy, 1 healthy, 1 healthy, 1 healthy');
-    // These machines have no link of their own. control-link.test.ts shows that an agent keeps to this time.
+    // These machines have no link of their own. silent-peers.test.ts has such outages with real agents.
     for (const { agent } of lab.living().values())
       expect(agent.launched.config.orphanMs).toBeGreaterThan(365 * 86_400_000);
     await lab.api.killNode({ params: { ...params, slot: 'db-2' } });
