@@ -52,7 +52,7 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   grantLogs(fleet.role, deployment.logGroup, 'nodes/*');
   grantLogs(deploy, deployment.logGroup, 'nodes/*', ['logs:GetLogEvents']);
   fleet.grantLaunch(deploy);
-  state.grantRows(deploy, ['order/', 'launch/', 'closed/']);
+  state.grantRows(deploy, ['order/', 'request/', 'launch/', 'closed/']);
   // `deploy` polls a new cluster until all its nodes are serving.
   state.grantListing(deploy, ['cluster/*', 'name/']);
 

@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 import { buildInstanceImage } from '../instance/image.ts';
 
 const execute = promisify(execFile);
-/** Finds the repository and the digest. User data pulls Skep's image before that of a group. */
-const firstPull = /\bpull '[^'/]+\/([^'@]+)@(sha256:\w+)'/;
+/** Finds the repository and the digest, or the tag of a CDK asset. User data pulls Skep's image before that of a group. */
+const firstPull = /\bpull '[^'/]+\/([^'@:]+)([@:])([\w:]+)'/;
 
 export class GuestImages {
   readonly #upstream: URL;
@@ -21,13 +21,13 @@ export class GuestImages {
 
   /** Returns undefined if the user data names no image that ECR has. The guest's own pull then fails, as on AWS. */
   async forUserData(base64: string): Promise<string | undefined> {
-    const [, repository, digest] = firstPull.exec(Buffer.from(base64, 'base64').toString()) ?? [];
+    const [, repository, separator, digest] = firstPull.exec(Buffer.from(base64, 'base64').toString()) ?? [];
     if (digest === undefined) return undefined;
     const manifest = new URL(`/v2/${repository}/manifests/${digest}`, this.#upstream);
     const { ok } = await fetch(manifest, { method: 'HEAD' });
     if (!ok) return undefined;
     if (!this.#byDigest.has(digest)) {
-      const building = buildOn(`${this.#upstream.host}/${repository}@${digest}`);
+      const building = buildOn(`${this.#upstream.host}/${repository}${separator}${digest}`);
       this.#byDigest.set(digest, building);
       // After a failure, the next instance tries again.
       building.catch(() => this.#byDigest.delete(digest));
