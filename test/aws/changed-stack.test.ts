@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { MAX_ORPHAN_MS, StandUpAnswer, TeardownAnswer } from '@skep/contract';
+import { ENDLESS_ORPHAN_MS, StandUpAnswer, TeardownAnswer } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { runCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -132,7 +132,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
 
   it('lets the nodes of all clusters outlive the control API', async () => {
     await standUp('called');
-    expect((await clusters()).map(({ spec }) => spec.orphanMs)).toEqual(Array(3).fill(MAX_ORPHAN_MS));
+    expect((await clusters()).map(({ spec }) => spec.orphanMs)).toEqual(Array(3).fill(ENDLESS_ORPHAN_MS));
   });
 
   it('tears down all clusters for good while the control API is down, and frees their names', async () => {

@@ -1,5 +1,5 @@
 /** The leader replaces peers that are silent for longer than the grace period, and no others. */
-import { CONTROL_API_NODE, type Fault, MAX_ORPHAN_MS } from '@skep/contract';
+import { CONTROL_API_NODE, ENDLESS_ORPHAN_MS, type Fault } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
@@ -48,7 +48,7 @@ it.each([1, 2, 3, 4])('no living node is replaced in two minutes of heavy loss (
 });
 
 it('real agents outlive six hours without the control API, and heal afterwards', async () => {
-  const cluster = await serving({ spec: { bootstrap: 3, peers: 1, orphanMs: MAX_ORPHAN_MS } });
+  const cluster = await serving({ spec: { bootstrap: 3, peers: 1, orphanMs: ENDLESS_ORPHAN_MS } });
   cluster.control.crash(6 * 3_600_000);
   await pass(cluster, 6 * 3_600_000 + 60_000);
   cluster.inject({ kind: 'crash', nodes: ['peer-1'] });

@@ -11,7 +11,6 @@ import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
 import { CaptureSettings, EntryLogSettings, MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
 import { UpdateView } from './redeployment.ts';
-import { MAX_ORPHAN_MS } from './report-interval.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Revision } from './revision.ts';
 import { Sources, StrategyStatus, Watches } from './strategy.ts';
@@ -186,7 +185,6 @@ export const ClusterSpec = z
     orphanMs: z
       .int()
       .min(1_000)
-      .max(MAX_ORPHAN_MS)
       .optional()
       .describe(
         'An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. Lasting clusters on AWS and Kubernetes have no limit.',

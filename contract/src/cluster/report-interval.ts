@@ -18,7 +18,7 @@ export const MAX_REPORT_DELAY_MS = 60_000;
 
 const DEFAULT_ORPHAN_MS = 60_000;
 /** A century, which stands for no limit. */
-export const MAX_ORPHAN_MS = 36_500 * 86_400_000;
+export const ENDLESS_ORPHAN_MS = 36_500 * 86_400_000;
 
 /** How long agents run without the control API. The control API writes a runner's own default into the spec. */
 export const orphanMsOf = (spec: Pick<ClusterSpec, 'orphanMs'>): number => spec.orphanMs ?? DEFAULT_ORPHAN_MS;

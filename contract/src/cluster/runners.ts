@@ -12,7 +12,7 @@ import { hasGroupWith, hasOnlyPrograms, sizedGroups, withNodePaths } from './gro
 import { hasPrograms } from './kinds.ts';
 import { isTrafficMetric } from './node-figures.ts';
 import { isUsageMetric } from './programs.ts';
-import { MAX_ORPHAN_MS } from './report-interval.ts';
+import { ENDLESS_ORPHAN_MS } from './report-interval.ts';
 
 export interface Abilities {
   /** Whether a machine can take more IP addresses. */
@@ -228,7 +228,7 @@ export function chooseShaping(spec: Spec, runner: Abilities = {}): Shaping | und
 export function withRunnerDefaults(spec: ClusterSpec, runner: Abilities = {}): ClusterSpec {
   const shaping = chooseShaping(spec, runner);
   const orphanMs =
-    spec.orphanMs ?? (runner.outlivesControlApi && !spec.ephemeral ? MAX_ORPHAN_MS : runner.orphanMs);
+    spec.orphanMs ?? (runner.outlivesControlApi && !spec.ephemeral ? ENDLESS_ORPHAN_MS : runner.orphanMs);
   return { ...spec, ...(shaping && { shaping }), ...(orphanMs && { orphanMs }) };
 }
 
