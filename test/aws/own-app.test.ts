@@ -3,15 +3,20 @@ import { execFile } from 'node:child_process';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import {
+  CloudWatchLogsClient,
+  CreateLogStreamCommand,
+  PutLogEventsCommand,
+} from '@aws-sdk/client-cloudwatch-logs';
 import { createNodeHost } from '@skep/host/node';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { machineLogStream } from '../../lambdas/src/machine-log.ts';
+import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { root } from '../../tools/current-build.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
 
 const STEP_MS = 900_000;
-const LINES = 1_500;
 const host = createNodeHost();
 let user: EmulatedUser;
 let stack: DeployedCluster;
@@ -19,10 +24,7 @@ let stack: DeployedCluster;
 /** Rejects with the CDK's output if it fails. */
 function cdk(command: string, id: string, more: object = {}) {
   const cwd = user.environment.HOME!;
-  // This stays below the rate at which Skep drops lines.
-  const db = {
-    command: `for i in $(seq ${LINES}); do printf 'line %s %01000d\\n' $i 0; sleep 0.02; done; exec sleep 1d`,
-  };
+  const db = { command: 'exec sleep 1d' };
   const props = {
     localBuild: true,
     baseImage: BASE_IMAGE,
@@ -78,12 +80,26 @@ describe('an app with localBuild', { timeout: STEP_MS }, () => {
     ]);
   });
 
-  it('still has the whole log of its program', async () => {
-    const read = () =>
-      stack.api.nodeLogs({ params: { cluster: 'store', slot: 'db-1' }, query: { tailBytes: 4_000_000 } });
-    await expect
-      .poll(async () => (await (await read()).text()).match(/line \d+ /g)?.length, { timeout: 120_000 })
-      .toBe(LINES);
+  it('still has its log group, and reads a log of several pages', async () => {
+    // The emulator has no awslogs driver, so this test writes the stream.
+    const logs = new CloudWatchLogsClient(clientOf(user));
+    const params = { cluster: 'store', slot: 'db-1' };
+    const { uid: clusterUid } = await stack.api.getCluster({ params });
+    const stream = {
+      logGroupName: '/skep/Shop',
+      logStreamName: machineLogStream({ clusterUid, slot: 'db-1', generation: 1, attempt: 1 }),
+    };
+    await logs.send(new CreateLogStreamCommand(stream));
+    const lines = Array.from({ length: 25_000 }, (_, at) => String(at).padStart(99, '.'));
+    for (let at = 0; at < lines.length; at += 5_000) {
+      const logEvents = lines.slice(at, at + 5_000).map((message) => ({ message, timestamp: Date.now() }));
+      await logs.send(new PutLogEventsCommand({ ...stream, logEvents }));
+    }
+    for (const tailBytes of [1_500_000, 4_000_000]) {
+      const text = await (await stack.api.nodeLogs({ params, query: { tailBytes } })).text();
+      const expected = `${lines.join('\n')}\n`.slice(-tailBytes);
+      expect([text.length, text === expected]).toEqual([expected.length, true]);
+    }
   });
 
   it('leaves nothing after cdk destroy', async () => {
