@@ -260,7 +260,7 @@ class Exchange {
         this.#fail(
           new HostError(
             'timeout',
-            `${url} did not answer within ${timeoutMs} ms; check that it is up, or allow more time`,
+            `${url} did not answer within ${Math.round(timeoutMs)} ms; check that it is up, or allow more time`,
           ),
         ),
       );

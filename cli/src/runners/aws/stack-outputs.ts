@@ -50,7 +50,7 @@ export function stackOutputs(stack: string, values: unknown): StackOutputs {
   throw new CliError(
     'not-a-deployment',
     exitCodes.notFound,
-    `The stack ${stack} lacks the outputs ${missing}, so this version of Skep cannot use it. Check --stack, or deploy it again.`,
+    `The stack ${stack} lacks the outputs ${missing}. Its deployment has failed or is not finished, or it is no Skep stack. Check --stack, or deploy it again.`,
   );
 }
 

@@ -68,7 +68,9 @@ export async function fetchPlain(
   const onAbort = () => fail(aborted());
   const onTimeout = () => {
     const advice = 'check that it is up, or allow more time';
-    fail(new HostError('timeout', `${url.origin} did not answer within ${timeoutMs} ms; ${advice}`));
+    fail(
+      new HostError('timeout', `${url.origin} did not answer within ${Math.round(timeoutMs)} ms; ${advice}`),
+    );
   };
   let timer = timeoutMs < 2 ** 31 ? setTimeout(onTimeout, timeoutMs) : undefined;
   const progress = { sent: 0, received: 0 };
