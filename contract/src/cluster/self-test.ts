@@ -27,7 +27,7 @@ const Checks = z.array(SelfTestCheck).max(16);
 export const SelfTestReport = z.strictObject({ id: SelfTestId, checks: Checks.min(1) });
 export type SelfTestReport = z.infer<typeof SelfTestReport>;
 
-/** `missing`: the node did not report in time. */
+/** `missing`: the node did not serve, or did not report in time. */
 export const SelfTestResult = z
   .object({
     slot: SlotName,
@@ -38,7 +38,7 @@ export const SelfTestResult = z
   .meta({ id: 'SelfTestResult' });
 export type SelfTestResult = z.infer<typeof SelfTestResult>;
 
-/** Covers all nodes that were serving when the run started. */
+/** Covers all nodes of a lasting cluster. In the cluster of a run, it covers those that were serving at its start. */
 export const SelfTestRun = z
   .object({
     id: SelfTestId,
@@ -50,7 +50,7 @@ export const SelfTestRun = z
     untilMs: z.number(),
     /** How many nodes are tested. */
     nodes: z.int().min(0),
-    /** Sorted by role and slot number. A finished run has one result per node. */
+    /** Sorted by role and slot number, with the nodes that did not serve last. A finished run has one result per node. */
     results: z.array(SelfTestResult),
   })
   .meta({ id: 'SelfTestRun', description: 'One run of the self-tests of a cluster.' });

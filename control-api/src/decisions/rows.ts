@@ -247,6 +247,8 @@ export interface TestRow {
   readonly script?: Script;
   /** Keys of the tested machines, by role and ordinal. Keys are short, so 10,000 fit in one stored row. */
   readonly machines: readonly string[];
+  /** Keys of the machines that should be tested too, but do not serve. */
+  readonly absent: readonly string[];
 }
 
 /** One machine's result in a self-test run. */

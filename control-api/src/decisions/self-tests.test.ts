@@ -53,6 +53,15 @@ describe('a run', () => {
     expect(commandOf(state, 'bootstrap-2')).toBeUndefined();
   });
 
+  it('does not pass while a node of a lasting cluster is down, and does not wait for it', () => {
+    const state = serving({ bootstrap: 1, peers: 1 });
+    apply(state, decideExit(state, { slot: 'peer-1', generation: 1, attempt: 1 }, 'exited', 0, T0));
+    begin(state);
+    reportChecks(state, 'bootstrap-1');
+    step(state);
+    expect(outcomes(state)).toEqual({ 'bootstrap-1': 'passed', 'peer-1': 'missing' });
+  });
+
   it('assigns no partner to a single node', () => {
     const state = serving({ bootstrap: 1, peers: 0 });
     begin(state);

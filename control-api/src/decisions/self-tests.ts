@@ -29,6 +29,7 @@ import {
   type Decided,
   type Decision,
   inSlotOrder,
+  isLasting,
   put,
   refuse,
   remove,
@@ -76,14 +77,18 @@ export function decideRunScript(
   return startRun(state, { id, script, startedAtMs: now, untilMs: now + script.limitMs + reportMs });
 }
 
-function startRun(state: ClusterState, run: Omit<TestRow, 'state' | 'machines'>): Decision<TestRow> {
+function startRun(
+  state: ClusterState,
+  run: Omit<TestRow, 'state' | 'machines' | 'absent'>,
+): Decision<TestRow> {
   const { about } = state;
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted and cannot be tested`);
   }
   const { script } = run;
   // The built-in checks test Skep's engine, but a script can run on any node.
-  const serving = servingMachines(state).filter(({ slot }) => script || kindOf(slot).hasEngine);
+  const all = currentMachines(state).filter(({ slot }) => script || kindOf(slot).hasEngine);
+  const serving = all.filter((machine) => machine.state === 'serving');
   const named = new Set(script?.nodes);
   const machines = serving.filter(({ slot }) => named.size === 0 || named.has(slot));
   if (machines.length < named.size) {
@@ -99,11 +104,10 @@ function startRun(state: ClusterState, run: Omit<TestRow, 'state' | 'machines'>)
       `No node of ${about.name} is serving. See why with \`skep nodes --cluster ${about.name}\`.`,
     );
   }
-  const row: TestRow = {
-    ...run,
-    state: 'running',
-    machines: machines.map(({ slot, generation }) => machineKey(slot, generation)),
-  };
+  // A scenario stops nodes on purpose. Elsewhere, a run without them would report a success for the whole cluster.
+  const down = named.size === 0 && isLasting(state) ? all.filter((each) => each.state !== 'serving') : [];
+  const keyOf = ({ slot, generation }: MachineRow) => machineKey(slot, generation);
+  const row: TestRow = { ...run, state: 'running', machines: machines.map(keyOf), absent: down.map(keyOf) };
   return {
     answer: row,
     changes: [put.test(row)],
@@ -177,7 +181,7 @@ export function decideTestsStep(state: ClusterState, now: number): Decided<undef
 
 /** Results in the order of the run's machines. Once the run is done, absent results show as `missing`. */
 export function resultsOf({ testResults }: ClusterState, row: TestRow): SelfTestResult[] {
-  return row.machines.flatMap((name): SelfTestResult[] => {
+  return [...row.machines, ...row.absent].flatMap((name): SelfTestResult[] => {
     const stored = testResults.get(testResultKey(row.id, name));
     if (stored !== undefined) {
       const { test: _, ...result } = stored;
@@ -231,12 +235,11 @@ function runningChecks(state: ClusterState): TestRow | undefined {
   return runningTests(state).find((row) => row.script === undefined);
 }
 
-function servingMachines(state: ClusterState): MachineRow[] {
+function currentMachines(state: ClusterState): MachineRow[] {
   return [...state.slots.values()]
     .filter(({ leaving }) => !leaving)
     .sort(inSlotOrder(state))
-    .map((slot) => currentMachine(state, slot))
-    .filter((machine) => machine.state === 'serving');
+    .map((slot) => currentMachine(state, slot));
 }
 
 /** Caches positions, because every change to a cluster looks up every machine. */

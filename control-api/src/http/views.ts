@@ -101,11 +101,11 @@ export function faultView({ machines: _, left: _1, programs: _2, ...view }: Faul
 }
 
 export function selfTestRun(state: ClusterState, row: TestRow): SelfTestRun {
-  const { machines, script, ...view } = row;
+  const { machines, absent, script, ...view } = row;
   return {
     ...view,
     ...(script && { script: scriptTitle(script) }),
-    nodes: machines.length,
+    nodes: machines.length + absent.length,
     results: resultsOf(state, row),
   };
 }
