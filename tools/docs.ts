@@ -189,6 +189,8 @@ function refusedFields(): string {
 function describeChange(change: FieldChange): string {
   if (change.effect === 'refuse') return `**Refused.** ${change.reason}`;
   if (change.effect === 'restart') return '**Restarts the programs in turn.** They keep their machines.';
+  if (change.effect === 'grow')
+    return '**Grows the disks on AWS and Kubernetes,** and replaces their machines in turn. A smaller size affects only new disks.';
   if (change.effect === 'replace')
     return `**Replaces the machines${change.nodes ? ` of ${change.nodes}` : ''} in turn.**`;
   return change.effect === 'resize' ? '**Adds or removes nodes.**' : '**Applies at once.**';
@@ -224,6 +226,7 @@ function runnerTable(): string {
     readsImages: ['An `image` without a `command`'],
     changesImages: ['[Upgrades](programs.md#upgrade-to-another-image) to another image'],
     losesDisks: ['Restarts that keep the disk of a BitTorrent node', ({ losesDisks }) => yesIf(!losesDisks)],
+    hasVolumes: ['[Disks](../how-to/keep-data.md) of programs that have a fixed size'],
     hasExtraAddresses: ['[Attackers](attacks.md#identities) with many addresses'],
     simulates: ['The policy `eigentrust`, and power cuts for BitTorrent nodes'],
     cutsPower: ['[Power cuts](programs.md#power-cuts) and [full disks](programs.md#full-disks) for programs'],

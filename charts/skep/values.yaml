@@ -32,8 +32,10 @@ nodes:
   labels: {}
   annotations: {}
   priorityClassName: ""
-  # The size of each of a node's volumes, such as 2Gi. Kubernetes evicts a pod that exceeds it. Default: no limit.
+  # The size of each of a node's temporary volumes, such as 2Gi. Kubernetes evicts a pod that exceeds it. Default: no limit.
   diskLimit: ""
+  # The class of the programs' disks. Default: `storage.className`, or else the default storage class.
+  storageClassName: ""
   nodeSelector: {}
   tolerations: []
   resources:

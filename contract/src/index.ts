@@ -21,6 +21,7 @@ export * from './cluster/attackers.ts';
 export * from './cluster/builds.ts';
 export * from './cluster/clients.ts';
 export * from './cluster/cluster.ts';
+export * from './cluster/disks.ts';
 export * from './cluster/groups.ts';
 export * from './cluster/health.ts';
 export * from './cluster/identity.ts';

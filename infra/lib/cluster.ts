@@ -138,7 +138,7 @@ export interface ClusterProps extends VolumeProps, AlertProps {
  * default it also starts a cluster on this infrastructure, with one EC2 instance for each node.
  *
  * The constructor throws if a name, `cluster` or `expiresAt` is not valid, or if two properties contradict each other.
- * Deleting the stack terminates the nodes, and deletes all data.
+ * Deleting the stack terminates the nodes, and deletes all data. An update that drops the construct keeps the disks of programs.
  *
  * @example
  * // Three bootstrap nodes and 20 peers on Spot, which end after four hours.
@@ -275,6 +275,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       reap: this.functions.get('reap'),
     });
     new Monitoring(this, 'Monitoring', { ...props, deploymentName, reap: this.functions.get('reap') });
+    this.#checkDisks(props, spec);
     this.#checkUpdates(props, spec);
     const running = this.#run(props, spec);
     this.#addOutputs(props, spec?.name, running);
@@ -290,7 +291,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
 
   /** The `skep` command reads these outputs by name. Only the first `Cluster` of a stack can have those names. */
   #addOutputs(
-    { spotRoles = [], onDemandFallback = false, architecture = DEFAULT_ARCHITECTURE }: ClusterProps,
+    { spotRoles = [], onDemandFallback = false, architecture = DEFAULT_ARCHITECTURE, replace }: ClusterProps,
     clusterName: string | undefined,
     running: CustomResource | undefined,
   ): void {
@@ -299,6 +300,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     const outputs: Record<string, string> = {
       ...(clusterName && { ClusterName: clusterName }),
       ...(running && { OutdatedNodes: running.getAttString('OutdatedNodes') }),
+      ...(replace && { ReplacedCluster: replace }),
       Deployment: this.deploymentName,
       ControlSettings: Lazy.string({ produce: () => controlPlane.settingsHash }),
       ControlGroup: controlPlane.group.autoScalingGroupName,
@@ -324,6 +326,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     const [first] = clustersBeside(this);
     const descriptions: Record<string, string> = {
       Deployment: contract.CONSTRUCT_OUTPUT + pathInStack(this),
+      ReplacedCluster: contract.replaceOutputDescription(this.deploymentName),
       DeployFunction: contract.deployOutputDescription(this.deploymentName),
     };
     for (const [key, value] of Object.entries(outputs))
@@ -350,6 +353,21 @@ export class Cluster extends Construct implements ec2.IConnectable {
     });
     image.node.addDependency(invokePolicy(this, 'LifecycleBuilds', lifecycle, [build]), build, builder);
     return image.getAttString('Image');
+  }
+
+  /** A node with a disk keeps its zone, so the zones decide whether a group survives the loss of one. */
+  #checkDisks({ spotRoles = [] }: ClusterProps, spec: ClusterSpec | undefined): void {
+    const { vpc, nodeSubnets } = this.network;
+    const zones = new Set(spec?.placement?.zones ?? vpc.selectSubnets(nodeSubnets).availabilityZones).size;
+    for (const { name, count } of this.#cluster?.groupsWithDisks ?? []) {
+      if (spotRoles.includes('peer')) throw new Error(`cluster.${contract.spotRefusal(name)}`);
+      const inOneZone = Math.ceil(count / zones);
+      if (count < 3 || inOneZone * 2 <= count) continue;
+      Annotations.of(this).addWarningV2(
+        'skep:fewZones',
+        `One zone holds ${inOneZone} of the ${count} nodes of ${name}, so the group would lose its majority with that zone. Name three zones before the first deployment, in \`zones\` or the spec's \`placement.zones\`.`,
+      );
+    }
   }
 
   /** Adds the resource that compares an update with the deployed settings, before the other resources change. */
@@ -413,7 +431,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     if (spec.orphanMs !== undefined) {
       Annotations.of(this).addWarningV2(
         'skep:shortOrphan',
-        'With `orphan`, a long outage of the control API ends all nodes, and deletes their data. Remove the field.',
+        'With `orphan`, a long outage of the control API ends all nodes. Remove the field.',
       );
     }
     const isSlow = Object.values(spec.groups ?? {}).some(
@@ -425,7 +443,12 @@ export class Cluster extends Construct implements ec2.IConnectable {
         'With this `ready.within`, a node may need longer than CloudFormation waits. Set `rollingUpdate: false`, so that a deployment waits only until the programs have started.',
       );
     }
-    const properties = { ...shared, Kind: 'cluster', ...this.#declared(props, this.image) };
+    const properties = {
+      ...shared,
+      Kind: 'cluster',
+      Deployment: this.deploymentName,
+      ...this.#declared(props, this.image),
+    };
     // Another name gives another resource. CloudFormation then deletes the old one, but only after a successful update.
     const running = lifecycleResource(
       this,

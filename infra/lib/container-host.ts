@@ -73,15 +73,15 @@ export function checkInstanceType(instanceType: ec2.InstanceType, architecture: 
   }
 }
 
-/** The disk of each node: an EBS volume of type gp3. */
+/** The EBS volumes of the nodes, which have the type gp3. */
 export interface VolumeProps {
   /**
-   * Size of each node's disk, from 30 GiB.
+   * Size of each node's root volume, from 30 GiB. A program keeps its data on a second volume, whose size is its group's `disk`.
    * @default 30
    */
   readonly volumeGiB?: number | undefined;
   /**
-   * Throughput of each node's disk in MiB/s, from 125 to 1,000. The instance type may limit it further.
+   * Throughput of each volume of a node in MiB/s, from 125 to 1,000. The instance type may limit it further.
    * @default 125
    */
   readonly volumeThroughput?: number | undefined;

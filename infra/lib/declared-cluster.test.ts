@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { declaredSpec } from '@skep/contract';
 import { Stack } from 'aws-cdk-lib';
-import { Match, Template } from 'aws-cdk-lib/assertions';
+import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as kms from 'aws-cdk-lib/aws-kms';
@@ -11,7 +11,7 @@ import * as rds from 'aws-cdk-lib/aws-rds';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { describe, expect, it } from 'vitest';
 import { newApp, resourcesOf } from '../testing/synthesis.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster, type ClusterProps } from './cluster.ts';
 import type { GroupSpec } from './declared-cluster.ts';
 
 const build = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'program-'));
@@ -41,7 +41,7 @@ describe('a company’s stack', () => {
   const cluster = new Cluster(stack, 'Bees', {
     network: { vpc, nodeSubnets: { subnetGroupName: 'nodes' }, peerSubnets: apps, controlSubnets: apps },
     cluster: { groups },
-    spotRoles: ['peer'],
+    spotRoles: ['index'],
     volumeKey: new kms.Key(stack, 'DiskKey'),
   });
   cluster.connections.allowToDefaultPort(database);
@@ -108,4 +108,30 @@ it.each<[GroupSpec, string]>([
   expect(() => new Cluster(new Stack(newApp(), 'Test'), 'Bees', { cluster: { groups: { app } } })).toThrow(
     message,
   );
+});
+
+describe('groups with disks', () => {
+  const zones = ['a', 'b', 'c'].map((letter) => `eu-north-1${letter}`);
+  function declare(db: Partial<GroupSpec>, props: Partial<ClusterProps>): Stack {
+    const stack = new Stack(newApp(), 'Test');
+    new Cluster(stack, 'Bees', { cluster: { groups: { db: { image: 'etcd', ...db } } }, ...props });
+    return stack;
+  }
+
+  it.each<[Partial<GroupSpec>, number, number]>([
+    [{ count: 3 }, 2, 1],
+    [{ count: 3 }, 3, 0],
+    [{ count: 2 }, 2, 0],
+    [{ count: 3, disk: 'none' }, 2, 0],
+  ])('get a warning if one zone holds most of the group: %j in %i zones', (db, count, warnings) => {
+    const annotations = Annotations.fromStack(declare(db, { zones: zones.slice(0, count) }));
+    expect(annotations.findWarning('*', Match.stringLikeRegexp('One zone holds 2 of the 3'))).toHaveLength(
+      warnings,
+    );
+  });
+
+  it('cannot run on Spot', () => {
+    expect(() => declare({}, { spotRoles: ['peer'] })).toThrow(/^cluster.groups.db: .*`disk: none`/);
+    expect(() => declare({ disk: 'none' }, { spotRoles: ['peer'] })).not.toThrow();
+  });
 });

@@ -39,6 +39,8 @@ export class DeclaredCluster extends Construct {
   readonly properties: Pick<contract.DeclaredCluster, 'Spec' | 'Groups'>;
   /** The repositories from which the nodes pull. */
   readonly repositories: ecr.IRepository[] = [];
+  /** The groups whose nodes have disks. */
+  readonly groupsWithDisks: readonly { readonly name: string; readonly count: number }[];
   readonly #architecture: Architecture;
 
   constructor(scope: Construct, id: string, props: { spec: ClusterSpec; architecture: Architecture }) {
@@ -63,7 +65,8 @@ export class DeclaredCluster extends Construct {
       late[name] = defined({ image, env: tokens.length > 0 ? lateEnv : undefined });
     }
     const spec = defined({ ...props.spec, groups: props.spec.groups && groups });
-    checkSpec(spec);
+    const checked = checkSpec(spec);
+    this.groupsWithDisks = checked ? contract.groupsWithDisks(checked) : [];
     this.properties = { Spec: JSON.stringify(spec), ...(props.spec.groups && { Groups: late }) };
   }
 
@@ -116,7 +119,8 @@ export class DeclaredCluster extends Construct {
   }
 }
 
-function checkSpec(spec: object): void {
+/** Returns undefined if the spec has a token that only the deployment can check. */
+function checkSpec(spec: object): contract.ClusterSpec | undefined {
   const { data, error } = contract.ClusterSpec.safeParse(contract.withProgramDefaults(spec), {
     reportInput: true,
   });
@@ -126,6 +130,7 @@ function checkSpec(spec: object): void {
   const refusal =
     data && (contract.deploymentRefusal(data) ?? contract.clusterRefusal(data, contract.runnerAbilities.aws));
   if (refusal) throw new Error(`cluster.${refusal}`);
+  return data;
 }
 
 /** Returns the repository of an image, or undefined if it is not in a private registry of ECR. */

@@ -6,7 +6,7 @@ import { Aws } from 'aws-cdk-lib';
 import type * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { acknowledgeWildcard } from './acknowledgements.ts';
-import { DEPLOYMENT_TAG, MACHINE_TAG } from './tags.ts';
+import { DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG } from './tags.ts';
 
 export interface LaunchScope {
   readonly launchTemplateIds: readonly string[];
@@ -17,7 +17,7 @@ export interface LaunchScope {
   readonly usesSpot: boolean;
 }
 
-/** Allows listing instances, and launching them within `scope` with the deployment's tag. */
+/** Allows listing instances, and launching them within `scope` with the deployment's tag. Also allows giving them disks. */
 export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, scope: LaunchScope): void {
   const launchTemplates = scope.launchTemplateIds.map((id) => ec2Arn('launch-template', id));
   const taggedAtLaunch = { [`aws:RequestTag/${DEPLOYMENT_TAG}`]: deploymentName };
@@ -69,7 +69,26 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     'TagOnLaunch',
     ['ec2:CreateTags'],
     anyOf(grantee, 'instance', 'volume', 'network-interface'),
-    { StringEquals: { 'ec2:CreateAction': ['RunInstances', 'CreateFleet'] } },
+    { StringEquals: { 'ec2:CreateAction': ['RunInstances', 'CreateFleet', 'CreateVolume'] } },
+  );
+  grant(grantee, 'CreateTaggedDisks', ['ec2:CreateVolume'], anyOf(grantee, 'volume'), {
+    StringEquals: taggedAtLaunch,
+    Null: { [`aws:RequestTag/${DISK_TAG}`]: 'false' },
+  });
+  const useDisks = ['ec2:AttachVolume', 'ec2:ModifyVolume'];
+  grant(grantee, 'UseTaggedDisks', useDisks, anyOf(grantee, 'volume'), taggedWith(deploymentName, DISK_TAG));
+  grant(
+    grantee,
+    'AttachToTaggedMachines',
+    ['ec2:AttachVolume'],
+    anyOf(grantee, 'instance'),
+    taggedWith(deploymentName, MACHINE_TAG),
+  );
+  grant(
+    grantee,
+    'DescribeDiskSettings',
+    ['ec2:DescribeLaunchTemplateVersions', 'ec2:DescribeVolumesModifications'],
+    ['*'],
   );
   grant(grantee, 'PassInstanceRole', ['iam:PassRole'], [scope.instanceRole.roleArn], {
     StringEquals: { 'iam:PassedToService': 'ec2.amazonaws.com' },
@@ -91,18 +110,22 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
   grantDescribe(grantee);
 }
 
-/** Allows listing instances, and removing the deployment's machines and their network interfaces. */
-export function grantTerminate(grantee: iam.IGrantable, deploymentName: string): void {
-  const machinesOfDeployment = {
+/** The condition that a resource belongs to the deployment and has `tag`. The control API's instance and root volumes lack both such tags. */
+function taggedWith(deploymentName: string, tag: string) {
+  return {
     StringEquals: { [`aws:ResourceTag/${DEPLOYMENT_TAG}`]: deploymentName },
-    // Excludes the control API's instance, which has the deployment tag but no machine tag.
-    Null: { [`aws:ResourceTag/${MACHINE_TAG}`]: 'false' },
+    Null: { [`aws:ResourceTag/${tag}`]: 'false' },
   };
-  for (const [sid, action, kind] of [
-    ['TerminateTaggedMachines', 'ec2:TerminateInstances', 'instance'],
-    ['DeleteTaggedInterfaces', 'ec2:DeleteNetworkInterface', 'network-interface'],
+}
+
+/** Allows listing instances, and removing the deployment's machines, their network interfaces and their disks. */
+export function grantTerminate(grantee: iam.IGrantable, deploymentName: string): void {
+  for (const [sid, action, kind, tag] of [
+    ['TerminateTaggedMachines', 'ec2:TerminateInstances', 'instance', MACHINE_TAG],
+    ['DeleteTaggedInterfaces', 'ec2:DeleteNetworkInterface', 'network-interface', MACHINE_TAG],
+    ['DeleteTaggedDisks', 'ec2:DeleteVolume', 'volume', DISK_TAG],
   ] as const) {
-    grant(grantee, sid, [action], anyOf(grantee, kind), machinesOfDeployment);
+    grant(grantee, sid, [action], anyOf(grantee, kind), taggedWith(deploymentName, tag));
   }
   grantDescribe(grantee);
 }
@@ -122,7 +145,12 @@ export function grantImageLookup(grantee: iam.IGrantable, { imageId = '' }: ec2.
 }
 
 function grantDescribe(grantee: iam.IGrantable): void {
-  grant(grantee, 'DescribeMachines', ['ec2:DescribeInstances', 'ec2:DescribeNetworkInterfaces'], ['*']);
+  grant(
+    grantee,
+    'DescribeMachines',
+    ['ec2:DescribeInstances', 'ec2:DescribeNetworkInterfaces', 'ec2:DescribeVolumes'],
+    ['*'],
+  );
   acknowledgeWildcard(grantee, '*', 'EC2 Describe actions do not support resource-level permissions.');
 }
 

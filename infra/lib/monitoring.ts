@@ -64,6 +64,12 @@ export class Monitoring extends Construct {
         'Programs have not been ready for five minutes. See skep status.',
       ),
       alarm(
+        'DisksNearlyFull',
+        metric('NearlyFullDisks'),
+        5,
+        'The disk of a program is at least 90 % full. See skep nodes.',
+      ),
+      alarm(
         'ReapFails',
         reap.metricErrors(),
         2,
@@ -78,7 +84,7 @@ export class Monitoring extends Construct {
       widgets: [
         [new cloudwatch.AlarmStatusWidget({ alarms, width: 24, height: 2 })],
         [
-          graph('Nodes', ['Nodes', 'ServingNodes', 'UnreadyPrograms'].map(metric)),
+          graph('Nodes', ['Nodes', 'ServingNodes', 'UnreadyPrograms', 'NearlyFullDisks'].map(metric)),
           graph('Outages', ['ClustersWithoutLeader', 'ControlApiDown'].map(metric)),
           graph('Failures of reap', [reap.metricErrors(), reap.metricThrottles()]),
         ],

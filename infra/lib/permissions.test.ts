@@ -536,3 +536,19 @@ describe('the user policy in docs/how-to/deploy-on-aws.md', () => {
     expect(await startSession(instance)).toBe(false);
   });
 });
+
+describe('the volume of a program', () => {
+  const volume = ec2('volume', 'vol-0123456789abcdef0');
+  const disk = tags({ 'skep:cluster': DEPLOYMENT, 'skep:disk': 'b'.repeat(32) });
+
+  it.each([
+    ['ec2:AttachVolume', ['FunctionsDeployRole']],
+    ['ec2:ModifyVolume', ['FunctionsDeployRole']],
+    ['ec2:DeleteVolume', ['FunctionsTeardownRole', 'FunctionsReapRole']],
+    ['ec2:DetachVolume', []],
+  ])('allows %s only to %j, and no other volume does', async (action, roles) => {
+    expect(await allowedRoles({ action, resource: volume, context: disk })).toEqual(roles);
+    for (const context of [machine, { ...disk, ...tags({ 'skep:cluster': 'Wasps' }) }])
+      expect(await allowedRoles({ action, resource: volume, context })).toEqual([]);
+  });
+});

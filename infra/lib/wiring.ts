@@ -52,14 +52,14 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   grantLogs(fleet.role, deployment.logGroup, 'nodes/*');
   grantLogs(deploy, deployment.logGroup, 'nodes/*', ['logs:GetLogEvents']);
   fleet.grantLaunch(deploy);
-  state.grantRows(deploy, ['order/', 'request/', 'launch/', 'closed/']);
+  state.grantRows(deploy, ['order/', 'request/', 'launch/', 'disk/', 'closed/']);
   // `deploy` polls a new cluster until all its nodes are serving.
   state.grantListing(deploy, ['cluster/*', 'name/']);
 
   const teardown = functions.get('teardown');
-  addEnvironment(teardown, { ...nameEnv, ...tableEnv });
+  addEnvironment(teardown, { ...nameEnv, ...tableEnv, SKEP_STACK: Aws.STACK_ID });
   fleet.grantTerminate(teardown);
-  state.grantRows(teardown, ['launch/', 'closed/']);
+  state.grantRows(teardown, ['launch/', 'disk/', 'closed/']);
   state.grantListing(teardown, ['name/']);
 
   const runTests = functions.get('run-tests');

@@ -43,7 +43,7 @@ export const DeployEnvironment = z.object({
   SKEP_LOG_GROUP: text,
   AWS_REGION: text,
 });
-export const TeardownEnvironment = z.object({ ...deployment, ...table });
+export const TeardownEnvironment = z.object({ ...deployment, ...table, ...stack });
 export const RunTestsEnvironment = z.object({ ...table });
 /** These variables have the same values as in the control API's environment. */
 export const WatchdogEnvironment = z.object({

@@ -3,12 +3,13 @@
  * that pauses them. As in a pod, the containers share one network, but neither processes nor secrets.
  */
 import { gzipSync } from 'node:zlib';
-import type { MachineOrder } from '@skep/contract';
+import type { AgentConfig, MachineOrder } from '@skep/contract';
 import { FREEZER_PORT, freezerRequest } from '@skep/contract/aws/instance';
 import { networkHelperCommand } from '@skep/linux';
 import * as boot from './instance-boot.ts';
+import { DISK_SOURCE, DISK_TARGET } from './node-disk.ts';
 
-type Config = MachineOrder['config'];
+export type NodeConfig = MachineOrder['config'] & Pick<AgentConfig, 'diskDirectory'>;
 
 const FREEZER_UNIT = 'skep-freezer.socket';
 /** The /etc/hosts of a program's containers. The agent adds the names of the nodes to it. */
@@ -31,11 +32,11 @@ memory=$((1024 * (kept < total / 2 ? total - kept : total / 2)))
 const LIMIT_MEMORY = '--memory "$memory" --memory-swap "$memory"';
 
 /** Whether the instance runs a program or a client that is not Skep's. */
-const runsOtherProgram = ({ programGroup, hasClients, image }: Config) =>
+const runsOtherProgram = ({ programGroup, hasClients, image }: NodeConfig) =>
   Boolean(programGroup || hasClients || image);
 
 /** The folder in which the agent keeps its data, and shares it with the group's image. */
-export const dataDirectoryOf = ({ image }: Config) => (image ? SHARED_FOLDER : '/data');
+export const dataDirectoryOf = ({ image }: NodeConfig) => (image ? SHARED_FOLDER : '/data');
 
 /**
  * Shell commands that keep a group's image from `address`, and fail if they cannot. A kernel can accept the rule and never
@@ -55,9 +56,9 @@ export function packedFile(path: string, permissions: string, content: string) {
 }
 
 /** The agent of a program pauses the program itself, so its instance has no freezer. */
-export const companionUnits = (config: Config) => (config.programGroup ? [] : [FREEZER_UNIT]);
+export const companionUnits = (config: NodeConfig) => (config.programGroup ? [] : [FREEZER_UNIT]);
 
-export function companionFiles(config: Config) {
+export function companionFiles(config: NodeConfig) {
   // A shutdown would stop a usual slice at once, and so kill the program before the agent could ask it to stop.
   const slice = config.image ? [boot.unitFile(PROGRAM_CGROUP, '[Unit]\nDefaultDependencies=no\n')] : [];
   if (config.programGroup) return slice;
@@ -76,7 +77,7 @@ export function companionFiles(config: Config) {
 }
 
 /** Shell commands that start the containers beside the agent. They need the network device in `$device`. */
-export function startCompanions(image: string, config: Config): string {
+export function startCompanions(image: string, config: NodeConfig): string {
   const run = (name: string) =>
     `docker run --pull never --detach --no-healthcheck --name skep-${name} --network host`;
   // If the device merged the packets that it receives, one drop would lose dozens of segments.
@@ -87,13 +88,16 @@ export function startCompanions(image: string, config: Config): string {
   // Docker fills the new volume from Skep's image. Many images need Docker's default capabilities to change their user.
   // Raw sockets would bypass the faults and the firewall.
   const words = (field: string) => `{{range .Config.${field}}}{{printf "%s%c" . 0}}{{end}}`;
+  const disk = config.diskDirectory ? ` --mount type=bind,source=${DISK_SOURCE},target=${DISK_TARGET}` : '';
   const program = `docker run --pull never --rm --network none ${MOUNT_TOOLS} '${image}' true
 mapfile -d '' -t command < <(docker image inspect --format '${words('Entrypoint')}${words('Cmd')}' '${config.image}')
-signal=$(docker image inspect --format '{{json .Config}}' '${config.image}' | sed -n 's/.*"StopSignal":"\\([^"]*\\)".*/\\1/p')
+setting() { docker image inspect --format '{{json .Config}}' '${config.image}' | python3 -c "import json, sys; image = json.load(sys.stdin); print($1)"; }
+signal=$(setting "image.get('StopSignal') or ''")
+volumes=$(setting "':'.join(image.get('Volumes') or [])")
 install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
 ${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --security-opt no-new-privileges \\
-  ${LIMIT_MEMORY} --env SKEP_STOP_SIGNAL="$signal" \\
-  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${nameOptions(config, ',readonly')} \\
+  ${LIMIT_MEMORY} --env SKEP_STOP_SIGNAL="$signal" --env SKEP_VOLUMES="$volumes" \\
+  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${disk}${nameOptions(config, ',readonly')} \\
   --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
 `;
   // As in a container with its own network, a program may listen at any port.
@@ -112,7 +116,7 @@ install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
 }
 
 /** More options for the agent's container. Its token stays out of the directory that the group's image sees. */
-export function companionOptions(config: Config): string {
+export function companionOptions(config: NodeConfig): string {
   const forImage = ` ${MOUNT_TOOLS} --tmpfs ${SHARED_FOLDER}/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
   // A command without an image runs in the agent's container. start.sh makes the kernel kill it before the agent.
   const forCommand = runsOtherProgram(config) ? ` ${LIMIT_MEMORY}` : '';
@@ -121,13 +125,13 @@ export function companionOptions(config: Config): string {
 }
 
 /** Options that give a program the name of its node, and the names of the others. */
-function nameOptions({ programGroup, slot }: Config, mode = ''): string {
+function nameOptions({ programGroup, slot }: NodeConfig, mode = ''): string {
   const mount = `--mount type=bind,source=${HOSTS_FILE},target=/etc/hosts${mode}`;
   return programGroup ? ` --hostname ${slot} ${mount}` : '';
 }
 
 /** Handles one connection from `askFreezer` of the launcher. The agent must never run while its program is paused. */
-function freezerScript(config: Config): string {
+function freezerScript(config: NodeConfig): string {
   const containers = ['skep-agent', ...(config.image ? ['skep-program'] : [])];
   return `#!/bin/bash
 read -r -n 200 -t 5 request

@@ -18,15 +18,19 @@ import {
   companionOptions,
   companionUnits,
   dataDirectoryOf,
+  type NodeConfig,
   packedFile,
   startCompanions,
 } from './node-containers.ts';
+import { DISK_OPTION, DISK_TARGET, mountDisk, type NodeDisk, REQUIRE_DISK } from './node-disk.ts';
 
 export interface NodeUserDataOptions {
   /** `registry/repository@sha256:…`. Images in ECR are pulled with the instance's IAM role. */
   readonly image: string;
   /** The agent's configuration, without the data directory. */
   readonly config: MachineOrder['config'];
+  /** The slot's volume, if it has one. */
+  readonly disk?: NodeDisk | undefined;
   /** The log group in CloudWatch. Without it, the log goes only to the console. */
   readonly logs?: Omit<boot.LogStream, 'stream'>;
 }
@@ -53,7 +57,8 @@ const MAX_BYTES = 16_384;
  * Returns the document as plain text. The output is deterministic. Throws if the image name has no digest or
  * the document exceeds EC2's size limit.
  */
-export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions): string {
+export function renderNodeUserData({ image, config: ordered, disk, logs }: NodeUserDataOptions): string {
+  const config = { ...ordered, ...(disk && { diskDirectory: DISK_TARGET }) };
   if (!imagePattern.test(image)) {
     throw new Error(`the image ${image} must be named as registry/repository@sha256:digest`);
   }
@@ -72,7 +77,7 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
       ...companionFiles(config),
       boot.unitFile('skep-agent.service', agentUnit(machine, config)),
     ],
-    boot.file(`${boot.PROGRAMS}/set-up-machine`, '0700', setupScript(machine, image, config, log)),
+    boot.file(`${boot.PROGRAMS}/set-up-machine`, '0700', setupScript(machine, { image, config, disk }, log)),
   );
   const bytes = new TextEncoder().encode(userData).length;
   if (bytes > MAX_BYTES) {
@@ -82,16 +87,16 @@ export function renderNodeUserData({ image, config, logs }: NodeUserDataOptions)
 }
 
 /** Script that runs the container in the foreground and exits with its status. */
-function runAgent(image: string, config: MachineOrder['config'], log: boot.LogStream | undefined): string {
+function runAgent(image: string, config: NodeConfig, log: boot.LogStream | undefined): string {
   return `#!/bin/bash
 set -e
-${config.listen.host === undefined ? READ_ADDRESS : `address=${config.listen.host}`}
+${config.diskDirectory ? REQUIRE_DISK : ''}${config.listen.host === undefined ? READ_ADDRESS : `address=${config.listen.host}`}
 device=$(awk '$2 == "00000000" { print $1; exit }' /proc/net/route)
 ${startCompanions(image, config)}exec docker run --pull never --name skep-agent --network host \\
   ${boot.CONTAINER_OPTIONS} \\
   ${boot.logOptions(log)} \\
   --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
-  ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)} \\
+  ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)}${config.diskDirectory ? DISK_OPTION : ''} \\
   --env SKEP_CONFIG=/run/skep/agent.json --env SKEP_INSTANCE_DEVICE="$device" --env SKEP_ADDRESS="$address" \\
   ${log && config.shapesInKernel ? serviceOption(log.region) : ''}'${image}' agent
 `;
@@ -124,8 +129,7 @@ ${config.programGroup ? boot.serviceEnd(MAX_PROGRAM_STOP_MS, 'journal') : boot.s
 
 function setupScript(
   machine: string,
-  image: string,
-  config: MachineOrder['config'],
+  { image, config, disk }: Omit<NodeUserDataOptions, 'logs'>,
   log: boot.LogStream | undefined,
 ): string {
   const runsUserCode = config.strategy || config.programGroup || config.hasClients;
@@ -137,7 +141,7 @@ chmod 0700 ${MACHINE_DIRECTORY}
 ${boot.MAKE_DATA_DIRECTORY}
 
 retry pull '${image}'
-${config.image ? `retry pull '${config.image}'\n` : ''}
+${config.image ? `retry pull '${config.image}'\n` : ''}${disk ? mountDisk(disk) : ''}
 # The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
 if ! iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --uid-owner ${boot.CONTAINER_UID} --jump REJECT; then
   echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2${runsUserCode ? '\n  exit 1' : ''}

@@ -6,6 +6,7 @@
  * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
  * - SKEP_ADDRESS: the machine's IP address, if that file has no listen host.
  * - SKEP_MEMORY_BYTES: the limit for the memory of its program, if that file has none.
+ * - SKEP_DISK_PROBLEM: why the file system of its disk could not grow.
  * - SKEP_INSTANCE_DEVICE: the network device of the EC2 instance. If set, the agent reports the instance's counters.
  * - SKEP_INSTANCE_SERVICES: host names, separated by commas, that the instance must reach during a fault.
  * - SKEP_AWAIT_CONFIG=1: wait for that file to appear.

@@ -96,7 +96,7 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
       import { Template } from 'aws-cdk-lib/assertions';
       import { CacheStack } from '../lib/cache-stack';
       // @ts-expect-error The types of a group must resolve.
-      export const wrong: GroupSpec = { replaceable: 'yes' };
+      export const wrong: GroupSpec = { disk: 10 };
       test('declares a cluster', () => {
         Template.fromStack(new CacheStack(new App({ outdir: '../out' }), 'Cache')).resourceCountIs('Custom::SkepCluster', 1);
       });`,

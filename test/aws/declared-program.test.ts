@@ -37,7 +37,7 @@ it('a first deployment with a bad command fails with the log', { timeout: TEST_M
   expect(user.machines()).toEqual([]);
 });
 
-it('a bad command rolls back on the same machines, and new code needs a permission', {
+it('a bad command rolls back on the same machines', {
   timeout: TEST_MS,
 }, async () => {
   const { user, deploy } = await newAccount();
@@ -52,7 +52,6 @@ it('a bad command rolls back on the same machines, and new code needs a permissi
   );
   expect(bad.code).toBe(1);
 
-  expect((await deploy('redis-server', 2)).stderr).toMatch(/groups.redis.replaceable.*Nothing was changed/);
   expect(user.machines()).toEqual(machines);
   expect(user.account.front.permissions.denials).toEqual([]);
 });
@@ -69,7 +68,7 @@ it('a cluster follows its spec', { timeout: TEST_MS }, async () => {
     return result;
   }
   const deploy = (...args: string[]) => start('aws', 'deploy', ...args, ...user.context).finished;
-  await expectToFollowItsSpec({ deploy, skep, code: 'build', image: redisImage(), losesDisks: true });
+  await expectToFollowItsSpec({ deploy, skep, code: 'build', image: redisImage() });
   expect(JSON.parse((await skep('status', '--json')).stdout).clusters).toMatchObject([
     { owner: 'stack', specVersion: 3 },
   ]);

@@ -130,7 +130,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
         expect.poll(() => output().includes('Press Enter'), { timeout: 3 * STEP_MS }).toBe(true),
       ]);
       expect(report(), output()).toMatch(
-        /Extend the time to live \| passed.*Let it expire \| passed.*rolling update \| passed.*Run a study \| passed.*with a topology \| passed/s,
+        /Extend the time to live \| passed.*Let it expire \| passed.*rolling update \| passed.*Run a study \| passed.*with a topology \| passed.*find the file again \| passed/s,
       );
       expect(report(), report()).not.toContain('| failed |');
       expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);

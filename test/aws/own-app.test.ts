@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import {
   CloudWatchLogsClient,
   CreateLogStreamCommand,
+  FilterLogEventsCommand,
   PutLogEventsCommand,
 } from '@aws-sdk/client-cloudwatch-logs';
 import { createNodeHost } from '@skep/host/node';
@@ -21,7 +22,7 @@ const host = createNodeHost();
 let user: EmulatedUser;
 let stack: DeployedCluster;
 
-/** Rejects with the CDK's output if it fails. */
+/** Rejects with the CDK's output if it fails. With an empty `id`, the stack has no cluster. */
 function cdk(command: string, id: string, more: object = {}) {
   const cwd = user.environment.HOME!;
   const db = { command: 'exec sleep 1d' };
@@ -34,10 +35,11 @@ function cdk(command: string, id: string, more: object = {}) {
   writeFileSync(
     join(cwd, 'app.mjs'),
     `import { Cluster } from '@skep/infra';
-    import { App, Stack, aws_ec2 } from 'aws-cdk-lib';
+    import { App, Stack, aws_ec2, aws_sqs } from 'aws-cdk-lib';
     const stack = new Stack(new App(), 'Shop');
     const machineImage = aws_ec2.MachineImage.fromSsmParameter(stack.node.getContext('amiParameter'));
-    new Cluster(stack, '${id}', { machineImage, cidr: stack.node.getContext('cidr'), ...${JSON.stringify(props)} });`,
+    new aws_sqs.Queue(stack, 'Orders');
+    if ('${id}') new Cluster(stack, '${id}', { machineImage, cidr: stack.node.getContext('cidr'), ...${JSON.stringify(props)} });`,
   );
   const args = [
     ...command.split(' '),
@@ -104,7 +106,20 @@ describe('an app with localBuild', { timeout: STEP_MS }, () => {
 
   it('leaves nothing after cdk destroy', async () => {
     await cdk('destroy --force', 'Nodes');
-    expect(user.machines()).toEqual([]);
+    expect([user.machines(), user.account.front.volumes.all()]).toEqual([[], []]);
     await expect.poll(() => stack.resources()).toEqual([]);
+  });
+
+  it('keeps the disks if an update drops the construct, and logs their ids', async () => {
+    await deploy('Nodes');
+    const [{ volumeId } = { volumeId: 'none' }] = user.account.front.volumes.all();
+    await deploy('');
+    expect([user.machines(), user.account.front.volumes.all()]).toMatchObject([[], [{ volumeId }]]);
+    const request = new FilterLogEventsCommand({
+      logGroupName: '/skep/Shop',
+      logStreamNamePrefix: 'kept-disks',
+    });
+    const { events } = await new CloudWatchLogsClient(clientOf(user)).send(request);
+    expect(JSON.stringify(events)).toContain(`${volumeId} (db-1)`);
   });
 });

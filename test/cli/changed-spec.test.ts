@@ -1,11 +1,12 @@
 /** `skep up` on a cluster of processes that already runs. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeView } from '@skep/contract';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { expectToFollowItsSpec } from './changed-spec.ts';
+import { expectToManageDisks } from './kept-data.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -31,6 +32,34 @@ function newState() {
 it('a cluster follows its spec', () => {
   const { skep } = newState();
   return expectToFollowItsSpec({ deploy: (...args) => skep('up', ...args), skep, code: 'files' });
+});
+
+it('a node leaves, returns and loses its disk', () => {
+  const { skep } = newState();
+  return expectToManageDisks({ deploy: (...args) => skep('up', ...args), skep }, ({ uid }, slot) =>
+    rmSync(realpathSync(`/tmp/skep-${uid.slice(0, 8)}-${slot}`), { recursive: true }),
+  );
+});
+
+it('a program with its own user keeps its data if a reboot empties /tmp', async () => {
+  const { skep, json, fileWith } = newState();
+  const app = { user: 'nobody', command: 'echo x >>$SKEP_DATA/starts; exec sleep 1d' };
+  const { uid } = (await json('up', fileWith({ app }))).cluster;
+  rmSync(`/tmp/skep-${uid.slice(0, 8)}-app-1`, { recursive: true, force: true });
+  await json('nodes', 'redeploy', 'app');
+  expect((await skep('exec', 'app-1', 'cat $SKEP_DATA/starts')).stdout).toBe('x\nx\n');
+});
+
+it('`skep up` mentions a crash that a restart has hidden', async () => {
+  const { skep, json, fileWith } = newState();
+  const file = fileWith({ app: { command: 'echo $$ >$SKEP_DATA/pid; exec sleep 1d' } });
+  await json('up', file);
+  await skep('exec', 'app-1', 'kill -9 $(cat $SKEP_DATA/pid)');
+  await expect.poll(() => json('nodes'), { timeout: 60_000 }).toMatchObject([{ program: { starts: 2 } }]);
+  expect(await skep('up', file)).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('app-1: 1 failure'),
+  });
 });
 
 it('an option changes only its own field, and a dry run nothing', async () => {

@@ -15,8 +15,6 @@ export interface SpecRunner {
   readonly code: 'files' | 'build';
   /** An image that has Redis. Without one, the nodes use that of this computer. */
   readonly image?: string;
-  /** Whether a new machine has an empty disk. */
-  readonly losesDisks?: boolean;
 }
 
 /**
@@ -31,18 +29,11 @@ const scriptOf = (version: number) => `(
 exec redis-server --dir "$SKEP_DATA" --rdb-key-save-delay ${version === 1 ? 12_000_000 : 0}
 `;
 
-export async function expectToFollowItsSpec({
-  deploy,
-  skep,
-  code,
-  image,
-  losesDisks = false,
-}: SpecRunner): Promise<void> {
+export async function expectToFollowItsSpec({ deploy, skep, code, image }: SpecRunner): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'skep-changed-spec-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   mkdirSync(join(folder, 'code'));
-  const startsEmpty = code === 'build' && losesDisks;
-  const source = code === 'build' ? { build: 'code', replaceable: losesDisks } : { files: ['code'], image };
+  const source = code === 'build' ? { build: 'code' } : { files: ['code'], image };
   const groupOf = (version: number) => ({
     ...source,
     ...(version > 1 && { stopGracePeriod: '40s' }),
@@ -71,9 +62,7 @@ export async function expectToFollowItsSpec({
   const action = code === 'build' ? 'replace' : 'restart';
   const plan = new RegExp(`add +cache-1\\n +${action} +db-1, db-2 \\(changed: [^)]*ready.*exit 0$`, 's');
   expect(await apply(2, { cache: groupOf(2) }, '--yes')).toMatch(plan);
-  const updated = ['db-1', 'db-2'].map(
-    (slot) => `${slot}@${code === 'build' ? 2 : 1} ${startsEmpty ? 'v2' : 'v1v2'}`,
-  );
+  const updated = ['db-1', 'db-2'].map((slot) => `${slot}@${code === 'build' ? 2 : 1} v1v2`);
   expect(await histories()).toEqual([...updated, 'cache-1@1 v2']);
   const shutdown = new RegExp(`Received ${code === 'build' ? 'SIGINT' : 'SIGTERM'}.*DB saved on disk`, 's');
   expect((await skep('logs', 'db-1', '--generation', '1')).stdout).toMatch(shutdown);

@@ -5,8 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { redisImage } from '../aws/redis-image.ts';
+import { etcdImage, redisImage } from '../aws/redis-image.ts';
 import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
+import { expectEtcdToKeepItsKeys, expectToManageDisks, expectToProtectVolumes } from '../cli/kept-data.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 vi.setConfig({ testTimeout: 400_000 });
@@ -29,6 +30,26 @@ function newState() {
 it.each(['files', 'build'] as const)('a cluster with %s follows its spec', (code) =>
   expectToFollowItsSpec({ ...newState(), code, image: redisImage() }),
 );
+
+it('etcd keeps its keys', () => {
+  const runner = { ...newState(), image: etcdImage() };
+  return expectEtcdToKeepItsKeys(runner, (nodes) =>
+    execFileSync('docker', ['kill', ...nodes.map(({ machine }) => machine!)]),
+  );
+});
+
+it('a node leaves, returns and loses its disk', () =>
+  expectToManageDisks({ ...newState(), image: BASE_IMAGE }, ({ uid }, slot) => {
+    const volume = `skep-${uid.slice(0, 12)}-${slot}`;
+    execFileSync('sh', [
+      '-c',
+      'docker rm $(docker ps -aq --filter volume=$0) && docker volume rm $0',
+      volume,
+    ]);
+  }));
+
+it('an update spares the data in a VOLUME', () =>
+  expectToProtectVolumes({ ...newState(), image: BASE_IMAGE }));
 
 it('a healed node says so if its image is gone', async () => {
   const { folder, skep, deploy } = newState();

@@ -4,10 +4,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { redisImage } from '../aws/redis-image.ts';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { etcdImage, redisImage } from '../aws/redis-image.ts';
 import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
+import { expectEtcdToKeepItsKeys, expectToManageDisks, expectToProtectVolumes } from '../cli/kept-data.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
 import { createNamespace, run } from './cluster.ts';
@@ -60,26 +61,50 @@ it('runs images unchanged', { timeout: 1_200_000 }, () => expectImagesToRunUncha
 
 it('runs gossipsub with its topology', { timeout: 1_200_000 }, () => runGossipsub(runWithRegistry));
 
-it.each(['files', 'build'] as const)(
-  'a cluster with %s follows its spec',
-  { timeout: 1_200_000 },
-  async (code) => {
-    const { name, remove } = await createNamespace();
-    const skep = (...args: string[]) => runCli(args, join(folder, name));
-    const options = ['--runner', 'kubernetes', '--namespace', name, '--registry', `${REGISTRY}/lab`];
+/** A namespace with volumes for programs. All its commands use one state folder. */
+async function openCluster(disks: number) {
+  const namespace = await createNamespace();
+  await namespace.addDisks(disks);
+  const skep = (...args: string[]) => runCli(args, join(folder, namespace.name));
+  const options = ['--runner', 'kubernetes', '--namespace', namespace.name, '--registry', `${REGISTRY}/lab`];
+  onTestFinished(() => skep('down', '--yes').then(namespace.remove), 300_000);
+  return { ...namespace, skep, deploy: (...args: string[]) => skep('up', ...args, ...options) };
+}
+
+describe('a lasting cluster', { timeout: 1_200_000 }, () => {
+  it.each(['files', 'build'] as const)('with %s follows its spec', async (code) => {
     const image = `${REGISTRY}/lab/redis:7`;
     await run('docker', ['tag', redisImage(), image]);
     await run('docker', ['push', image]);
-    onTestFinished(() => skep('down').then(remove), 300_000);
-    await expectToFollowItsSpec({
-      deploy: (...args) => skep('up', ...args, ...options),
-      skep,
-      code,
-      image,
-      losesDisks: true,
+    await expectToFollowItsSpec({ ...(await openCluster(3)), code, image });
+  });
+
+  it('of etcd keeps its keys, and leaves no claim', async () => {
+    const cluster = await openCluster(3);
+    const { skep, kubectl } = cluster;
+    await expectEtcdToKeepItsKeys({ ...cluster, image: etcdImage() }, (nodes) =>
+      Promise.all(nodes.map(({ slot }) => skep('kill', slot))),
+    );
+    expect(await skep('down')).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/db-3 \(skep-.*--yes/s),
     });
-  },
-);
+    expect(await skep('down', '--yes')).toMatchObject({ code: 0 });
+    await expect
+      .poll(() => kubectl('get', 'pvc', '--output=name'), { timeout: 60_000 })
+      .toBe('persistentvolumeclaim/skep');
+  });
+
+  it('has a node that leaves, returns and loses its disk', async () => {
+    const cluster = await openCluster(4);
+    await expectToManageDisks({ ...cluster, image: BASE_IMAGE }, (_, slot) =>
+      cluster.kubectl('delete', 'pods,pvc', `--selector=skep.slot=${slot}`),
+    );
+  });
+
+  it('spares the data in a VOLUME', async () =>
+    expectToProtectVolumes({ ...(await openCluster(1)), image: BASE_IMAGE }));
+});
 
 it('refuses a build without a registry, before it contacts the cluster', async () => {
   const scenario = join(import.meta.dirname, '../../examples/redis-sentinel/hunt.yaml');

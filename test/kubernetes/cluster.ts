@@ -41,7 +41,7 @@ export async function createNamespace(standard: 'restricted' | 'privileged' = 'r
       typeof manifest === 'string' ? manifest : JSON.stringify(manifest),
     );
   /** Prepares the volume of a future claim, because this cluster has no storage class. Returns its folder. */
-  const addVolume = async (claim: string, hosts: readonly string[]) => {
+  const addVolume = async (claim: string, hosts: readonly string[], isReserved = true) => {
     const path = join(directory, 'volumes', `${name}-${claim}`);
     mkdirSync(path, { recursive: true });
     const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: hosts }];
@@ -52,7 +52,7 @@ export async function createNamespace(standard: 'restricted' | 'privileged' = 'r
       spec: {
         capacity: { storage: '10Gi' },
         accessModes: ['ReadWriteOnce', 'ReadWriteMany'],
-        claimRef: { namespace: name, name: claim },
+        ...(isReserved && { claimRef: { namespace: name, name: claim } }),
         local: { path },
         nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
       },
@@ -67,6 +67,13 @@ export async function createNamespace(standard: 'restricted' | 'privileged' = 'r
     kubectl,
     apply,
     addVolume,
+    /** Adds volumes for programs. Like network storage, they work on both nodes. A claim of any namespace can take them. */
+    addDisks: (count: number) =>
+      Promise.all(
+        Array.from({ length: count }, () =>
+          addVolume(randomBytes(4).toString('hex'), ['node1', 'node2'], false),
+        ),
+      ),
     helm: (...args: string[]) => run('helm', ['--namespace', name, ...args]),
     async remove() {
       await kubectl('delete', 'namespace', name, '--wait=false');

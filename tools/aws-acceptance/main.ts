@@ -31,7 +31,7 @@ import { requireSessionManager } from 'skep/runners/aws/session-manager';
 import type { StackOutputs } from 'skep/runners/aws/stack-outputs';
 import type { AppContext } from 'skep/runners/interface/flags';
 import { type Running, startCli } from 'skep/testing';
-import { writeProgram } from './program.ts';
+import { writeKeeper, writeProgram } from './program.ts';
 import { Report } from './report.ts';
 import { stackLogs } from './stack-logs.ts';
 
@@ -198,7 +198,7 @@ async function connect() {
     }
     throw new Error(`Timed out waiting for ${awaited}.`);
   };
-  return { api, until };
+  return { api, baseUrl, until };
 }
 
 async function saveClusterLogs(): Promise<void> {
@@ -210,7 +210,7 @@ async function saveClusterLogs(): Promise<void> {
 /** The steps that use the deployment. A failed step does not stop the next, so one run shows most faults. */
 async function exercise(
   outputs: StackOutputs,
-  { api, until }: Awaited<ReturnType<typeof connect>>,
+  { api, baseUrl, until }: Awaited<ReturnType<typeof connect>>,
 ): Promise<void> {
   await step('Kill the leader', async () => {
     const { lease } = await until('a leader', ({ lease }) => lease.held);
@@ -266,9 +266,29 @@ async function exercise(
   await step('Run a study', () =>
     skep(['run', scenario, '--runner', 'aws', ...inStack, '--repeats', '2', '--fresh']),
   );
+  const folder = join(state, 'program');
   await step('Build and run a program with a topology', () =>
-    skep(['run', writeProgram(join(state, 'program'), flags['base-image']), '--runner', 'aws', ...inStack]),
+    skep(['run', writeProgram(folder, flags['base-image']), '--runner', 'aws', ...inStack]),
   );
+  await step('Write a file, terminate its instance, and find the file again', async () => {
+    const keeper = async (generation: number) => {
+      const { nodes } = await until(
+        `the file in generation ${generation}`,
+        // The line with the tag makes the program ready. Until then, the node shows the tag of its old machine.
+        ({ nodes: [node] }) => node?.generation === generation && node.health === 'healthy',
+      );
+      return nodes[0]!;
+    };
+    await skep(['up', writeKeeper(folder, CLUSTER), '--api', baseUrl]);
+    const before = await keeper(1);
+    await skep(['kill', before.slot]);
+    const after = await keeper(2);
+    await skep(['nodes']);
+    if (after.machine === before.machine) throw new Error(`${before.machine} was not replaced.`);
+    if (!before.tags?.note || after.tags?.note !== before.tags.note)
+      throw new Error('The new instance has another file.');
+    await skep(['down', '--yes']);
+  });
 }
 
 function writeSpec(instanceTypes: readonly string[]): void {

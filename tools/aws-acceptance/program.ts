@@ -1,4 +1,4 @@
-/** The acceptance run's own program, which needs a build and shows whether a topology holds. */
+/** The acceptance run's own programs. They need a build, and show whether a topology holds and a disk lasts. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -39,4 +39,16 @@ export function writeProgram(folder: string, baseImage: string): string {
   writeFileSync(join(folder, 'app.mjs'), PROGRAM);
   writeFileSync(join(folder, 'scenario.yaml'), SCENARIO);
   return join(folder, 'scenario.yaml');
+}
+
+/** Writes a random text once, and publishes the file as a tag at each start. */
+const KEEPER = `cd $SKEP_DATA; [ -e note ] || cat /proc/sys/kernel/random/uuid >note; sync
+echo '{"tags": {"note": "'$(cat note)'"}}'; exec sleep 1d`;
+
+/** Writes the spec of a lasting cluster into the folder of `writeProgram`, whose image it uses. Returns its path. */
+export function writeKeeper(folder: string, name: string): string {
+  const path = join(folder, 'keeper.yaml');
+  const keeper = { build: '.', disk: '1GiB', command: KEEPER, ready: { log: 'note' } };
+  writeFileSync(path, JSON.stringify({ name, groups: { keeper } }));
+  return path;
 }

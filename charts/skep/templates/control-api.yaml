@@ -1,6 +1,7 @@
 {{- $image := .Values.image | default (printf "skep:%s" .Chart.AppVersion) }}
 {{- $policy := .Values.imagePullPolicy | default (contains "/" $image | ternary "Always" "IfNotPresent") }}
 {{- $pod := merge (dict "imagePullPolicy" $policy) (pick .Values "groupImagePullPolicy" "imagePullSecrets") .Values.nodes }}
+{{- $_ := set $pod "storageClassName" ($pod.storageClassName | default .Values.storage.className) }}
 {{- $launcher := pick .Values "scheduleTimeoutSeconds" "testNetwork" "oldClusters" }}
 {{- $_ := merge $launcher (dict "namespace" .Release.Namespace "release" .Release.Name "pod" $pod) }}
 {{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace .Release.Name -}}

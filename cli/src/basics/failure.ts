@@ -121,6 +121,14 @@ function apiFailure(error: ApiError): Failure {
   const field = issue === undefined ? '' : `${issue.path}: ${issue.message}`;
   const message = error.message.includes(field) ? error.message : `${error.message} (${field})`;
   if (error.status === 404) return failureOf(code, exitCodes.notFound, message);
+  if (code === 'unauthorized') {
+    const advice = 'Check the token. After a new deployment on AWS, start `skep aws connect` again.';
+    return failureOf(
+      code,
+      exitCodes.refused,
+      `The control API has refused the request (${message}). ${advice}`,
+    );
+  }
   if (code === 'bad-request') return failureOf(code, exitCodes.usage, message);
   if (code === 'bad-metainfo') return failureOf(code, exitCodes.badTorrent, message);
   if (code === 'bad-answer' || error.status === 503) return failureOf(code, exitCodes.unreachable, message);

@@ -12,6 +12,7 @@ import * as z from 'zod';
 import { AgentConfig } from '../cluster/agent.ts';
 import { BuildId, BuildView, LogCursor } from '../cluster/builds.ts';
 import { MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
+import { DiskOrder, Volume } from '../cluster/disks.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
 import { Declaration, RunningCluster } from '../cluster/plan.ts';
 import { UpdateView } from '../cluster/redeployment.ts';
@@ -24,6 +25,10 @@ import { NewUpdate } from '../cluster/update.ts';
 export const BEING_VERIFIED =
   'AWS is verifying your account for this region, which usually takes a few minutes. Skep keeps trying.';
 
+/** Explains why a deployment with peers on Spot refuses a group. */
+export const spotRefusal = (group: string): string =>
+  `groups.${group}: A node with a disk cannot run on Spot, because it keeps its zone and its address. Set \`disk: none\` in the group, or do not use Spot for peers.`;
+
 /** Tag keys used to find resources. The value of `expiresAt` is an ISO 8601 time. */
 export const tagKeys = {
   /** The deployment's name. IAM policies use this tag as a condition. */
@@ -35,6 +40,8 @@ export const tagKeys = {
   attempt: 'skep:attempt',
   /** The machine's token, also used as the ClientToken of its launch. */
   token: 'skep:token',
+  /** Marks the volume of a slot. The value is the ClientToken of its creation. */
+  disk: 'skep:disk',
   /** Id of the CloudFormation stack that is responsible for deleting the resource. */
   stack: 'skep:stack',
   expiresAt: 'skep:expires-at',
@@ -59,12 +66,17 @@ export type MachineToken = z.infer<typeof MachineToken>;
 export const MachineOrder = z.strictObject({
   machine: MachineToken,
   /** With a `listen.host`, RunInstances launches the machine there. Without one, EC2 Fleet places it. */
-  config: AgentConfig.omit({ dataDirectory: true, ephemeralDirectory: true, ephemeralRoot: true }).extend({
+  config: AgentConfig.omit({
+    dataDirectory: true,
+    diskDirectory: true,
+    ephemeralDirectory: true,
+    ephemeralRoot: true,
+  }).extend({
     listen: AgentConfig.shape.listen.partial({ host: true }),
   }),
   placement: MachinePlacement.optional(),
   choices: Placement.optional(),
-  emptyDisk: z.boolean().optional(),
+  disk: DiskOrder.optional(),
 });
 export type MachineOrder = z.infer<typeof MachineOrder>;
 
@@ -86,6 +98,8 @@ export const LaunchOutcome = z.discriminatedUnion('outcome', [
     host: z.string().optional(),
     placement: MachinePlacement.optional(),
     revision: Revision.optional(),
+    /** The slot's volume, which is attached to the instance. */
+    volume: Volume.optional(),
   }),
   z.object({
     token: z.string(),
@@ -103,14 +117,15 @@ export const LaunchOutcome = z.discriminatedUnion('outcome', [
 export type LaunchOutcome = z.infer<typeof LaunchOutcome>;
 
 export const DeployRequest = z.discriminatedUnion('action', [
-  /** Orders the control API to create or change a cluster, then waits up to `waitMs` until that is done and all nodes serve. */
+  /**
+   * Orders the control API to create or change a cluster, then waits up to `waitMs` until that is done and all nodes serve.
+   * A rollback keeps waiting if EC2 refuses a launch. Its order stays until the control API takes it.
+   */
   z.strictObject({
     action: z.literal('stand-up'),
     ...Declaration.shape,
     /** The id of CloudFormation's request. All calls with one id count as one deployment, and replace `declaredAtMs`. */
     requestId: z.string().max(128).optional(),
-    /** A rollback keeps waiting if EC2 refuses a launch. Its order stays until the control API takes it. */
-    isRollback: z.boolean().optional(),
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
   /** Starts a rolling update, and then acts like `follow-update`. */
@@ -178,7 +193,11 @@ export const StandUpAnswer = z.object({
   message: z.string().optional(),
 });
 /** `cluster` is missing if there is none of that name. */
-export const DescribeAnswer = z.object({ baseRevision: Revision, cluster: RunningCluster.optional() });
+export const DescribeAnswer = z.object({
+  baseRevision: Revision,
+  hasSpotPeers: z.boolean(),
+  cluster: RunningCluster.optional(),
+});
 /** `revision` names the image and the instance's settings of the control API that has answered. */
 export const PingAnswer = z.object({ serving: z.boolean(), revision: z.string().optional() });
 export const ClustersAnswer = z.object({
@@ -197,21 +216,38 @@ export const ListAnswer = z.object({ instances: z.array(ListedInstance) });
 /** An answer has about a megabyte at most. With `earlier`, another call gets the text before it. */
 export const ConsoleAnswer = z.object({ text: z.string(), earlier: z.string().optional() });
 
+/** Keeps the volumes of programs, also in all later teardowns of these clusters. */
+const keepDisks = z.boolean().optional();
+
 export const TeardownRequest = z.discriminatedUnion('scope', [
   /**
    * Deletes one cluster for good, by its name or its uid. With neither, it deletes all that exist now. The function
-   * blocks their launches, and deletes their machines and network interfaces. The control API then frees their names.
+   * blocks their launches, and deletes their machines, network interfaces and disks. The control API then frees their names.
    */
   z
     .strictObject({
       scope: z.literal('cluster'),
       cluster: ClusterName.optional(),
       clusterUid: ClusterUid.optional(),
+      keepDisks,
       waitMs: z.int().min(0).max(840_000).default(600_000),
     })
     .refine(({ cluster, clusterUid }) => !(cluster && clusterUid), 'Use either cluster or clusterUid.'),
   /** Deletes all machines, and blocks all launches for good. This is a step of the stack's deletion. */
-  z.strictObject({ scope: z.literal('deployment'), waitMs: z.int().min(0).max(840_000).default(600_000) }),
+  z.strictObject({
+    scope: z.literal('deployment'),
+    keepDisks,
+    waitMs: z.int().min(0).max(840_000).default(600_000),
+  }),
+  /** Deletes the volume of a slot whose machines have ended. */
+  z.strictObject({
+    scope: z.literal('disk'),
+    clusterUid: ClusterUid,
+    slot: SlotName,
+    /** Spares the volumes of this generation and later ones, so that a late call cannot delete the next disk. */
+    before: Generation,
+    waitMs: z.int().min(0).max(840_000).default(0),
+  }),
   /** Terminates machines in parallel. Cancels the launch of any that have not been launched yet. */
   z.strictObject({
     scope: z.literal('machines'),
@@ -231,6 +267,8 @@ export const TeardownAnswer = z.object({
   left: z.array(z.string()),
   /** Tokens of the requested machines that are confirmed to be terminated or never launched. */
   gone: z.array(z.string()),
+  /** With `keepDisks`, the volumes that remain, each as ID and slot. */
+  kept: z.array(z.string()).optional(),
 });
 export type TeardownAnswer = z.infer<typeof TeardownAnswer>;
 
@@ -303,6 +341,8 @@ export const WatchdogAnswer = z.object({
 export const ReapAnswer = z.object({
   terminated: z.array(z.string()),
   interfaces: z.array(z.string()),
+  /** The disks of deleted stacks. */
+  volumes: z.array(z.string()),
   /** Control plane Auto Scaling groups that were scaled to zero. */
   groups: z.array(z.string()),
   /** ARNs of load balancers. */
@@ -329,6 +369,10 @@ export type DeclaredCluster = z.infer<typeof DeclaredCluster>;
 
 /** The description of the stack's output that names a deployment's `deploy` function. */
 export const deployOutputDescription = (deployment: string): string => `The deploy function of ${deployment}`;
+
+/** The description of the stack's output that names the cluster which the user has allowed an update to delete. */
+export const replaceOutputDescription = (deployment: string): string =>
+  `The cluster that ${deployment} replaces`;
 
 /** Begins the description of the output that has a deployment's name. The path of its construct in the stack follows. */
 export const CONSTRUCT_OUTPUT = 'The Skep deployment of the construct ';
@@ -379,12 +423,13 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
   z.object({
     Kind: z.literal('cluster'),
     ...DeclaredCluster.shape,
+    Deployment: z.string(),
     /** An ISO 8601 time after which no cluster is created. */
     ExpiresAt: z.string().optional(),
     Deploy: z.string(),
     Teardown: z.string(),
   }),
-  /** The deployment's log group. A rollback keeps it, because it shows why the deployment failed. */
+  /** The deployment's log group. It stays after a rollback and after an update that drops the construct, because it explains those. */
   z.object({ Kind: z.literal('logs'), Name: z.string(), Deployment: z.string() }),
   /** Creates the service-linked role of a service, such as `autoscaling.amazonaws.com`. Deletion keeps the role. */
   z.object({ Kind: z.literal('service-linked-role'), Service: z.string() }),
@@ -446,6 +491,10 @@ export const tableKeys = {
   launch: (machine: { clusterUid: string; token: string }) => `launch/${machine.clusterUid}/${machine.token}`,
   /** Key prefix of the launches of one cluster, or of the whole deployment. */
   launches: (clusterUid?: string) => (clusterUid === undefined ? 'launch/' : `launch/${clusterUid}/`),
+  /** Coordinates the creation and the deletion of a slot's volume. */
+  disk: (disk: { clusterUid: string; slot: string }) => `disk/${disk.clusterUid}/${disk.slot}`,
+  /** Key prefix of the disks of one cluster, or of the whole deployment. */
+  disks: (clusterUid?: string) => (clusterUid === undefined ? 'disk/' : `disk/${clusterUid}/`),
   /** Key prefix of the rows `name/<name>`, in which the control API stores the `{ uid }` of each cluster. */
   names: 'name/',
   /** This row blocks the launches of a cluster, or of the whole deployment. The control API deletes such a cluster. */

@@ -56,7 +56,11 @@ export function planStackUpdate(
   const declaration = { spec: declaredSpec(declared), rollingUpdate: declared.RollingUpdate === 'true' };
   const planned = planChange(running, declaration, { base, abilities: runnerAbilities.aws });
   if ('refusal' in planned) return planned;
-  const { plan } = planned;
+  const { plan, obstacle } = planned;
+  if (obstacle !== undefined)
+    return {
+      refusal: `${obstacle} Before that, deploy without a rolling update, with \`rollingUpdate\` set to false.`,
+    };
   const estimatedMs = estimatedUpdateMs(running, planned);
   if (estimatedMs < MAX_UPDATE_WAIT_MS) return { ...plan, estimatedMs };
   const updated = plan.replace.length + plan.restart.length;

@@ -58,6 +58,8 @@ export const AgentConfig = z
     healthPort: z.int().min(1).max(65535),
     /** Directory for the slot's data. Some runners keep it for the next generation. */
     dataDirectory: z.string().min(1),
+    /** Set if the slot has a disk: the folder at which it is mounted. `SKEP_DATA` is then below this one. */
+    diskDirectory: z.string().min(1).optional(),
     /** The memory limit of the machine's container. The node derives its own limits from it. Default 512 MiB. */
     memoryBytes: z.int().min(1).optional(),
     /** A sentence that says how the user can raise that limit. */
@@ -84,6 +86,8 @@ export const AgentConfig = z
     imageCommand: z.array(z.string()).optional(),
     /** The same for its `STOPSIGNAL`. */
     imageStopSignal: z.string().optional(),
+    /** The same for its `VOLUME`s. */
+    imageVolumes: z.array(z.string()).optional(),
     /** Set for a program: the time that the platform must allow for a shutdown of the machine. */
     shutdownMs: z.int().optional(),
     /** The images to which an upgrade can change. The launcher starts an idle container for each. */

@@ -142,6 +142,10 @@ const BuiltImage = z
       .max(20)
       .optional()
       .describe('The `STOPSIGNAL` of the image. Only Kubernetes needs it.'),
+    volumes: z
+      .array(z.string())
+      .optional()
+      .describe('The `VOLUME`s of the image. Only Kubernetes needs them.'),
   })
   .meta({ id: 'BuiltImage' });
 export type BuiltImage = z.infer<typeof BuiltImage>;

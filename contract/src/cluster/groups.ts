@@ -5,6 +5,7 @@ import { RegionName } from '../faults/region-latencies.ts';
 import { type AttackConfig, Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
 import { type Builds, builtImageOf } from './builds.ts';
 import { ClientName } from './clients.ts';
+import { DiskSetting, diskGiBOf } from './disks.ts';
 import type { Role } from './identity.ts';
 import { hasOwnCommand, hasPrograms, isProgram, isTorrentPeer, runsProgram } from './kinds.ts';
 import {
@@ -73,12 +74,9 @@ const Group = z
         .describe(
           'How long a new program must stay ready before an update goes on. By default, 10 s, or 30 s on AWS.',
         ),
-      replaceable: z
-        .boolean()
-        .optional()
-        .describe(
-          'Lets a rolling update replace the outdated machines of this program. A new machine may have an empty disk.',
-        ),
+      disk: DiskSetting.optional().describe(
+        'The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.',
+      ),
       maxUnavailable: MaxUnavailable.optional().describe(
         'Number or share of this program’s machines that a rolling update replaces at once. By default, 1.',
       ),
@@ -130,7 +128,7 @@ const Group = z
           'user',
           'stopGracePeriodMs',
           'minReadyMs',
-          'replaceable',
+          'disk',
           'maxUnavailable',
         ] as const
       ).map((field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const),
@@ -395,6 +393,19 @@ export function hasGroupWith(
 /** The groups that run programs, with their numbers of initial peers. */
 export function programGroups(spec: Grouping) {
   return sizedGroups(spec).filter(isProgram);
+}
+
+/** The groups whose nodes have disks in a lasting cluster, with the size of each disk. */
+export function groupsWithDisks(spec: Grouping) {
+  return programGroups(spec)
+    .map((group) => ({ ...group, diskGiB: diskGiBOf(group) }))
+    .filter(({ diskGiB }) => diskGiB > 0);
+}
+
+/** The minimum size of a slot's disk in a lasting cluster. 0 if it has none, or if its group is not in the spec. */
+export function diskGiBOfSlot(spec: Grouping, slot: string): number {
+  const member = runsProgram(slot) ? memberOf(spec, slot) : undefined;
+  return member === undefined ? 0 : diskGiBOf(member);
 }
 
 /** The number of initial peers that seed and download. */

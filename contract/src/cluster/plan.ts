@@ -5,15 +5,23 @@
 import * as z from 'zod';
 import { countOf, shortList } from '../words.ts';
 import { ClusterSpec, ClusterView, Owner } from './cluster.ts';
-import { groupingOf, groupOf, OTHERS, peerNames, programGroups, sizedGroups } from './groups.ts';
+import { EmptyData, misplacedDataRefusal } from './disks.ts';
+import {
+  diskGiBOfSlot,
+  groupingOf,
+  groupOf,
+  OTHERS,
+  peerNames,
+  programGroups,
+  sizedGroups,
+} from './groups.ts';
 import { SlotName } from './identity.ts';
 import { hasPrograms, isProgram, runsProgram } from './kinds.ts';
 import { canRepeat } from './programs.ts';
 import { UpdateView } from './redeployment.ts';
 import { outdatedParts, Revision, wantedRevision } from './revision.ts';
-import { describeParts } from './revision-words.ts';
 import { type Abilities, kernelNeed, withRunnerDefaults } from './runners.ts';
-import { numberOf, prefixOf, roleOf } from './slot-names.ts';
+import { prefixOf, roleOf } from './slot-names.ts';
 import { describesSlot, type NodeChange, nodeChanges, specChanges } from './spec-changes.ts';
 
 const RunningNode = z.object({
@@ -27,6 +35,10 @@ const RunningNode = z.object({
   machine: z.enum(['up', 'coming', 'none']),
   /** Whether the program has settings that were made by hand. */
   hasOverride: z.boolean(),
+  /** The largest size that a launch has asked for, even if the volume did not grow. Missing without a volume. */
+  diskGiB: z.int().optional(),
+  /** See `DiskUsage`. */
+  emptyData: EmptyData.optional(),
 });
 export type RunningNode = z.infer<typeof RunningNode>;
 
@@ -37,8 +49,8 @@ export const RunningCluster = z.object({
   earlierSpecs: z.record(z.string(), ClusterSpec),
   /** By pool: the highest number that a slot has had. See `batchSize` for pools. */
   lastNumbers: z.record(z.string(), z.int()),
-  /** The pools whose machines the latest update was allowed to replace, unless that update is complete. */
-  openPools: z.array(z.string()).readonly(),
+  /** The slots that have a disk, also those that were removed. */
+  disks: z.array(z.string()),
   /** In the order of their names, without those that are leaving. */
   nodes: z.array(RunningNode),
 });
@@ -50,6 +62,8 @@ export const Declaration = z.object({
   owner: Owner.optional(),
   /** With false, outdated nodes wait for `skep nodes redeploy --outdated`. */
   rollingUpdate: z.boolean().optional(),
+  /** Set in a rollback of CloudFormation, which no program's misplaced data may block. */
+  isRollback: z.boolean().optional(),
   /** When the deployment began. A request with the same time only follows it, and one with an earlier time fails. */
   declaredAtMs: z.number().optional(),
 });
@@ -90,19 +104,16 @@ export const AppliedSpec = z
   .meta({ id: 'AppliedSpec' });
 export type AppliedSpec = z.infer<typeof AppliedSpec>;
 
-/** Says which machines an update may replace. */
-export interface Permissions {
-  /** It may replace all outdated machines of these pools. Without pools, it leaves outdated nodes alone. */
-  readonly pools: readonly string[];
-  /** Whether a new machine has an empty disk. */
-  readonly losesDisks: boolean;
-}
-
 export interface PlannedChange {
   readonly plan: ClusterPlan;
   /** The declared spec with the runner's defaults. */
   readonly spec: ClusterSpec;
-  readonly permissions: Permissions;
+  /** See `Declaration`. */
+  readonly rollingUpdate: boolean;
+  /** The slots that a rollback replaces although they have data in a `VOLUME`. */
+  readonly givenUp: readonly string[];
+  /** Why the update will stop before its first step. */
+  readonly obstacle?: string | undefined;
   /** The slots of `plan.add`. The keys are `bootstrap`, `index`, the groups, and `others`. */
   readonly additions: Readonly<Record<string, readonly string[]>>;
 }
@@ -151,7 +162,7 @@ function notesOnChecks(spec: ClusterSpec, slots: readonly string[]): string[] {
 /** `base` is the runner's part of the revision that new machines get. A runner may have none. */
 export function planChange(
   running: RunningCluster,
-  { spec: declared, rollingUpdate = true }: Declaration,
+  { spec: declared, rollingUpdate = true, isRollback = false }: Declaration,
   { base, abilities = {} }: { base: Revision | undefined; abilities: Abilities | undefined },
 ): PlannedChange | { readonly refusal: string } {
   // The default of `shaping` depends on the groups, but a cluster keeps the network that it has started with.
@@ -173,13 +184,15 @@ export function planChange(
       refusal: `A node of ${attackers} was removed, and attackers cannot join later. Create the cluster again.`,
     };
 
-  const pools = rollingUpdate ? permittedPools(running, spec) : [];
-  const permissions = { pools, losesDisks: abilities.losesDisks ?? false };
+  const withOldDisk = running.disks.find((slot) => spec.groups?.[prefixOf(slot)]?.disk === 'none');
+  if (withOldDisk !== undefined)
+    return {
+      refusal: `${withOldDisk} still has a disk, so its group cannot have \`disk: none\`. Use another name for the group, or run \`skep nodes delete-disk ${withOldDisk}\` when the node has left.`,
+    };
+
   const removed = new Set(remove);
   const staying = { ...running, nodes: running.nodes.filter(({ slot }) => !removed.has(slot)) };
-  const work = planOutdated(staying, { spec, base }, permissions);
-  const refusal = rollingUpdate ? replacementRefusal(work.stayOutdated) : undefined;
-  if (refusal !== undefined) return { refusal };
+  const work = planOutdated(staying, { spec, base }, rollingUpdate);
   const empty = staying.nodes.filter(
     ({ slot, machine, isDeclared }) => machine === 'none' && (isDeclared || adopt.includes(slot)),
   );
@@ -193,7 +206,23 @@ export function planChange(
     remove,
     spareMachines: Math.min(add.length, remove.length),
   };
-  return { spec, permissions, additions, plan: { ...plan, notes: notesOn(plan, running, spec, abilities) } };
+  const replaced = new Set(work.replace.map(({ slot }) => slot));
+  const misplaced = running.nodes.filter(
+    ({ slot, emptyData }) => replaced.has(slot) && emptyData?.imageVolume,
+  );
+  const givenUp = misplaced.filter((node) => isRollback || goesBack(running, spec, node));
+  const blocking = misplaced.find((node) => !givenUp.includes(node));
+  const obstacle = blocking && misplacedDataRefusal(blocking.slot, blocking.emptyData!.imageVolume!);
+  const notes = [...notesOn(plan, running, spec, abilities), ...notesOnData(plan, running)];
+  if (obstacle !== undefined) notes.push(`The update will stop at once. ${obstacle}`);
+  return {
+    spec,
+    rollingUpdate,
+    additions,
+    givenUp: givenUp.map(({ slot }) => slot),
+    obstacle,
+    plan: { ...plan, notes },
+  };
 }
 
 /** The nodes of a program are numbered from 1 to its count. Skep's own nodes never reuse a name, so the oldest ones stay. */
@@ -241,24 +270,21 @@ function planSizes(running: RunningCluster, spec: ClusterSpec) {
   };
 }
 
-/** Skep's own nodes, and the groups of programs that are `replaceable`. */
-export function replaceablePools(spec: ClusterSpec): string[] {
-  const groups = programGroups(spec).filter(({ replaceable }) => replaceable);
-  return ['bootstrap', 'index', 'peer', ...groups.map(({ name }) => name)];
-}
-
-/** The way back to the previous spec may replace the same programs as the way here, also in a second attempt. */
-function permittedPools(
-  { spec: current, earlierSpecs, openPools }: RunningCluster,
+/**
+ * Whether the spec is the one before the node's own. The node must have left that spec. Otherwise the second attempt of a refused
+ * update would count as the way back from its rollback.
+ */
+function goesBack(
+  { spec: current, earlierSpecs }: RunningCluster,
   spec: ClusterSpec,
-): string[] {
-  const isWanted = (other: ClusterSpec) => specChanges(other, spec).length === 0;
-  const previous = Object.values(earlierSpecs).findLast((each) => specChanges(each, current).length > 0);
-  const goesBack = previous !== undefined && isWanted(previous);
-  const pools = replaceablePools(spec);
-  if (goesBack) pools.push(...replaceablePools(current));
-  if (goesBack || isWanted(current)) pools.push(...openPools);
-  return [...new Set(pools)];
+  node: RunningNode,
+): boolean {
+  const own = earlierSpecs[node.specVersion] ?? current;
+  const [, before] =
+    Object.entries(earlierSpecs).findLast(
+      ([version, each]) => Number(version) < node.specVersion && specChanges(each, own).length > 0,
+    ) ?? [];
+  return before !== undefined && specChanges(before, spec).length === 0;
 }
 
 /** The state that the nodes should reach. */
@@ -276,7 +302,10 @@ export function changesOf(node: RunningNode, own: ClusterSpec, { spec, base }: W
     ...ofRunner.map((part): NodeChange => ({ part, effect: 'replace' })),
     ...nodeChanges(own, spec, slot),
   ];
-  return node.hasOverride ? [...changes, { part: 'override', effect: 'restart' }] : changes;
+  if (node.diskGiB !== undefined && node.diskGiB < diskGiBOfSlot(spec, slot))
+    changes.push({ part: 'disk', effect: 'replace' });
+  if (node.hasOverride) changes.push({ part: 'override', effect: 'restart' });
+  return changes;
 }
 
 /** The names of the changes, each only once. */
@@ -284,55 +313,51 @@ export const partsOf = (changes: readonly NodeChange[]): string[] => [
   ...new Set(changes.map(({ part }) => part)),
 ];
 
-/**
- * How an update treats a node with these changes. A program that is not `replaceable` keeps an old image of Skep. For other
- * changes, it gets a new machine only if that loses no disk.
- */
-export function remedyFor(
-  { slot, machine }: RunningNode,
-  changes: readonly NodeChange[],
-  { pools, losesDisks }: Permissions,
-): NodeChange['effect'] | undefined {
-  if (pools.length === 0) return undefined;
-  const isPermitted = pools.includes(prefixOf(slot));
-  const due = changes.filter(({ part }) => isPermitted || part !== 'image');
-  if (due.length === 0) return undefined;
-  if (due.every(({ effect }) => effect === 'restart')) return 'restart';
-  return isPermitted || !losesDisks || machine !== 'up' ? 'replace' : undefined;
+/** The cheapest action that makes all these changes. */
+export function remedyFor(changes: readonly NodeChange[]): NodeChange['effect'] | undefined {
+  if (changes.length === 0) return undefined;
+  return changes.every(({ effect }) => effect === 'restart') ? 'restart' : 'replace';
 }
 
-/** Sorts the outdated nodes by their remedies. */
+/** Sorts the outdated nodes by their remedies. Without `rollingUpdate`, all stay outdated. */
 export function planOutdated(
   { spec: current, earlierSpecs, roster, nodes }: RunningCluster,
   { spec, base }: Wanted,
-  permissions: Permissions,
+  rollingUpdate = true,
 ): Pick<ClusterPlan, 'restart' | 'replace' | 'stayOutdated'> {
   const work: ReturnType<typeof planOutdated> = { restart: [], replace: [], stayOutdated: [] };
   const wanted = { spec: groupingOf({ spec, roster }), base };
   for (const node of nodes) {
     const own = groupingOf({ spec: earlierSpecs[node.specVersion] ?? current, roster });
     const changes = changesOf(node, own, wanted);
-    const remedy = remedyFor(node, changes, permissions);
-    const byList = Map.groupBy(changes, ({ effect }) =>
-      remedy === 'replace' || remedy === effect ? remedy : 'stayOutdated',
-    );
-    for (const [list, listed] of byList) work[list].push({ slot: node.slot, parts: partsOf(listed) });
+    const remedy = remedyFor(changes);
+    if (remedy)
+      work[rollingUpdate ? remedy : 'stayOutdated'].push({ slot: node.slot, parts: partsOf(changes) });
   }
   return work;
 }
 
-/** Explains why these programs, which are not `replaceable`, cannot keep their machines. Only Skep's image may be old. */
-export function replacementRefusal(kept: readonly OutdatedNode[]): string | undefined {
-  for (const { slot, parts } of kept) {
-    const changed = parts.filter((part) => part !== 'image');
-    if (changed.length === 0) continue;
-    const group = prefixOf(slot);
-    return (
-      `The change of ${describeParts(changed)} needs new machines for the group ${group}, and those have empty disks. ` +
-      `If the program survives that, set groups.${group}.replaceable to true in the spec.`
-    );
-  }
-  return undefined;
+/** A sentence that ends with a list of slots. Without slots, there is none. */
+const noteOn = (text: string, slots: readonly string[]) =>
+  slots.length > 0 ? [`${text}: ${shortList(slots)}.`] : [];
+
+function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster): string[] {
+  const disks = new Set(running.disks);
+  const hasDisk = (slot: string) => disks.has(slot);
+  const empty = new Set(running.nodes.filter(({ emptyData }) => emptyData).map(({ slot }) => slot));
+  const ending = [...plan.replace.map(({ slot }) => slot), ...plan.remove].filter(runsProgram);
+  return [
+    ...noteOn('Removed nodes return with their old data', plan.add.filter(hasDisk)),
+    ...noteOn('These nodes keep their disks until `skep nodes delete-disk`', plan.remove.filter(hasDisk)),
+    ...noteOn(
+      'These programs have no disk, so they lose their data',
+      ending.filter((slot) => !hasDisk(slot)),
+    ),
+    ...noteOn(
+      'SKEP_DATA is empty on these nodes, and the files in all other folders end with the machine',
+      ending.filter((slot) => empty.has(slot)),
+    ),
+  ];
 }
 
 function notesOn(
@@ -345,29 +370,18 @@ function notesOn(
     ...plan.add,
     ...[...plan.restart, ...plan.replace].map(({ slot }) => slot),
   ]);
-  const noteSlots = (text: string, slots: readonly string[]) => {
-    if (slots.length > 0) notes.push(`${text}: ${shortList(slots)}.`);
-  };
   if (plan.spareMachines > 0)
     notes.push(
       `The update needs ${countOf(plan.spareMachines, 'spare machine')}, because new nodes start before old ones leave.`,
     );
-  const returning = plan.add.filter((slot) => numberOf(slot) <= (running.lastNumbers[prefixOf(slot)] ?? 0));
-  noteSlots(
-    `Removed nodes return with ${abilities.losesDisks ? 'empty disks' : 'their old data'}`,
-    returning,
-  );
   const planned = new Set([...plan.adopt, ...plan.remove]);
   const extra = running.nodes.filter(({ slot, isDeclared }) => !isDeclared && !planned.has(slot));
-  noteSlots(
-    'Nodes from `skep nodes add` stay',
-    extra.map(({ slot }) => slot),
+  notes.push(
+    ...noteOn(
+      'Nodes from `skep nodes add` stay',
+      extra.map(({ slot }) => slot),
+    ),
   );
-  if (abilities.losesDisks)
-    noteSlots(
-      'These programs lose their data',
-      [...plan.replace.map(({ slot }) => slot), ...plan.remove].filter(runsProgram),
-    );
   if (abilities.loopback && spec.shaping !== 'kernel' && hasPrograms(spec) && !hasPrograms(running.spec))
     notes.push(
       'This cluster has started without kernel shaping, so each program must listen only on $SKEP_ADDRESS.',

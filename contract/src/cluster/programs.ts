@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { CustomFaultSettings } from '../faults/fault.ts';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { BuildPlan, ImageName, plainPath } from './builds.ts';
+import { DiskUsage } from './disks.ts';
 import { Address, Sha256 } from './identity.ts';
 import { NodeListVersion } from './node-list.ts';
 import { parseSelector } from './series.ts';
@@ -323,6 +324,7 @@ export const ProgramStatus = z
       .optional()
       .describe('Time since the program last printed metrics or was scraped.'),
     load: NodeLoad.optional().describe('Whether the program has got the processor time that it wanted.'),
+    disk: DiskUsage.optional().describe('Set if the node has a disk.'),
     workload: WorkloadCounts.optional().describe('The operations that this node has finished.'),
     observedAgeMs: z.number().optional().describe('Time since it last printed an observation.'),
     observed: z

@@ -74,7 +74,9 @@ export const UpdateView = z
     killed: z
       .array(MachineName)
       .describe('The machines whose programs did not end within `stopGracePeriod`.'),
-    skipped: z.array(SlotName).describe('Programs that stay outdated, because they are not `replaceable`.'),
+    warnings: z
+      .array(z.string())
+      .describe('Problems that have not stopped the update, such as a disk that did not grow.'),
     message: z.string().optional().describe('Why the update waits, or why it has failed.'),
     log: z.string().optional().describe('The end of the log of the machine that did not become healthy.'),
   })

@@ -43,8 +43,10 @@ export interface Abilities {
   readonly readsImages?: boolean;
   /** Whether an upgrade can change the image of a node. */
   readonly changesImages?: boolean;
-  /** Whether a machine's disk always ends with it. */
+  /** Whether the disk of a BitTorrent node ends with its machine. */
   readonly losesDisks?: boolean;
+  /** Whether the disks of programs are volumes of the platform, which have a size and cost money. */
+  readonly hasVolumes?: boolean;
   /** Whether all machines may count against one quota. New slots then wait for replacements. */
   readonly hasQuota?: boolean;
   readonly placesMachines?: boolean;
@@ -126,6 +128,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   kubernetes: {
     ...containers,
     losesDisks: true,
+    hasVolumes: true,
     hasQuota: true,
     outlivesControlApi: true,
     kernelNeedsRights: true,
@@ -139,6 +142,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     ...containers,
     readsImages: true,
     losesDisks: true,
+    hasVolumes: true,
     hasQuota: true,
     outlivesControlApi: true,
     placesMachines: true,

@@ -26,7 +26,7 @@ interface RollingChange {
 
 export type FieldChange =
   | RollingChange
-  | { readonly effect: 'at once' | 'resize' }
+  | { readonly effect: 'at once' | 'resize' | 'grow' }
   | { readonly effect: 'refuse'; readonly reason: string };
 
 const nodeSets = {
@@ -103,7 +103,8 @@ const group: Rows<NonNullable<ClusterSpec['groups']>[string]> = {
   after: atOnce,
   stopGracePeriodMs: atOnce,
   minReadyMs: atOnce,
-  replaceable: atOnce,
+  // `changesOf` compares the size with that of the disk, which never shrinks.
+  disk: { effect: 'grow' },
   maxUnavailable: atOnce,
   command: restart,
   env: restart,
@@ -186,6 +187,7 @@ export const fixedShapes = {
   swarm: refuse(
     'The number of attackers is fixed, and the count of another client cannot change to or from 0.',
   ),
+  disk: refuse('A group cannot change to or from `disk: none`, so use a group with another name.'),
   graph: refuse('The nodes of a topology are fixed, unless it is random.'),
 };
 
@@ -210,6 +212,8 @@ function groupChanges(before: ClusterSpec, after: ClusterSpec, name: string): Sp
   if (old === undefined || wanted === undefined)
     return [{ path, change: isProgram((old ?? wanted)!) ? resize : fixedShapes.groups }];
   if (isProgram(old) !== isProgram(wanted)) return [{ path, change: fixedShapes.groups }];
+  if ((old.disk === 'none') !== (wanted.disk === 'none'))
+    return [{ path: `${path}.disk`, change: fixedShapes.disk }];
   const hasFixedCount = old.attack || (old.client && Math.min(old.count, wanted.count) === 0);
   if (hasFixedCount && old.count !== wanted.count)
     return [{ path: `${path}.count`, change: fixedShapes.swarm }];

@@ -117,7 +117,7 @@ export const update: UpdateView = {
   toRemove: [],
   removed: [],
   killed: [],
-  skipped: [],
+  warnings: [],
   message: 'peer-2@2 is launching.',
 };
 export const fault: FaultView = {

@@ -4,6 +4,7 @@ import {
   groupingOf,
   groupOf,
   healthOf,
+  isNearlyFull,
   isTroubled,
   kindOf,
   type NodeView,
@@ -108,7 +109,7 @@ export function nodeViews(state: ClusterState, liveness: Liveness, now: number):
 }
 
 /** The names are those of the metrics in CloudWatch. */
-export type HealthCounts = Record<'ServingNodes' | 'UnreadyPrograms', number>;
+export type HealthCounts = Record<'ServingNodes' | 'UnreadyPrograms' | 'NearlyFullDisks', number>;
 
 /** Runs break their programs on purpose, so only those of lasting clusters count as unready. */
 export function countHealth(
@@ -116,10 +117,11 @@ export function countHealth(
   liveness: Liveness,
   now: number,
 ): HealthCounts {
-  const counts = { ServingNodes: 0, UnreadyPrograms: 0 };
+  const counts = { ServingNodes: 0, UnreadyPrograms: 0, NearlyFullDisks: 0 };
   for (const cluster of clusters.filter(({ about }) => about.state === 'active')) {
     const nodes = nodeViews(cluster, liveness, now);
     counts.ServingNodes += nodes.filter(({ health }) => health === 'healthy').length;
+    counts.NearlyFullDisks += nodes.filter(({ program }) => isNearlyFull(program?.disk)).length;
     if (isLasting(cluster))
       counts.UnreadyPrograms += nodes.filter((node) => runsProgram(node.slot) && isTroubled(node)).length;
   }

@@ -10,6 +10,7 @@ import type { Change, ClusterState } from '../decisions/decision.ts';
 import { hasSlowerPeer, isAwaited } from '../decisions/programs.ts';
 import {
   type AboutRow,
+  type DiskRow,
   type EffectRow,
   type FaultRow,
   type LeaseRow,
@@ -37,6 +38,7 @@ const tableNames: readonly TableName[] = [
   'update',
   'earlierSpecs',
   'removedSlots',
+  'disks',
   'slots',
   'machines',
   'redeployments',
@@ -53,6 +55,7 @@ const tablesWithoutCommands: ReadonlySet<TableName> = new Set([
   'baseRevision',
   'earlierSpecs',
   'removedSlots',
+  'disks',
   'effects',
   'redeployments',
   'testResults',
@@ -109,6 +112,9 @@ export class ClusterRecord implements ClusterState {
   }
   get removedSlots(): ReadonlyMap<string, RemovedSlotRow> {
     return this.#maps.removedSlots;
+  }
+  get disks(): ReadonlyMap<string, DiskRow> {
+    return this.#maps.disks;
   }
   get slots(): ReadonlyMap<string, SlotRow> {
     return this.#maps.slots;

@@ -153,10 +153,16 @@ export class Orders {
     }
   }
 
-  async #apply({ spec, owner, declaredAtMs, rollingUpdate = true }: Declaration): Promise<Outcome> {
+  async #apply({
+    spec,
+    owner,
+    declaredAtMs,
+    rollingUpdate = true,
+    isRollback = false,
+  }: Declaration): Promise<Outcome> {
     const { cluster, update } = await this.#components.client.applySpec({
       params: { cluster: spec.name },
-      query: { owner, declaredAtMs, rollingUpdate: `${rollingUpdate}` },
+      query: { owner, declaredAtMs, rollingUpdate: `${rollingUpdate}`, isRollback: `${isRollback}` },
       body: spec,
     });
     return defined({ state: 'done' as const, clusterUid: cluster!.uid, update: update?.id });

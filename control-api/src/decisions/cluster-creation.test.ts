@@ -4,8 +4,8 @@ import { decideCreateCluster, plannedSlots } from './cluster-creation.ts';
 
 it('requests each address in the zone of its slot’s first launch', () => {
   const placement = { zones: ['a', 'b', 'c'] };
-  const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, index: 2, peers: 4, placement });
-  const zones = plannedSlots(spec).map(({ zone }) => zone);
+  const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, index: 6, peers: 0, placement });
+  const zones = plannedSlots(spec).map((slot) => slot.zones![0]);
   expect(zones).toHaveLength(9);
   // The second byte of the address encodes the zone.
   const addresses = zones.map((zone, at) => ({

@@ -12,19 +12,34 @@ import {
 } from '@skep/contract';
 import type { NewSlot } from '../ports/launcher.ts';
 import { keptRingAddress } from './addresses.ts';
-import { type Change, type Decided, put } from './decision.ts';
+import { type Change, type ClusterState, type Decided, put } from './decision.ts';
+import { getsDisk } from './disks.ts';
 import { placementFor } from './placement.ts';
 import type { SlotPlace, SlotRow } from './rows.ts';
 
 /** The slots of a new cluster, in the order of address allocation. */
-export function plannedSlots(spec: ClusterSpec): NewSlot[] {
+export function plannedSlots(spec: ClusterSpec, owner?: Owner): NewSlot[] {
+  const zones = spec.placement?.zones;
   const slotsOf = (role: Role, length: number) =>
-    Array.from({ length }, (_, at) => ({ role, zone: placementFor(spec, { ordinal: at + 1 }, 1)?.zone }));
+    Array.from({ length }, (_, at): NewSlot => {
+      const slot = slotName(spec, role, at + 1);
+      if (getsDisk({ spec, owner }, slot)) return { role, zones, group: { name: prefixOf(slot), hosts: [] } };
+      return { role, zones: zones && [zones[at % zones.length]!] };
+    });
   return [
     ...slotsOf('bootstrap', spec.bootstrap),
     ...slotsOf('index', spec.index),
     ...slotsOf('peer', spec.peers),
   ];
+}
+
+/** A slot that joins a running cluster. `name` may have any number, because only its group matters. */
+export function plannedSlot({ about, slots }: ClusterState, role: Role, name: string): NewSlot {
+  if (!getsDisk(about, name)) return { role };
+  const hosts = [...slots.values()]
+    .filter(({ slot, leaving }) => prefixOf(slot) === prefixOf(name) && !leaving)
+    .flatMap(({ addresses }) => addresses.listen.host ?? []);
+  return { role, zones: about.spec.placement?.zones, group: { name: prefixOf(name), hosts } };
 }
 
 /** Creates the slots, their first machines, the launch effects and the initial ring configuration. */
@@ -73,6 +88,7 @@ export function decideCreateCluster(
       put.lease({ term: 0, untilMs: now }),
       put.ring(firstRing(slots)),
       ...slots.flatMap((slot) => firstMachine(spec, slot, now)),
+      ...slots.filter(({ slot }) => getsDisk({ spec, owner }, slot)).map(({ slot }) => put.disk({ slot })),
     ],
     events: [
       {

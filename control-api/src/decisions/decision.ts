@@ -23,6 +23,7 @@ import {
 import { commitLimits } from '../ports/store.ts';
 import {
   type AboutRow,
+  type DiskRow,
   type EffectRow,
   effectKey,
   type FaultRow,
@@ -59,6 +60,7 @@ export interface ClusterState {
   /** By version: the specs that slots still run, and the one before the current one. */
   readonly earlierSpecs: ReadonlyMap<string, ClusterSpec>;
   readonly removedSlots: ReadonlyMap<string, RemovedSlotRow>;
+  readonly disks: ReadonlyMap<string, DiskRow>;
   readonly slots: ReadonlyMap<string, SlotRow>;
   readonly machines: ReadonlyMap<string, MachineRow>;
   readonly redeployments: ReadonlyMap<string, RedeploymentRow>;
@@ -131,6 +133,7 @@ export const put = {
     value,
   }),
   removedSlot: (value: RemovedSlotRow): Change => ({ table: 'removedSlots', id: value.slot, value }),
+  disk: (value: DiskRow): Change => ({ table: 'disks', id: value.slot, value }),
   slot: (value: SlotRow): Change => ({ table: 'slots', id: value.slot, value }),
   machine: (value: MachineRow): Change => ({
     table: 'machines',
@@ -208,9 +211,9 @@ export function pendingLaunches(state: ClusterState, machine: MachineRow): reado
 }
 
 /** Sorts slots by role and number. Programs come last, in the order of their groups. */
-export function inSlotOrder(state: ClusterState): (one: SlotRow, other: SlotRow) => number {
+export function inSlotOrder(state: ClusterState): (one: { slot: string }, other: { slot: string }) => number {
   const prefixes = [...Role.options, ...storedSpecs(state).flatMap(groupNames)];
-  const rankOf = ({ slot }: SlotRow) => prefixes.indexOf(prefixOf(slot));
+  const rankOf = ({ slot }: { slot: string }) => prefixes.indexOf(prefixOf(slot));
   return (one, other) => rankOf(one) - rankOf(other) || numberOf(one.slot) - numberOf(other.slot);
 }
 

@@ -9,7 +9,7 @@ import { effectKey } from './rows.ts';
  */
 export function decideDelete(state: ClusterState, now: number): Decided<undefined> {
   const isBegun = state.about.state === 'deleting';
-  const launches = [...state.effects].filter(([, { kind }]) => kind === 'launch');
+  const needless = [...state.effects].filter(([, { kind }]) => kind === 'launch' || kind === 'delete-disk');
   const stops = [...state.machines.values()]
     .filter((machine) => !machine.gone)
     .map(({ slot, generation, attempt }) => ({
@@ -22,7 +22,7 @@ export function decideDelete(state: ClusterState, now: number): Decided<undefine
     .filter((effect) => !state.effects.has(effectKey(effect)));
   const changes = [
     ...(isBegun ? [] : [put.about({ ...state.about, state: 'deleting' as const })]),
-    ...launches.map(([key]) => remove('effects', key)),
+    ...needless.map(([key]) => remove('effects', key)),
     ...stops.map(put.effect),
     ...[...state.redeployments.values()]
       .filter((row) => !isFinished(row))

@@ -71,9 +71,11 @@ function admit(
   const { changes } = reached(state, slot, generation, { bootedMs, joinedMs: now }, now);
   const { tokenSha256 } = request;
   const joined: MachineRow = { ...withoutReason(machine), state: 'joined', tokenSha256, sinceMs: now };
+  const disk = state.disks.get(slot);
+  const ofDisk = disk && disk.usedSince === undefined ? [put.disk({ ...disk, usedSince: generation })] : [];
   return {
     answer: undefined,
-    changes: [put.machine(joined), ...completeRing(state, joined), ...changes],
+    changes: [put.machine(joined), ...ofDisk, ...completeRing(state, joined), ...changes],
     guards: ['about'],
     events: [{ kind: 'node-joined', slot, generation, data: { attempt: machine.attempt } }],
   };

@@ -11,6 +11,7 @@ import { completeRing } from './addresses.ts';
 import {
   type Change,
   type ClusterState,
+  currentMachine,
   type Decided,
   isLasting,
   pendingLaunches,
@@ -29,7 +30,14 @@ const nothing: Decided<undefined> = { answer: undefined };
 export function decideLaunched(
   state: ClusterState,
   effect: EffectRow,
-  { name, host, placement, revision }: Omit<LaunchedMachine, 'machine'>,
+  {
+    name,
+    host,
+    placement,
+    revision,
+    volume,
+    askedGiB = 0,
+  }: Omit<LaunchedMachine, 'machine'> & { askedGiB?: number | undefined },
   now: number,
 ): Decided<undefined> {
   const key = effectKey(effect);
@@ -48,6 +56,9 @@ export function decideLaunched(
     sinceMs: now,
   };
   changes.push(put.machine(launched), ...completeRing(state, launched));
+  const disk = state.disks.get(slot);
+  if (disk && volume)
+    changes.push(put.disk({ ...disk, volume, askedGiB: Math.max(askedGiB, disk.askedGiB ?? 0) }));
   changes.push(...reached(state, slot, generation, { launchedMs: now }, now).changes);
   const data = { attempt, machine: name, ...placed(launched.placement) };
   return { answer: undefined, changes, events: [{ kind: 'node-launched', slot, generation, data }] };
@@ -241,28 +252,48 @@ function launchDueMs(
   return {};
 }
 
-/** Whether this is the stop of a program that will get a replacement. Two copies of one member could break its group. */
+/**
+ * Whether this is the stop of a program that will get a replacement, or that has a disk. Two copies of one member could break its
+ * group, and two writers would destroy its disk.
+ */
 export function needsProofOfEnd(
   state: ClusterState,
   { kind, slot, generation, attempt, isForced }: EffectRow,
 ): boolean {
   if (kind !== 'stop' || isForced || !runsProgram(slot) || !isLasting(state)) return false;
   const machine = state.machines.get(machineKey(slot, generation));
+  if (machine?.attempt !== attempt || machine.tokenSha256 === undefined) return false;
   const next = state.machines.get(machineKey(slot, generation + 1));
-  return (
-    machine?.attempt === attempt &&
-    machine.tokenSha256 !== undefined &&
-    next !== undefined &&
-    isWanted(state, next)
-  );
+  const keepsDisk = state.disks.has(slot) && state.about.state === 'active';
+  return keepsDisk || (next !== undefined && isWanted(state, next));
 }
 
-/** Shows on the waiting replacement that the end of the old machine is not confirmed. */
-export function decideUnconfirmed(state: ClusterState, stop: EffectRow, why: string): Decided<undefined> {
-  const { slot, generation } = stop;
-  const advice = `If you are sure that it has ended, run \`skep nodes redeploy ${slot} --force\`.`;
-  const launch = { ...stop, kind: 'launch', generation: generation + 1, attempt: 1 } as const;
-  return decideLaunchError(state, launch, `${slot}@${generation} may still run. ${why} ${advice}`, {
-    isRefused: true,
-  });
+/** Lets the pending stops of a slot end without the runner's proof. */
+export function forceStops(state: ClusterState, slot: string): Change[] {
+  return [...state.effects.values()]
+    .filter((effect) => effect.slot === slot && needsProofOfEnd(state, effect))
+    .map((stop) => put.effect({ ...stop, isForced: true }));
+}
+
+/** Shows on the slot that the end of its old machine is not confirmed. */
+export function decideUnconfirmed(
+  state: ClusterState,
+  { slot, generation }: EffectRow,
+  why: string,
+): Decided<undefined> {
+  const command = state.slots.get(slot)?.leaving ? 'remove' : 'redeploy';
+  const advice = `If you are sure that it has ended, run \`skep nodes ${command} ${slot} --force\`.`;
+  return decideWaiting(state, slot, `${slot}@${generation} may still run. ${why} ${advice}`);
+}
+
+/** Shows on a slot's current machine why an earlier effect of the slot does not end. */
+export function decideWaiting(state: ClusterState, slot: string, reason: string): Decided<undefined> {
+  const row = state.slots.get(slot);
+  if (row === undefined) return nothing;
+  const machine = currentMachine(state, row);
+  const launch = state.effects.get(effectKey({ ...machine, kind: 'launch' }));
+  if (launch !== undefined) return decideLaunchError(state, launch, reason, { isRefused: true });
+  return machine.reason === reason
+    ? nothing
+    : { answer: undefined, changes: [put.machine({ ...machine, reason })] };
 }

@@ -6,17 +6,26 @@
 import type { ClusterSpec, MachinePlacement } from '@skep/contract';
 import type { SlotRow } from './rows.ts';
 
+type PlacedSlot = Pick<SlotRow, 'role' | 'ordinal' | 'addresses'>;
+
+/** A peer with an address of its own has a disk. Its address decides its zone, so only its instance type can change. */
+function zonesFor(placement: ClusterSpec['placement'], { role, addresses }: PlacedSlot) {
+  const hasFixedZone = role === 'peer' && addresses.listen.host !== undefined;
+  return hasFixedZone ? [undefined] : (placement?.zones ?? [undefined]);
+}
+
 /** Returns undefined if the spec leaves placement to the runner. */
 export function placementFor(
   { placement }: ClusterSpec,
-  { ordinal }: Pick<SlotRow, 'ordinal'>,
+  slot: PlacedSlot,
   attempt: number,
 ): MachinePlacement | undefined {
   if (placement === undefined) return undefined;
-  const { instanceTypes = [undefined], zones = [undefined] } = placement;
+  const { instanceTypes = [undefined] } = placement;
+  const zones = zonesFor(placement, slot);
   const tried = attempt - 1;
   const instanceType = instanceTypes[tried % instanceTypes.length];
-  const zone = zones[(ordinal - 1 + Math.floor(tried / instanceTypes.length)) % zones.length];
+  const zone = zones[(slot.ordinal - 1 + Math.floor(tried / instanceTypes.length)) % zones.length];
   return {
     ...(instanceType === undefined ? {} : { instanceType }),
     ...(zone === undefined ? {} : { zone }),
@@ -24,8 +33,8 @@ export function placementFor(
 }
 
 /** The number of combinations of instance type and zone. */
-export function placementCount({ placement }: ClusterSpec): number {
-  return (placement?.instanceTypes?.length ?? 1) * (placement?.zones?.length ?? 1);
+export function placementCount({ placement }: ClusterSpec, slot: PlacedSlot): number {
+  return (placement?.instanceTypes?.length ?? 1) * zonesFor(placement, slot).length;
 }
 
 /** Formats a placement for messages: `m7g.large in eu-north-1b`. */

@@ -3,6 +3,7 @@
  * need no write, because rates and progress are kept only in memory.
  */
 import { isNodeEvent, type Report } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { commitLimits } from '../ports/store.ts';
 import { type Change, type ClusterState, type DecidedEvent, type Decision, put, refuse } from './decision.ts';
 import { reached } from './healing/redeployment-progress.ts';
@@ -38,10 +39,20 @@ export function hasNewTags({ slots }: ClusterState, { machine, tags }: Report): 
   return JSON.stringify(tags) !== JSON.stringify(row.tags);
 }
 
+/** A report without a measurement of the disk says nothing new about it. */
+function emptyDataAfter({ emptyData }: MachineRow, { program }: Report): MachineRow['emptyData'] {
+  return program?.disk === undefined ? emptyData : program.disk.emptyData;
+}
+
+function hasMovedData(machine: MachineRow, report: Report): boolean {
+  return JSON.stringify(emptyDataAfter(machine, report)) !== JSON.stringify(machine.emptyData);
+}
+
 /** Whether the report has a new state or new events, which is rare. */
 export function changesAnything(machine: MachineRow, report: Report): boolean {
   return (
     stateAfter(machine, report) !== machine.state ||
+    hasMovedData(machine, report) ||
     report.events.some((event) => event.sequence > machine.eventsTaken)
   );
 }
@@ -90,7 +101,12 @@ export function decideReport(
   const eventsTaken = fresh.at(-1)?.sequence ?? machine.eventsTaken;
   const becomes = stateAfter(machine, report);
   const takesTags = !isOutdated && hasNewTags(state, report);
-  if (becomes === machine.state && !takesTags && eventsTaken === machine.eventsTaken)
+  if (
+    becomes === machine.state &&
+    !takesTags &&
+    eventsTaken === machine.eventsTaken &&
+    !hasMovedData(machine, report)
+  )
     return { answer: { eventsTaken } };
   const isBootstrap = state.slots.get(slot)?.role === 'bootstrap';
   const events: DecidedEvent[] = [];
@@ -105,9 +121,11 @@ export function decideReport(
   const lost = eventsTaken - machine.eventsTaken - events.length;
   if (lost > 0) events.push({ kind: 'events-lost', slot, generation, data: { count: lost } });
   const last = fresh.at(-1);
+  const { emptyData: _, ...known } = machine;
   const changes: Change[] = [
     put.machine({
-      ...machine,
+      ...known,
+      ...defined({ emptyData: emptyDataAfter(machine, report) }),
       state: becomes,
       ...(becomes === 'serving' && { hasServed: true }),
       ...(events.some(({ kind }) => kind === 'program-started') && { hasStarted: true }),

@@ -2,12 +2,12 @@
 import type {
   ClusterSpec,
   Edge,
+  EmptyData,
   FaultView,
   MachinePlacement,
   NewUpdate,
   NodeState,
   Owner,
-  Permissions,
   ProgramChange,
   RedeploymentView,
   Revision,
@@ -19,6 +19,7 @@ import type {
   Tags,
   TorrentSettings,
   UpdateView,
+  Volume,
   WorkloadState,
 } from '@skep/contract';
 import type { SlotPlace } from '../ports/launcher.ts';
@@ -102,8 +103,19 @@ export interface SlotRow {
 
 /** A program's slot that has left. If its name returns, it continues with the next generation. */
 export interface RemovedSlotRow extends Pick<SlotRow, 'slot' | 'generation'> {
-  /** A lasting cluster reserves them, because the data of other nodes may name them. */
+  /** They stay reserved as long as the slot has a disk. The data of other nodes may name them, and they decide the disk's zone. */
   readonly addresses?: SlotPlace;
+}
+
+/** The disk of a program's slot in a lasting cluster. The row exists from the slot's creation until the user deletes the disk. */
+export interface DiskRow {
+  readonly slot: string;
+  /** The first generation that has joined with this disk. Until then, no program can have written to it. */
+  readonly usedSince?: number;
+  /** Set by each launch on a runner with volumes. */
+  readonly volume?: Volume;
+  /** The largest size that such a launch has asked for. */
+  readonly askedGiB?: number;
 }
 
 /** One generation of a slot. */
@@ -135,6 +147,8 @@ export interface MachineRow {
   readonly hasServed?: true;
   /** The machine starts with an empty disk instead of its predecessor's data. */
   readonly emptyDisk?: true;
+  /** See `DiskUsage`. It is stored because a plan must work without the reports. */
+  readonly emptyData?: EmptyData;
   /** Placement of the current attempt. */
   readonly placement?: MachinePlacement;
   /** The revision of the current attempt. Missing until its launch has returned. */
@@ -175,7 +189,11 @@ export interface StartingMachine {
 }
 
 /** The cluster's latest rolling update. */
-export interface UpdateRow extends Omit<UpdateView, 'starting' | 'toAdd'>, Permissions {
+export interface UpdateRow extends Omit<UpdateView, 'starting' | 'toAdd'> {
+  /** Whether it updates every outdated node. Otherwise it replaces only the selected ones, or none. */
+  readonly takesOutdated: boolean;
+  /** See `PlannedChange`. */
+  readonly givenUp: readonly string[];
   /** Missing if a spec has started the update. */
   readonly request?: NewUpdate;
   readonly starting: readonly StartingMachine[];
@@ -267,7 +285,7 @@ export interface Attempt {
 
 /** A pending launcher action. The reconciler performs it and then removes the row. */
 export interface EffectRow extends Attempt {
-  readonly kind: 'kill' | 'launch' | 'pause' | 'resume' | 'stop';
+  readonly kind: 'delete-disk' | 'kill' | 'launch' | 'pause' | 'resume' | 'stop';
   /** Makes a kill simulate a power failure, which loses unsynced data. */
   readonly power?: true;
   /** Lets a stop end without the runner's proof. An operator has asked for that. */
@@ -284,6 +302,7 @@ export interface Tables {
   update: UpdateRow;
   earlierSpecs: ClusterSpec;
   removedSlots: RemovedSlotRow;
+  disks: DiskRow;
   slots: SlotRow;
   machines: MachineRow;
   redeployments: RedeploymentRow;

@@ -90,10 +90,14 @@ export class Healing {
   }
 
   /** Handles an operator's request. Rejects with ProblemError if `decideRedeployNode` refuses. */
-  redeployNode(record: ClusterRecord, slot: string): Promise<RedeploymentRow> {
+  redeployNode(record: ClusterRecord, slot: string, deletesDisk = false): Promise<RedeploymentRow> {
     return this.#components.clusters.transact(record, (state, now) => {
       const generation = state.slots.get(slot)?.generation ?? 0;
-      return decideRedeployNode(state, { slot, ...this.#observed(record, { slot, generation }, now) }, now);
+      return decideRedeployNode(
+        state,
+        { slot, deletesDisk, ...this.#observed(record, { slot, generation }, now) },
+        now,
+      );
     });
   }
 

@@ -3,7 +3,7 @@
  * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
  * slot's effects run in order; different slots run concurrently.
  */
-import { launchedRevision, PROGRAM_STOP_MS, runsProgram } from '@skep/contract';
+import { diskGiBOfSlot, launchedRevision, PROGRAM_STOP_MS, runsProgram } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
@@ -18,6 +18,7 @@ import {
   stopGraceOf,
 } from '../decisions/decision.ts';
 import { decideDelete, isEnded } from '../decisions/deletion.ts';
+import { diskOrderOf } from '../decisions/disks.ts';
 import { decideDone } from '../decisions/faults.ts';
 import { waitsForHealing } from '../decisions/growth.ts';
 import {
@@ -28,6 +29,7 @@ import {
   decideRefused,
   decideStopped,
   decideUnconfirmed,
+  decideWaiting,
   needsProofOfEnd,
 } from '../decisions/machine-life.ts';
 import { placementCount } from '../decisions/placement.ts';
@@ -190,6 +192,7 @@ export class Reconciler {
       if (effect === undefined || this.#stopped || record.ended) return;
       if (effect.kind === 'launch') await this.#launch(record, effect);
       else if (effect.kind === 'stop') await this.#stop(record, effect);
+      else if (effect.kind === 'delete-disk') await this.#deleteDisk(record, effect);
       else await this.#applyFault(record, effect);
     }
   }
@@ -204,20 +207,23 @@ export class Reconciler {
     }
     const machine = this.#ref(record, effect);
     const { emptyDisk, placement } = record.machines.get(machineKey(effect.slot, effect.generation)) ?? {};
-    const spec = specOf(record, record.slots.get(effect.slot)!);
+    const slot = record.slots.get(effect.slot)!;
+    const spec = specOf(record, slot);
+    const disk = diskOrderOf(record, slot);
+    const startsEmpty = emptyDisk || (runsProgram(slot.slot) && diskGiBOfSlot(spec, slot.slot) === 0);
     try {
       const launched = await this.#limited(() =>
         this.#launchWithRevision({
           machine,
           config: this.#options.configFor(record, machine),
           ephemeral: record.about.spec.ephemeral,
-          ...(emptyDisk ? { emptyDisk } : {}),
-          ...defined({ placement, choices: spec.placement }),
+          ...(startsEmpty && { emptyDisk: true }),
+          ...defined({ disk, placement, choices: spec.placement }),
         }),
       );
       if (this.#stopped || record.ended) return;
       await clusters.transactFor(record, effect, 'launch', (state, now) =>
-        decideLaunched(state, effect, launched, now),
+        decideLaunched(state, effect, { ...launched, askedGiB: disk?.minGiB }, now),
       );
     } catch (error) {
       if (this.#stopped || record.ended) return;
@@ -226,7 +232,7 @@ export class Reconciler {
       if (code === 'called-off' || code === 'no-capacity') {
         // No machine was created. If capacity is short, back off only after trying every placement, which is
         // when `round` is a whole number.
-        const round = effect.attempt / (code === 'no-capacity' ? placementCount(spec) : 1);
+        const round = effect.attempt / (code === 'no-capacity' ? placementCount(spec, slot) : 1);
         const delayMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
         const lacksRoom = code === 'no-capacity' && Number.isInteger(round);
         await this.#transact(record, (state, now) =>
@@ -275,6 +281,19 @@ export class Reconciler {
       throw error;
     }
     await this.#transact(record, (state, now) => decideStopped(state, effect, now));
+  }
+
+  async #deleteDisk(record: ClusterRecord, effect: EffectRow): Promise<void> {
+    const { slot, generation } = effect;
+    try {
+      await this.#components.launcher.deleteDisk?.({ clusterUid: record.uid, slot, generation });
+    } catch (error) {
+      const reason = `The old disk of ${slot} could not be deleted yet. ${messageOf(error)}`;
+      await this.#transact(record, (state) => decideWaiting(state, slot, reason));
+      throw error;
+    }
+    const event = { kind: 'disk-deleted', slot, generation: generation - 1, data: {} } as const;
+    await this.#transact(record, (state) => ({ ...decideDone(state, effect), events: [event] }));
   }
 
   async #applyFault(record: ClusterRecord, effect: EffectRow): Promise<void> {

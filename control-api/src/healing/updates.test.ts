@@ -322,21 +322,14 @@ describe('a rolling update', () => {
     expect(cluster.batches.slice(0, 2)).toEqual(['peer-1@2', 'peer-2@2 peer-3@2 peer-4@2']);
   });
 
-  it('replaces a program that is not replaceable only if the selector names it', async () => {
+  it('replaces programs one at a time', async () => {
     const cluster = await serving(programs());
-    expect(await cluster.update('v2')).toMatchObject({
-      state: 'complete',
-      done: [],
-      skipped: ['store-1', 'store-2'],
-    });
-    for (const nodes of ['all', 'peer'])
-      await expect(cluster.start('v2', { nodes })).rejects.toThrow('groups.store.replaceable');
-    await cluster.update('v2', { nodes: 'store' });
+    expect(await cluster.update('v2')).toMatchObject({ state: 'complete' });
     expect(cluster.batches).toEqual(['store-1@2', 'store-2@2']);
   });
 
   it('stops if a program keeps restarting, although it is ready in between', async () => {
-    const cluster = await serving(programs({ replaceable: true }));
+    const cluster = await serving(programs());
     cluster.behaviour = ({ image, seconds }) =>
       image === 'v2' && {
         program: { state: 'ready', starts: Math.ceil(seconds / 4), appliedFaults: [], metrics: {} },
@@ -423,37 +416,30 @@ describe('a deployment', () => {
     expect(await cluster.machines()).toContain('peer-2@1');
   });
 
-  it('needs the permission to replace a program, and keeps it for the rollback', async () => {
+  it('gives programs a new image, and the old one in the rollback', async () => {
     const cluster = await serving(programs());
     const images = async () =>
       (await cluster.world.nodes('bees')).map(({ revision }) => revision?.groupImage);
-    await expect(cluster.deploy(programs({ image: 'store:2' }))).rejects.toThrow('groups.store.replaceable');
-    expect(await cluster.outdated()).toEqual([]);
-    await cluster.deploy(programs({ image: 'store:2', replaceable: true }));
+    await cluster.deploy(programs({ image: 'store:2' }));
     expect(await images()).toEqual(['store:2', 'store:2']);
     await cluster.deploy({});
     expect(await images()).toEqual(['store:1', 'store:1']);
   });
 
-  it.each([false, true])(
-    'restarts programs in turn for a new command and env (replaceable: %s)',
-    async (replaceable) => {
-      const cluster = await serving(programs({ env: { OLD: 1 } }));
-      const changed = { command: 'serve', env: { MODE: 'new' } };
-      expect(await cluster.deploy(programs({ ...changed, replaceable }))).toMatchObject({
-        state: 'complete',
-      });
-      expect(cluster.batches).toEqual(['store-1@1', 'store-2@1']);
-      expect([...cluster.commands.values()].map(({ command, env }) => ({ command, env }))).toEqual([
-        changed,
-        changed,
-      ]);
-      expect(await cluster.outdated()).toEqual([]);
-    },
-  );
+  it('restarts programs in turn for a new command and env', async () => {
+    const cluster = await serving(programs({ env: { OLD: 1 } }));
+    const changed = { command: 'serve', env: { MODE: 'new' } };
+    expect(await cluster.deploy(programs(changed))).toMatchObject({ state: 'complete' });
+    expect(cluster.batches).toEqual(['store-1@1', 'store-2@1']);
+    expect([...cluster.commands.values()].map(({ command, env }) => ({ command, env }))).toEqual([
+      changed,
+      changed,
+    ]);
+    expect(await cluster.outdated()).toEqual([]);
+  });
 
   it.each(['v1', 'v2'])('undoes the settings from the REST API in a deployment of %s', async (image) => {
-    const cluster = await serving(programs({ replaceable: true, command: 'serve' }));
+    const cluster = await serving(programs({ command: 'serve' }));
     await cluster.api.changeProgram({ params: { ...params, slot: 'store-1' }, body: { command: 'other' } });
     cluster.image = image;
     expect(await cluster.deploy({})).toMatchObject({ state: 'complete' });
@@ -489,14 +475,11 @@ describe('a deployment', () => {
     });
   });
 
-  it('can leave a restart to the operator, which keeps a machine with an old image of Skep', async () => {
+  it('can leave a restart to the operator', async () => {
     const cluster = await serving(programs());
     await cluster.deploy(programs({ command: 'serve' }), { rollingUpdate: 'false' });
     expect(await cluster.outdated()).toEqual(['store-1', 'store-2']);
-    expect(await cluster.update('v2')).toMatchObject({
-      done: ['store-1@1', 'store-2@1'],
-      skipped: ['store-1', 'store-2'],
-    });
+    expect(await cluster.update('v1')).toMatchObject({ done: ['store-1@1', 'store-2@1'] });
   });
 
   it('fails early, and with the log, if the programs of a new cluster keep failing', async () => {

@@ -10,6 +10,7 @@ import { allocate } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import { readMachineLog } from '../clusters/machine-log.ts';
+import { plannedSlot } from '../decisions/cluster-creation.ts';
 import { put } from '../decisions/decision.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { UpdateRow } from '../decisions/rows.ts';
@@ -75,13 +76,12 @@ export class Updates {
     request: NewUpdate,
     slots: readonly string[] | undefined,
   ): Promise<UpdateRow> {
-    const { clusters, launcher } = this.#components;
-    const { losesDisks = false } = launcher.abilities ?? {};
+    const { clusters } = this.#components;
     await this.#refreshRevision(record);
     return clusters.transact(record, (state, now) =>
       slots === undefined
-        ? decideUpdateOutdated(state, { request, losesDisks }, now)
-        : decideUpdateSelected(state, { request, slots, losesDisks }, now),
+        ? decideUpdateOutdated(state, request, now)
+        : decideUpdateSelected(state, request, slots, now),
     );
   }
 
@@ -165,7 +165,7 @@ export class Updates {
   async #grow(record: ClusterRecord, { id }: UpdateRow, addition: Addition): Promise<void> {
     const { clusters } = this.#components;
     try {
-      const slots = [{ role: roleOf(addition.slot) }];
+      const slots = [plannedSlot(record, roleOf(addition.slot), addition.slot)];
       const reserved = record.removedSlots.get(addition.slot)?.addresses;
       const [addresses] = reserved
         ? [reserved]

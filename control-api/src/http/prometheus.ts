@@ -4,6 +4,7 @@ import {
   type DownloadView,
   Fault,
   type FaultView,
+  isNearlyFull,
   type Link,
   NodeHealth,
   NodeState,
@@ -73,6 +74,7 @@ export function prometheusText({ nowMs, clusters, studies, downloads }: Snapshot
     addHealing(text, labels, cluster);
     addSwarms(text, labels, cluster);
     addGroups(text, labels, cluster);
+    addDisks(text, labels, cluster);
     if (cluster.detail) addDetail(text, labels, cluster.detail);
     if (cluster.reputation) addReputation(text, labels, cluster.reputation);
     for (const node of cluster.nodes)
@@ -208,6 +210,14 @@ function addGroups(text: MetricsText, ofCluster: Labels, { nodes }: ClusterSnaps
         text.add('group_metric', help, { ...ofCluster, group, name, stat }, value);
     }
   }
+}
+
+function addDisks(text: MetricsText, ofCluster: Labels, { nodes, disks }: ClusterSnapshot): void {
+  if (disks === undefined) return;
+  const nearlyFull = nodes.filter(({ program }) => isNearlyFull(program?.disk)).length;
+  text.add('nearly_full_disks', 'Disks of programs that are at least 90 % full.', ofCluster, nearlyFull);
+  const unused = disks.filter(({ isUnused }) => isUnused).length;
+  text.add('unused_disks', 'Disks of removed nodes.', ofCluster, unused);
 }
 
 function addNode(text: MetricsText, labels: Labels, node: NodeView): void {

@@ -4,6 +4,7 @@ import {
   type ClusterSpec,
   clusterRefusal,
   describeMissingImage,
+  groupsWithDisks,
   imagesOf,
   missingFiles,
   type Owner,
@@ -29,7 +30,7 @@ export function createSpecHandlers(
   const viewOf = (record: ClusterRecord) => clusterView(record, liveness, clusters.now());
 
   /** Rejects with ProblemError if this control API cannot run the spec. */
-  async function check(spec: ClusterSpec): Promise<void> {
+  async function check(spec: ClusterSpec, owner: Owner | undefined): Promise<void> {
     if (components.seedbox !== undefined) {
       const detail = 'This server belongs to `skep ui` and runs no clusters. Start one with `skep up`.';
       throw new ProblemError({ code: 'clusters-not-possible', detail });
@@ -42,18 +43,21 @@ export function createSpecHandlers(
     const groups = Object.values(spec.groups ?? {});
     const missing = missingFiles(spec, spec.packs) ?? buildsRefusal(groups, spec.builds, launcher.abilities);
     if (missing !== undefined) throw badRequest(missing);
+    const [withDisk] = owner === 'run' ? [] : groupsWithDisks(spec);
+    const noDisks = withDisk && (await launcher.diskRefusal?.(withDisk.name));
+    if (noDisks) throw badRequest(noDisks);
   }
 
   async function create(declared: ClusterSpec, owner: Owner | undefined): Promise<ClusterRecord> {
     const spec = withRunnerDefaults(declared, launcher.abilities);
     const uid = toHex(host.random.bytes(16));
-    const addresses = await allocate(components, plannedSlots(spec), spec, uid);
+    const addresses = await allocate(components, plannedSlots(spec, owner), spec, uid);
     return clusters.create(spec.name, uid, decideCreateCluster(spec, uid, addresses, clusters.now(), owner));
   }
 
   return {
     async createCluster({ body, query }) {
-      await check(body);
+      await check(body, query.owner);
       await requirePacks(packs, body.packs);
       const known = clusters.byName(body.name);
       if (known === undefined) return viewOf(await create(body, query.owner));
@@ -71,7 +75,7 @@ export function createSpecHandlers(
           `The path names the cluster ${name}, but the spec names ${spec.name}. Use the same name.`,
         );
       const isDryRun = query.dryRun === 'true';
-      await check(spec);
+      await check(spec, query.owner);
       // A plan needs only the ids of the packs, so a client can upload them afterwards.
       if (!isDryRun) await requirePacks(packs, spec.packs);
       if (clusters.byName(name) === undefined && !query.ifVersion) {
@@ -92,6 +96,7 @@ export function createSpecHandlers(
         spec,
         owner,
         rollingUpdate,
+        isRollback: query.isRollback === 'true',
         declaredAtMs,
         ifVersion,
         isDryRun,

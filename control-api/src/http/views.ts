@@ -14,6 +14,7 @@ import type { Liveness } from '../agents/liveness.ts';
 import { nodeViews } from '../agents/node-views.ts';
 import { formatActor } from '../decisions/actor.ts';
 import type { ClusterState } from '../decisions/decision.ts';
+import { diskViews } from '../decisions/disks.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
 import type { FaultRow, LeaseRow, RedeploymentRow, TestRow, TorrentRow } from '../decisions/rows.ts';
 import { resultsOf } from '../decisions/self-tests.ts';
@@ -52,6 +53,7 @@ export function clusterView(
     ...(reportDelayMs > 0 && { reportDelayMs }),
     ...(state.update &&
       (isUpdating(state.update) || state.update.state === 'failed') && { update: updateView(state.update) }),
+    ...(state.disks.size > 0 && { disks: diskViews(state) }),
     nodes,
   };
 }

@@ -13,9 +13,11 @@ import type {
   Address,
   AgentConfig,
   ClusterSpec,
+  DiskOrder,
   MachinePlacement,
   Revision,
   Role,
+  Volume,
 } from '@skep/contract';
 import type { Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
@@ -40,10 +42,12 @@ export interface SlotAddresses {
 /** `listen` has no host if each machine gets its own address. */
 export type SlotPlace = Omit<SlotAddresses, 'listen'> & Pick<LaunchRequest['config'], 'listen'>;
 
-/** A slot that needs addresses. The runner uses the preferred `zone` if it can. */
+/** A slot that needs addresses. The runner uses one of the preferred `zones` if it can. */
 export interface NewSlot {
   readonly role: Role;
-  readonly zone?: string | undefined;
+  readonly zones?: readonly string[] | undefined;
+  /** Set for a slot with a disk: its group, and the IP addresses that the other slots of that group have so far. */
+  readonly group?: { readonly name: string; readonly hosts: readonly string[] };
 }
 
 /** The ports of a machine that has its own IP address. */
@@ -55,13 +59,18 @@ export interface LaunchRequest {
    * The agent's configuration. The launcher adds the directories. If the slot keeps no address, `listen`
    * has no host, and the launcher gives the agent its address in the environment variable `SKEP_ADDRESS`.
    */
-  readonly config: Omit<AgentConfig, 'listen' | 'dataDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'> & {
+  readonly config: Omit<
+    AgentConfig,
+    'listen' | 'dataDirectory' | 'diskDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'
+  > & {
     readonly listen: { readonly host?: string; readonly port: number };
   };
   /** Whether the machine deletes its data when it shuts down permanently. */
   readonly ephemeral: boolean;
   /** Whether the machine starts with an empty disk instead of the slot's existing data. */
   readonly emptyDisk?: boolean;
+  /** Set if the slot has a disk, which outlives its machines. If a used one is lost, the launch is `refused`. */
+  readonly disk?: DiskOrder;
   /** Instance type and zone. Runners without these concepts ignore it. */
   readonly placement?: MachinePlacement;
   /** All instance types and zones that the cluster allows. A runner may choose from them instead. */
@@ -81,6 +90,8 @@ export interface LaunchedMachine {
   readonly placement?: MachinePlacement;
   /** Set by a launcher that records it. Otherwise it follows from `baseRevision` and the request. */
   readonly revision?: Revision;
+  /** The slot's disk, on a runner with `hasVolumes`. */
+  readonly volume?: Volume;
 }
 
 /** Confirmation that a machine is gone. */
@@ -197,7 +208,14 @@ export interface Launcher {
   logs(machine: MachineRef, tailBytes: number): Promise<string>;
   /** Returns the hosts at which machines reach the control API, in addition to its public URL. */
   apiHosts?(): readonly string[];
-  /** Deletes a cluster's remaining resources. Call it after all its machines have stopped. Idempotent. */
+  /** Says why the nodes of this group cannot get disks now. */
+  diskRefusal?(group: string): Promise<string | undefined>;
+  /**
+   * Deletes the disk that a slot has had before `generation`. Call it after those machines have stopped. Idempotent. A launcher
+   * that runs programs must implement it.
+   */
+  deleteDisk?(disk: Pick<MachineRef, 'clusterUid' | 'slot' | 'generation'>): Promise<void>;
+  /** Deletes a cluster's remaining resources, also its disks. Call it after all its machines have stopped. Idempotent. */
   forget(clusterUid: string): Promise<void>;
 }
 

@@ -1,4 +1,5 @@
 /** A launcher of fake machines that records its calls. The machines survive a restart of the control API. */
+import { describeLostDisk, type Volume } from '@skep/contract';
 import { describePlacement } from '../decisions/placement.ts';
 import {
   LaunchError,
@@ -18,6 +19,10 @@ interface FakeMachine {
 
 export class MemoryLauncher implements Launcher {
   readonly machines = new Map<string, FakeMachine>();
+  /** The disks of programs, by slot. */
+  readonly disks = new Map<string, Volume>();
+  /** If set, disks keep their size for this reason. */
+  growthProblem: string | undefined;
   readonly calledOff = new Set<string>();
   readonly forgotten: string[] = [];
   /** Number of upcoming launches that fail. Every second failure still creates the machine. */
@@ -30,6 +35,7 @@ export class MemoryLauncher implements Launcher {
   maxAlive = 0;
   #port = 1_000;
   #failed = 0;
+  #diskCount = 0;
   readonly #listeners = new Set<(exit: MachineExit) => void>();
 
   async allocate(count: number): Promise<readonly SlotAddresses[]> {
@@ -48,6 +54,7 @@ export class MemoryLauncher implements Launcher {
     if (this.full.has(place)) throw new LaunchError('no-capacity', `no room for ${place}`);
     const others = [...this.machines].filter(([token, { alive }]) => alive && token !== machine.token);
     if (others.length >= this.quota) throw new LaunchError('refused', 'The quota is full.');
+    const volume = this.#volumeFor(request);
     const fails = this.failures > 0;
     if (fails) {
       this.failures -= 1;
@@ -63,7 +70,27 @@ export class MemoryLauncher implements Launcher {
     }
     if (fails) throw new LaunchError('not-launched', 'the answer was lost');
     if (!this.machines.get(machine.token)!.alive) this.#notifyExit(machine, 'found exited');
-    return { machine, name: `m-${machine.slot}-${machine.generation}.${machine.attempt}` };
+    const name = `m-${machine.slot}-${machine.generation}.${machine.attempt}`;
+    return { machine, name, ...((this as Launcher).abilities?.hasVolumes && volume && { volume }) };
+  }
+
+  #volumeFor({ machine: { slot }, disk }: LaunchRequest): Volume | undefined {
+    if (disk === undefined) return undefined;
+    if (!this.disks.has(slot)) {
+      if (disk.isUsed) throw new LaunchError('refused', describeLostDisk(slot, 'It was deleted.'));
+      this.#diskCount += 1;
+      this.disks.set(slot, { id: `vol-${this.#diskCount}`, sizeGiB: disk.minGiB });
+    }
+    const volume = this.disks.get(slot)!;
+    if (volume.sizeGiB >= disk.minGiB) return { ...volume };
+    if (this.growthProblem !== undefined) return { ...volume, problem: this.growthProblem };
+    volume.sizeGiB = disk.minGiB;
+    return { ...volume };
+  }
+
+  async deleteDisk({ slot }: { slot: string }): Promise<void> {
+    if (this.living(slot)) throw new Error(`${slot} still runs`);
+    this.disks.delete(slot);
   }
 
   async stop(machine: MachineRef): Promise<void> {

@@ -54,8 +54,12 @@ export function apply<A>(state: ClusterRecord, decision: Decision<A>): A {
 /** Three bootstrap nodes and two peers, all serving, led by bootstrap-1@1 in term 5. */
 export function serving(overrides: object = {}): ClusterRecord {
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, peers: 2, ...overrides });
-  const addresses = Array.from({ length: plannedSlots(spec).length }, (_, index) => ({
-    listen: { host: `127.77.0.${index + 1}`, port: 100 + index * 3 },
+  const addresses = plannedSlots(spec).map(({ role, group }, index) => ({
+    listen: {
+      // Only AWS has a placement. There, EC2 chooses the address of a peer without a disk.
+      ...(!(spec.placement && role === 'peer' && !group) && { host: `127.77.0.${index + 1}` }),
+      port: 100 + index * 3,
+    },
     ringPort: 101 + index * 3,
     healthPort: 102 + index * 3,
   }));

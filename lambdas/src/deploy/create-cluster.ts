@@ -41,11 +41,11 @@ const POLL_MS = 2_000;
  */
 export async function createCluster(
   components: OrderComponents & { readonly agreements: LaunchAgreements },
-  { isRollback, ...declaration }: Declaration & { readonly isRollback?: boolean | undefined },
+  declaration: Declaration,
   waitMs: number,
 ): Promise<z.infer<typeof StandUpAnswer>> {
   const { clock, store, agreements } = components;
-  const { spec } = declaration;
+  const { spec, isRollback } = declaration;
   const deadlineMs = clock.now() + waitMs;
   if (await agreements.isClosed())
     throw new Error('The deployment is being destroyed, so it starts no cluster.');

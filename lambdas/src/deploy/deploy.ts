@@ -29,6 +29,7 @@ export interface DeployComponents extends OrderComponents {
   readonly launches: Launches;
   readonly instances: Instances;
   readonly baseRevision: Revision;
+  readonly hasSpotPeers: boolean;
   readonly readLog: (request: LogRequest) => Promise<z.infer<typeof ConsoleAnswer>>;
 }
 
@@ -68,9 +69,9 @@ export async function deploy(
     case 'follow-update':
       return followUpdate(components, request);
     case 'describe': {
-      const { baseRevision, store } = components;
+      const { baseRevision, hasSpotPeers, store } = components;
       const uid = request.cluster && (await uidOf(components, request.cluster));
-      return uid ? { baseRevision, cluster: await readRunningCluster(store, uid) } : { baseRevision };
+      return { baseRevision, hasSpotPeers, cluster: uid ? await readRunningCluster(store, uid) : undefined };
     }
     case 'ping':
       return ping(components, request.waitMs);

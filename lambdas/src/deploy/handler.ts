@@ -6,6 +6,7 @@ import { createNodeHost } from '@skep/host/node';
 import { deploymentTable } from '../deployment-table.ts';
 import { Ec2Instances } from '../ec2/ec2-instances.ts';
 import { Ec2Runs } from '../ec2/ec2-runs.ts';
+import { Ec2Volumes } from '../ec2/ec2-volumes.ts';
 import { DeployEnvironment, readEnvironment } from '../environment.ts';
 import { type LambdaContext, once, readRequest, waitWithin } from '../lambda.ts';
 import { readMachineLog } from '../machine-log.ts';
@@ -21,23 +22,29 @@ const components = once((): DeployComponents => {
   const deployment = { deployment: environment.SKEP_CLUSTER };
   const instances = new Ec2Instances({ ec2: new EC2Client() }, deployment);
   const runs = new Ec2Runs({ ec2: new EC2Client({ maxAttempts: 1 }), clock }, deployment);
+  const templates = environment.SKEP_LAUNCH_TEMPLATES;
+  const volumes = new Ec2Volumes(
+    { ec2: new EC2Client(), clock },
+    { ...deployment, stack: environment.SKEP_STACK, template: templates.peer ?? templates['*'] },
+  );
   const logs = { region: environment.AWS_REGION, group: environment.SKEP_LOG_GROUP };
   const logsClient = new CloudWatchLogsClient();
   const readLog: DeployComponents['readLog'] = (request) => readMachineLog(logsClient, logs.group, request);
   const renderUserData = (options: NodeUserDataOptions) => renderNodeUserData({ ...options, logs });
   const baseRevision = environment.SKEP_BASE_REVISION;
   const launches = new Launches(
-    { clock, random, compute, agreements, runs, instances, renderUserData },
+    { clock, random, compute, agreements, runs, instances, volumes, renderUserData },
     {
       subnets: environment.SKEP_SUBNETS,
-      launchTemplates: environment.SKEP_LAUNCH_TEMPLATES,
+      launchTemplates: templates,
       fleet: environment.SKEP_FLEET,
       baseRevision,
       ...(environment.SKEP_EXPIRES_AT === undefined ? {} : { expiresAt: environment.SKEP_EXPIRES_AT }),
       ...(environment.SKEP_STACK === undefined ? {} : { stack: environment.SKEP_STACK }),
     },
   );
-  return { clock, random, store, agreements, launches, instances, readLog, baseRevision };
+  const hasSpotPeers = environment.SKEP_FLEET.market !== 'on-demand';
+  return { clock, random, store, agreements, launches, instances, readLog, baseRevision, hasSpotPeers };
 });
 
 export async function handler(event: unknown, context: LambdaContext) {

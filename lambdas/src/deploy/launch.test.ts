@@ -3,6 +3,7 @@ import { MemoryStore } from '@skep/control-api';
 import { createVirtualHost } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
 import type { Instance, InstanceRuns, Instances, RunOutcome, RunParameters } from '../ec2/instances.ts';
+import type { Volumes } from '../ec2/volumes.ts';
 import { LaunchAgreements } from '../launches/agreement.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
 import { fleetOrder, machineOrder, testFleet, testSubnets } from '../testing/orders.ts';
@@ -65,7 +66,10 @@ function world(answers: (parameters: RunParameters, call: number) => RunOutcome 
       changed: Partial<LaunchOptions> & { renderUserData?: typeof renderUserData } = {},
     ) {
       const { renderUserData: render = renderUserData, ...rest } = changed;
-      const launches = new Launches({ ...components, renderUserData: render }, { ...options, ...rest });
+      const launches = new Launches(
+        { ...components, volumes: {} as Volumes, renderUserData: render },
+        { ...options, ...rest },
+      );
       const { result, tookMs } = await runToCompletion(launches.launch(orders));
       return { outcomes: result, first: result[0]!, tookMs };
     },

@@ -13,10 +13,11 @@ import {
   type NodeSubnet,
   type Revision,
   type Role,
+  subnetOf,
   tableKeys,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import type { Clock, Compute, Random } from '@skep/host';
+import type { Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { backoffMs, mapLimit, sleep } from '@skep/host/timing';
 import {
@@ -27,23 +28,17 @@ import {
   type RunOutcome,
   type RunParameters,
 } from '../ec2/instances.ts';
-import {
-  type FrozenParameters,
-  type LaunchAgreements,
-  type LaunchRow,
-  MARGIN_MS,
-} from '../launches/agreement.ts';
+import { type FrozenParameters, type LaunchRow, MARGIN_MS } from '../launches/agreement.ts';
 import { awsRetry } from '../retry.ts';
+import type { NodeUserDataOptions } from '../user-data.ts';
+import { type DiskComponents, Disks } from './disks.ts';
 import { type Place, placeOf, withoutFleet } from './place.ts';
 
-export interface LaunchComponents {
-  readonly clock: Clock;
-  readonly random: Random;
+export interface LaunchComponents extends DiskComponents {
   readonly compute: Pick<Compute, 'hash'>;
-  readonly agreements: LaunchAgreements;
   readonly runs: InstanceRuns;
   readonly instances: Instances;
-  readonly renderUserData: (options: { image: string; config: MachineOrder['config'] }) => string;
+  readonly renderUserData: (options: Omit<NodeUserDataOptions, 'logs'>) => string;
 }
 
 export interface LaunchOptions {
@@ -67,9 +62,10 @@ export interface LaunchOptions {
  */
 const MAX_CONCURRENT_RUNS = 8;
 const MAX_CONCURRENT_FLEETS = 25;
-/** How long to wait until EC2 lists the addresses that it chose, and how often to look. */
+/** How long to wait until EC2 lists the addresses that it chose, and until an instance can take its volume. */
 const ADDRESS_TIMEOUT_MS = 20_000;
-const ADDRESS_POLL_MS = 1_000;
+const ATTACH_TIMEOUT_MS = 60_000;
+const POLL_MS = 1_000;
 /** Time limit for launching one machine, including retries. */
 const LAUNCH_TIMEOUT_MS = 25_000;
 /** Timeout of one launch call. */
@@ -98,6 +94,12 @@ interface Permission {
   readonly othersUntilMs: number;
 }
 
+/** A launch whose instance exists, but has no known address or lacks its volume. */
+interface Unfinished {
+  readonly machine: MachineToken;
+  readonly outcome: LaunchOutcome & { outcome: 'launched' };
+}
+
 /** Result of all launch calls for one token. */
 interface RunResult {
   readonly last: RunOutcome;
@@ -108,12 +110,14 @@ interface RunResult {
 export class Launches {
   readonly #components: LaunchComponents;
   readonly #options: LaunchOptions;
+  readonly #disks: Disks;
   /** AWS's project accounts deny CreateFleet. Each process of the function learns that from its first call. */
   #isFleetDenied = false;
 
   constructor(components: LaunchComponents, options: LaunchOptions) {
     this.#components = components;
     this.#options = options;
+    this.#disks = new Disks(components);
   }
 
   /** Returns one outcome per machine, in input order. Never rejects: errors become outcomes. */
@@ -130,52 +134,63 @@ export class Launches {
         return { token, outcome: 'not-launched', message: `${formatMachineId(order.machine)}: ${message}` };
       }
     });
-    const launched = new Set(
-      outcomes.filter(({ outcome }) => outcome === 'launched').map(({ token }) => token),
-    );
-    const located = await this.#locate(
-      inFleets.map(({ machine }) => machine).filter(({ token }) => launched.has(token)),
-    );
-    return outcomes.map((outcome) => {
-      const found = located.get(outcome.token) ?? outcome;
-      return found.outcome === 'launched' ? { ...outcome, ...found } : found;
+    const unfinished = orders.flatMap(({ machine, config }, at) => {
+      const outcome = outcomes[at]!;
+      if (outcome.outcome !== 'launched') return [];
+      return config.listen.host === undefined || outcome.volume ? { machine, outcome } : [];
     });
+    const finished = await this.#finish(unfinished);
+    return outcomes.map((outcome) => finished.get(outcome.token) ?? outcome);
   }
 
-  /** Waits until EC2 lists the instances with their addresses. Returns the outcomes by token. */
-  async #locate(machines: readonly MachineToken[]): Promise<ReadonlyMap<string, LaunchOutcome>> {
+  /** Waits until EC2 lists the instances with their addresses, and attaches their volumes. Returns the outcomes by token. */
+  async #finish(launches: readonly Unfinished[]): Promise<ReadonlyMap<string, LaunchOutcome>> {
     const { clock, instances } = this.#components;
-    const deadlineMs = clock.now() + ADDRESS_TIMEOUT_MS;
-    const located = new Map<string, LaunchOutcome>();
-    let open = machines;
-    let problem = 'EC2 does not list its address yet';
-    while (open.length > 0) {
-      const found = await instances.find(open).catch((error: Error) => {
-        problem = `its address could not be read: ${error.message}`;
-        return [];
+    const hasVolumes = launches.some(({ outcome }) => outcome.volume);
+    const deadlineMs = clock.now() + (hasVolumes ? ATTACH_TIMEOUT_MS : ADDRESS_TIMEOUT_MS);
+    const finished = new Map<string, LaunchOutcome>();
+    for (let open = launches; open.length > 0; ) {
+      const found = await instances.find(open.map(({ machine }) => machine)).catch((error: Error) => error);
+      await mapLimit(open, MAX_CONCURRENT_RUNS, async (launch) => {
+        const { token } = launch.machine;
+        const result =
+          found instanceof Error
+            ? `its address could not be read: ${found.message}`
+            : await this.#finishOne(
+                launch,
+                found.find(({ machine }) => machine?.token === token),
+              );
+        if (typeof result !== 'string') finished.set(token, { ...result, token });
+        else if (clock.now() >= deadlineMs) {
+          const message = `${formatMachineId(launch.machine)} was launched, but ${result}`;
+          finished.set(token, { token, outcome: 'not-launched', message });
+        }
       });
-      for (const instance of found) {
-        const { machine, instanceId, host, placement } = instance;
-        if (machine === undefined) continue;
-        const { token } = machine;
-        if (!isAlive(instance)) located.set(token, { token, ...outcomeOf(instance) });
-        else if (host !== undefined)
-          located.set(token, { token, outcome: 'launched', instanceId, host, placement });
-      }
-      open = open.filter(({ token }) => !located.has(token));
-      if (open.length === 0 || clock.now() >= deadlineMs) break;
-      await sleep(clock, ADDRESS_POLL_MS);
+      open = open.filter(({ machine }) => !finished.has(machine.token));
+      if (open.length > 0) await sleep(clock, POLL_MS);
     }
-    for (const machine of open) {
-      const message = `${formatMachineId(machine)} was launched, but ${problem}`;
-      located.set(machine.token, { token: machine.token, outcome: 'not-launched', message });
+    return finished;
+  }
+
+  /** Returns the final outcome, or the reason to wait. */
+  async #finishOne(
+    { machine, outcome }: Unfinished,
+    instance: Instance | undefined,
+  ): Promise<Outcome | string> {
+    if (instance !== undefined && !isAlive(instance)) return outcomeOf(instance);
+    if (instance?.host === undefined) return 'EC2 does not list its address yet';
+    const { instanceId, state, host, placement } = instance;
+    if (outcome.volume !== undefined) {
+      if (state !== 'running') return 'it does not run yet, and so cannot take its volume';
+      const problem = await this.#disks.attach(machine, outcome.volume.id, instanceId);
+      if (problem !== undefined) return problem;
     }
-    return located;
+    return { ...outcome, instanceId, host, placement };
   }
 
   async #launch(order: MachineOrder): Promise<Outcome> {
-    const { clock, compute, renderUserData } = this.#components;
-    const { expiresAt, baseRevision } = this.#options;
+    const { clock } = this.#components;
+    const { expiresAt, subnets } = this.#options;
     const place = placeOf(order, this.#options);
     if ('outcome' in place) return place;
     if (expiresAt !== undefined && clock.wallTime() >= Date.parse(expiresAt)) {
@@ -184,7 +199,25 @@ export class Launches {
         message: `the deployment's time to live ended at ${expiresAt}: deploy it again with a longer one`,
       };
     }
-    const render = (imageToRun: string) => renderUserData({ image: imageToRun, config: order.config });
+    if (order.disk === undefined) return this.#launchInstance(order, place);
+    const { zone } = subnetOf(order.config.listen.host!, subnets)!;
+    const volume = await this.#disks.provide(order.machine, order.disk, zone);
+    if ('outcome' in volume) return volume;
+    const outcome = await this.#launchInstance(order, place, {
+      volumeId: volume.id,
+      isUsed: order.disk.isUsed,
+    });
+    return outcome.outcome === 'launched' ? { ...outcome, volume } : outcome;
+  }
+
+  async #launchInstance(
+    order: MachineOrder,
+    place: Place,
+    disk?: NodeUserDataOptions['disk'],
+  ): Promise<Outcome> {
+    const { clock, compute, renderUserData } = this.#components;
+    const { baseRevision } = this.#options;
+    const render = (imageToRun: string) => renderUserData({ image: imageToRun, config: order.config, disk });
     const hashOf = (text: string) => toHex(compute.hash('sha256', new TextEncoder().encode(text)));
     const avoidsFleet = this.#isFleetDenied && order.config.listen.host === undefined;
     const chosen = avoidsFleet ? withoutFleet(place, order.machine.attempt) : place;
@@ -210,7 +243,7 @@ export class Launches {
     if (result.last.kind !== 'fleet-denied' || avoidsFleet) return outcome;
     // The row takes other parameters only if no call can still create an instance.
     this.#isFleetDenied = true;
-    return this.#launch(order);
+    return this.#launchInstance(order, place, disk);
   }
 
   #frozen(order: MachineOrder, place: Place, userDataSha256: string): FrozenParameters {

@@ -10,7 +10,7 @@ const RequestRow = z.object({ declaredAtMs: z.number(), uid: z.string().optional
 export async function applyStackRequest(
   components: Parameters<typeof createCluster>[0],
   requestId: string,
-  { isRollback, ...requested }: Declaration & { readonly isRollback?: boolean | undefined },
+  requested: Declaration,
   waitMs: number,
 ): ReturnType<typeof createCluster> {
   const { clock, store, agreements } = components;
@@ -29,10 +29,10 @@ export async function applyStackRequest(
     await store.commit([{ key: rollbackKey, expectedVersion: waiting.version, remove: true }]);
 
   const declaration = { ...requested, declaredAtMs };
-  const answer = await createCluster(components, { ...declaration, isRollback }, waitMs);
+  const answer = await createCluster(components, declaration, waitMs);
   if (answer.uid !== undefined && uid === undefined)
     await store.commit([{ key, expectedVersion: row.version, put: { declaredAtMs, uid: answer.uid } }]);
-  if (answer.uid !== undefined || !isRollback) return answer;
+  if (answer.uid !== undefined || !requested.isRollback) return answer;
 
   // CloudFormation will count the old spec as deployed, and never send it again.
   const keptFor = (await agreements.openClusters()).find((each) => each.name === name)?.uid;

@@ -11,6 +11,8 @@
  *     └──▶ called-off ◀─────┘  ending ──▶ gone teardown
  *
  * Deploy writes `refused` instead of `not-made` if a person must act. Like `called-off`, that state is final.
+ *
+ * The volume of a slot has a row with the same rule. Deploy asks for it only after writing `creating`, and teardown waits for such calls.
  */
 import { type MachineToken, Revision, tableKeys } from '@skep/contract';
 import type { Json, Store, Write } from '@skep/control-api';
@@ -51,11 +53,22 @@ export const LaunchRow = z.discriminatedUnion('state', [
 ]);
 export type LaunchRow = z.infer<typeof LaunchRow>;
 
+export const DiskRow = z.discriminatedUnion('state', [
+  /** All calls use this token, so they create at most one volume. */
+  z.object({ state: z.literal('creating'), generation: z.int(), token: z.string(), untilMs }),
+  /** EBS has listed the volume as available. */
+  z.object({ state: z.literal('created'), generation: z.int(), volumeId: z.string(), untilMs }),
+  /** The row stays, so that its version never repeats. A late write of an old volume's ID could otherwise succeed. */
+  z.object({ state: z.literal('none') }),
+]);
+export type DiskRow = z.infer<typeof DiskRow>;
+
+const ClosedRow = z.object({ keepsDisks: z.boolean().optional() });
 const NameRow = z.object({ uid: z.string() });
 
 /** A launch row and its version, for compare-and-set. */
-export interface VersionedRow {
-  readonly row: LaunchRow;
+export interface VersionedRow<Row = LaunchRow> {
+  readonly row: Row;
   readonly version: number;
 }
 
@@ -83,7 +96,7 @@ export class LaunchAgreements {
   }
 
   /** Returns false on a version conflict. */
-  change(key: string, version: number, row: LaunchRow): Promise<boolean> {
+  change(key: string, version: number, row: LaunchRow | DiskRow): Promise<boolean> {
     return this.#store.commit([put(key, version, row)]);
   }
 
@@ -92,10 +105,34 @@ export class LaunchAgreements {
    * deployment is closed. The check and the write are one commit, so teardown cannot miss a launch.
    */
   allow(machine: MachineToken, version: number, row: LaunchRow & { state: 'launching' }): Promise<boolean> {
+    return this.#store.commit([put(tableKeys.launch(machine), version, row), ...whileOpen(machine)]);
+  }
+
+  /** `key` is `tableKeys.disk(slot)`. A missing row reads as `none`. */
+  async readDisk(key: string): Promise<VersionedRow<DiskRow>> {
+    const { value = { state: 'none' }, version = 0 } = (await this.#store.get(key)) ?? {};
+    return { row: DiskRow.parse(value), version };
+  }
+
+  /** Like `list`, for the rows of disks. */
+  async listDisks(clusterUid?: string): Promise<ReadonlyMap<string, VersionedRow<DiskRow>>> {
+    const rows = await this.#store.list(tableKeys.disks(clusterUid));
+    return new Map(rows.map(({ key, value, version }) => [key, { row: DiskRow.parse(value), version }]));
+  }
+
+  /**
+   * Like `allow`, for the calls that create the volume of the machine's slot. Also returns false if the machine's launch row has
+   * changed, so that a machine which has been torn down creates nothing.
+   */
+  allowDisk(
+    machine: MachineToken,
+    versions: { disk: number; launch: number },
+    row: DiskRow & { state: 'creating' },
+  ): Promise<boolean> {
     return this.#store.commit([
-      put(tableKeys.launch(machine), version, row),
-      { key: tableKeys.closed(machine.clusterUid), expectedVersion: 0 },
-      { key: tableKeys.closed(), expectedVersion: 0 },
+      put(tableKeys.disk(machine), versions.disk, row),
+      { key: tableKeys.launch(machine), expectedVersion: versions.launch },
+      ...whileOpen(machine),
     ]);
   }
 
@@ -108,11 +145,20 @@ export class LaunchAgreements {
     return closed.some((row) => row !== undefined);
   }
 
-  /** Blocks new launches for good, in one cluster, or in the whole deployment. */
-  async close(clusterUid?: string): Promise<void> {
+  /**
+   * Blocks new launches for good, in one cluster, or in the whole deployment. The first call decides about the disks. The control API
+   * deletes a closed cluster with a teardown of its own, which must not delete disks that the first call wanted to keep.
+   */
+  async close(clusterUid?: string, keepsDisks = false): Promise<void> {
     const key = tableKeys.closed(clusterUid);
     // A conflict means that it is already closed.
-    await this.#store.commit([{ key, expectedVersion: 0, put: { closed: true } }]);
+    await this.#store.commit([{ key, expectedVersion: 0, put: { keepsDisks } }]);
+  }
+
+  /** Whether the disks of a closed cluster, or of the closed deployment, must stay. */
+  async keepsDisks(clusterUid?: string): Promise<boolean> {
+    const row = await this.#store.get(tableKeys.closed(clusterUid));
+    return ClosedRow.parse(row?.value ?? {}).keepsDisks ?? false;
   }
 
   /** The control API's clusters. A closed one stays in the list until the control API has deleted it. */
@@ -134,14 +180,19 @@ export class LaunchAgreements {
   }
 
   /** Deletes rows after a teardown. Keeps rows that have changed since they were read. */
-  async remove(rows: ReadonlyMap<string, VersionedRow>): Promise<void> {
+  async remove(rows: ReadonlyMap<string, VersionedRow<unknown>>): Promise<void> {
     for (const [key, { version }] of rows) {
       await this.#store.commit([{ key, expectedVersion: version, remove: true }]);
     }
   }
 }
 
-function put(key: string, expectedVersion: number, row: LaunchRow): Write {
+/** The conditions of a commit that the machine's cluster and the deployment are not closed. */
+function whileOpen({ clusterUid }: MachineToken): Write[] {
+  return [tableKeys.closed(clusterUid), tableKeys.closed()].map((key) => ({ key, expectedVersion: 0 }));
+}
+
+function put(key: string, expectedVersion: number, row: LaunchRow | DiskRow): Write {
   return { key, expectedVersion, put: row as Json };
 }
 

@@ -7,6 +7,7 @@ import type { LaunchOutcome, MachineOrder, MachineToken } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { Launches } from '../deploy/launch.ts';
 import type { RunParameters } from '../ec2/instances.ts';
+import type { Volumes } from '../ec2/volumes.ts';
 import { ClusterTeardown } from '../teardown/cluster.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
 import { GatedStore } from '../testing/gated-store.ts';
@@ -53,6 +54,8 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
     deployBy = LaunchAgreements,
     tearDownBy = LaunchAgreements,
   } = setup;
+  // disk-races.properties.test.ts has the machines with volumes.
+  const volumes = { list: async () => [] } as unknown as Volumes;
   const store = new GatedStore(world);
   const { clock } = world;
   const launches = new Launches(
@@ -63,6 +66,7 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
       agreements: new deployBy({ store }),
       runs: { run: (parameters, timeoutMs) => ec2.run(spoil(parameters), timeoutMs) },
       instances: ec2,
+      volumes,
       renderUserData: ({ image }) => image,
     },
     {
@@ -76,6 +80,7 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
     clock,
     agreements: new tearDownBy({ store }),
     instances: ec2,
+    volumes,
     interfaces: { list: async () => [], delete: async () => undefined },
   };
   let isGone = false;

@@ -14,6 +14,7 @@ const properties = {
   Spec: JSON.stringify({ name: 'bees', bootstrap: 1, peers: 1 }),
   RollingUpdate: 'true',
   BaseRevision: { image: 'v1' },
+  Deployment: 'Bees',
   Deploy: 'deploy-function',
   Teardown: 'teardown-function',
 };
@@ -91,7 +92,7 @@ async function serve(
     http,
     functions,
     names,
-    parts: { hasFinishedUpdate: async () => false, ...parts } as StackParts,
+    parts: { hasFinishedUpdate: async () => false, isInUpdate: async () => false, ...parts } as StackParts,
     writeLog,
     invokeAgain,
   };
@@ -203,7 +204,12 @@ describe('the cluster resource', () => {
       gone: [],
     }));
     expect(calls.map(({ name }) => name)).toEqual(Array(3).fill('teardown-function'));
-    expect(calls[0]!.request).toEqual({ scope: 'cluster', clusterUid: uid, waitMs: 60_000 });
+    expect(calls[0]!.request).toEqual({
+      scope: 'cluster',
+      keepDisks: false,
+      clusterUid: uid,
+      waitMs: 60_000,
+    });
     expect(answer).toMatchObject({ Status: 'SUCCESS', PhysicalResourceId: uid });
   });
 
@@ -327,14 +333,16 @@ describe('a rolling update', () => {
 
   it.each([
     [3, {}, { image: 'v2' }, 'true', 'SUCCESS'],
-    [3, {}, { ami: 'ami-2' }, 'true', 'groups.store.replaceable'],
-    [3, { image: 'store:2' }, {}, 'true', 'groups.store.replaceable'],
-    [3, { image: 'store:2' }, {}, 'false', 'SUCCESS'],
-    [3, { image: 'store:2', replaceable: true }, {}, 'true', 'SUCCESS'],
+    [3, {}, { ami: 'ami-2' }, 'true', 'SUCCESS'],
+    [3, { image: 'store:2' }, {}, 'true', 'SUCCESS'],
+    [3, { disk: 'none' }, {}, 'true', 'groups.store.disk'],
+    // A single node keeps its data in a VOLUME.
+    [1, { image: 'store:2' }, {}, 'true', 'skep nodes redeploy store-1 --force'],
+    [1, { image: 'store:2' }, {}, 'false', 'SUCCESS'],
     [3, { scrape: ':80/metrics', metrics: { up: 'up' } }, {}, 'true', 'SUCCESS'],
-    [30, { replaceable: true }, {}, 'true', 'SUCCESS'],
-    [30, { replaceable: true }, { image: 'v2' }, 'true', 'about 90 minutes'],
-    [30, { replaceable: true, maxUnavailable: 5 }, { image: 'v2' }, 'true', 'SUCCESS'],
+    [30, {}, {}, 'true', 'SUCCESS'],
+    [30, {}, { image: 'v2' }, 'true', 'about 90 minutes'],
+    [30, { maxUnavailable: 5 }, { image: 'v2' }, 'true', 'SUCCESS'],
   ])(
     'is checked first, for %i programs with %j and %j',
     async (count, fields, revision, RollingUpdate, expected) => {
@@ -358,6 +366,7 @@ describe('a rolling update', () => {
         specVersion: 1,
         machine: 'up',
         hasOverride: false,
+        ...(count === 1 && { emptyData: { imageVolume: '/data' } }),
         revision: { ...baseRevision, groupImage: 'store:1' },
       }));
       const after = {
@@ -369,7 +378,7 @@ describe('a rolling update', () => {
         { ...event, OldResourceProperties: check({}), ResourceProperties: check(after) },
         () => ({
           baseRevision,
-          cluster: { spec, specVersion: 1, earlierSpecs: {}, lastNumbers: {}, openPools: [], nodes },
+          cluster: { spec, specVersion: 1, earlierSpecs: {}, lastNumbers: {}, disks: [], nodes },
         }),
         {
           parts: {

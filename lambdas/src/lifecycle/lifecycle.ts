@@ -35,8 +35,6 @@ export interface LifecycleComponents extends ResourceComponents {
   readonly http: Http;
   /** Starts another invocation of this function, and does not wait for it. */
   invokeAgain(event: LifecycleEvent): Promise<void>;
-  /** Writes one line to a new stream of the deployment's log group. */
-  writeLog(stream: string, line: string): Promise<void>;
 }
 
 const resources: { readonly [K in Kind]: Resource<K> } = {

@@ -30,6 +30,8 @@ export interface ResourceComponents {
   readonly functions: Pick<AwsFunctions, 'call'>;
   readonly names: Pick<PrivateNames, 'remove'>;
   readonly parts: StackParts;
+  /** Writes one line to a new stream of the deployment's log group. */
+  writeLog(stream: string, line: string): Promise<void>;
 }
 
 export interface ResourceRequest extends ResourceComponents {
@@ -107,15 +109,20 @@ async function retrying<T>(
   }
 }
 
-/** Resolves when the machines are gone. Rejects at the deadline. */
+/** Resolves when the machines are gone, and logs the disks that stay. Rejects at the deadline. */
 export async function tearDown(
   request: ResourceRequest,
   teardownFunction: string,
-  target: { scope: 'deployment' } | { scope: 'cluster'; clusterUid: string },
+  target: { keepDisks: boolean } & ({ scope: 'deployment' } | { scope: 'cluster'; clusterUid: string }),
 ): Promise<void> {
   for (;;) {
     const payload = { ...target, waitMs: nextWaitMs(request) };
-    const { state, left } = await call(request, teardownFunction, payload, TeardownAnswer);
+    const { state, left, kept = [] } = await call(request, teardownFunction, payload, TeardownAnswer);
+    if (kept.length > 0) {
+      const line = `The stack no longer manages these EBS volumes. They stay and cost money until you delete them: ${kept.join(', ')}`;
+      // A repeated event finds that the stream exists.
+      await request.writeLog(`kept-disks/${request.event.RequestId}`, line).catch(() => undefined);
+    }
     if (state === 'gone') return;
     if (isLate(request)) throw new Error(`teardown timed out: ${left.join(', ')}; destroy again to continue`);
   }

@@ -34,8 +34,14 @@ export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs }
     return (await describeStack(stackId))?.StackStatus?.includes('ROLLBACK') ?? false;
   }
 
+  /** Whether the stack goes on to exist, so that a Delete only drops a resource from it. */
+  async function isInUpdate(stackId: string): Promise<boolean> {
+    return (await describeStack(stackId))?.StackStatus?.startsWith('UPDATE_') ?? false;
+  }
+
   return {
     isRollingBack,
+    isInUpdate,
 
     /** Whether an update has succeeded, so that CloudFormation only deletes what is left over. */
     async hasFinishedUpdate(stackId: string): Promise<boolean> {
@@ -55,9 +61,9 @@ export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs }
       await logs.send(new PutRetentionPolicyCommand({ logGroupName, retentionInDays: LOG_RETENTION_DAYS }));
     },
 
-    /** Keeps the group if the stack is rolling back. */
+    /** Keeps the group in a rollback, and in an update that drops the construct. The log has the reason, or the disks that stay. */
     async deleteLogGroup(logGroupName: string, stackId: string): Promise<void> {
-      if (await isRollingBack(stackId)) return;
+      if ((await isRollingBack(stackId)) || (await isInUpdate(stackId))) return;
       await ignoring('ResourceNotFoundException', logs.send(new DeleteLogGroupCommand({ logGroupName })));
     },
 

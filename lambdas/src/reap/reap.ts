@@ -10,9 +10,11 @@ import {
 import { type CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
 import {
   DeleteNetworkInterfaceCommand,
+  DeleteVolumeCommand,
   type EC2Client,
   paginateDescribeInstances,
   paginateDescribeNetworkInterfaces,
+  paginateDescribeVolumes,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import {
@@ -20,6 +22,7 @@ import {
   DescribeTagsCommand,
   type ElasticLoadBalancingV2Client,
   paginateDescribeLoadBalancers,
+  type TagDescription,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { type ReapAnswer, tagKeys } from '@skep/contract';
 import type { Clock } from '@skep/host';
@@ -64,6 +67,7 @@ export async function reap(
   const answer: z.infer<typeof ReapAnswer> = {
     terminated: [],
     interfaces: [],
+    volumes: [],
     groups: [],
     balancers: [],
     left: [],
@@ -76,6 +80,7 @@ export async function reap(
         balancer: answer.balancers,
         instance: answer.terminated,
         interface: answer.interfaces,
+        volume: answer.volumes,
       };
       ended[each.kind].push(each.id);
     } catch (error) {
@@ -127,6 +132,10 @@ async function scan(
       add('interface', NetworkInterfaceId, TagSet);
     }
   }
+  const disks = [byDeployment, { Name: 'tag-key', Values: [tagKeys.disk] }, free];
+  for await (const page of paginateDescribeVolumes({ client: ec2 }, { Filters: disks })) {
+    for (const { VolumeId, Tags } of page.Volumes ?? []) add('volume', VolumeId, Tags);
+  }
   for await (const page of paginateDescribeAutoScalingGroups(
     { client: autoScaling },
     { Filters: [byDeployment] },
@@ -135,25 +144,30 @@ async function scan(
       if (DesiredCapacity !== 0) add('group', AutoScalingGroupName, Tags);
     }
   }
+  for await (const { ResourceArn, Tags = [] } of balancersWithTags(balancing)) {
+    const isOwn = Tags.some(({ Key, Value }) => Key === tagKeys.deployment && Value === own?.deployment);
+    if (own === undefined || isOwn) add('balancer', ResourceArn, Tags);
+  }
+  return found;
+}
+
+/** Lists every load balancer of the region, because the API has no filter by tag. */
+async function* balancersWithTags(client: ElasticLoadBalancingV2Client): AsyncGenerator<TagDescription> {
   for await (const { LoadBalancers = [] } of paginateDescribeLoadBalancers(
-    { client: balancing, pageSize: TAGS_BATCH_SIZE },
+    { client, pageSize: TAGS_BATCH_SIZE },
     {},
   )) {
     const ResourceArns = LoadBalancers.flatMap(({ LoadBalancerArn }) => LoadBalancerArn ?? []);
     if (ResourceArns.length === 0) continue;
-    const { TagDescriptions = [] } = await balancing.send(new DescribeTagsCommand({ ResourceArns }));
-    for (const { ResourceArn, Tags = [] } of TagDescriptions) {
-      const isOwn = Tags.some(({ Key, Value }) => Key === tagKeys.deployment && Value === own?.deployment);
-      if (own === undefined || isOwn) add('balancer', ResourceArn, Tags);
-    }
+    yield* (await client.send(new DescribeTagsCommand({ ResourceArns }))).TagDescriptions ?? [];
   }
-  return found;
 }
 
 async function end({ ec2, autoScaling, balancing }: ReapComponents, { kind, id }: Found): Promise<void> {
   if (kind === 'instance') await ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
   else if (kind === 'interface')
     await ec2.send(new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: id }));
+  else if (kind === 'volume') await ec2.send(new DeleteVolumeCommand({ VolumeId: id }));
   else if (kind === 'balancer') await balancing.send(new DeleteLoadBalancerCommand({ LoadBalancerArn: id }));
   else {
     await autoScaling.send(

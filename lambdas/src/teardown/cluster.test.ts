@@ -18,6 +18,7 @@ async function world() {
     agreements,
     instances: empty,
     interfaces: empty,
+    volumes: empty,
   };
   return {
     teardown: new ClusterTeardown(components as unknown as ClusterTeardownComponents),

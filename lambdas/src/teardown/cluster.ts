@@ -6,10 +6,11 @@ import type { TeardownAnswer } from '@skep/contract';
 import { mapLimit, sleep } from '@skep/host/timing';
 import { isEnding, type NetworkInterfaces } from '../ec2/instances.ts';
 import type { VersionedRow } from '../launches/agreement.ts';
+import { type DiskTeardownComponents, deleteDisks } from './disks.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';
 import { POLL_MS, type TeardownComponents } from './machines.ts';
 
-export interface ClusterTeardownComponents extends TeardownComponents {
+export interface ClusterTeardownComponents extends TeardownComponents, DiskTeardownComponents {
   readonly interfaces: NetworkInterfaces;
 }
 
@@ -26,15 +27,15 @@ export class ClusterTeardown {
    * Ends one cluster, or without `clusterUid` all that exist now. Later clusters can still launch their machines.
    * Waits up to `waitMs` for completion. Idempotent.
    */
-  async end(clusterUid: string | undefined, waitMs: number): Promise<TeardownAnswer> {
-    return this.#endAll(clusterUid === undefined ? await this.#allUids() : [clusterUid], waitMs);
+  async end(clusterUid: string | undefined, waitMs: number, keepDisks = false): Promise<TeardownAnswer> {
+    return this.#endAll(clusterUid === undefined ? await this.#allUids() : [clusterUid], waitMs, keepDisks);
   }
 
   /** Like `end` for the cluster with this name. Rejects if there is none. */
-  async endNamed(name: string, waitMs: number): Promise<TeardownAnswer> {
+  async endNamed(name: string, waitMs: number, keepDisks = false): Promise<TeardownAnswer> {
     const clusters = await this.#components.agreements.clusters();
     const found = clusters.find((each) => each.name === name);
-    if (found !== undefined) return this.end(found.uid, waitMs);
+    if (found !== undefined) return this.end(found.uid, waitMs, keepDisks);
     const names = clusters.map((each) => each.name).join(', ') || 'none';
     throw new Error(
       `There is no cluster ${name}, so this call deleted nothing. Existing clusters: ${names}.`,
@@ -42,30 +43,35 @@ export class ClusterTeardown {
   }
 
   /** Like `end` for all clusters, but no machine can ever be launched again. */
-  endDeployment(waitMs: number): Promise<TeardownAnswer> {
-    return this.#endAll([undefined], waitMs);
+  endDeployment(waitMs: number, keepDisks = false): Promise<TeardownAnswer> {
+    return this.#endAll([undefined], waitMs, keepDisks);
   }
 
-  /** Includes the clusters that an earlier call has closed, if they still have launches or instances. */
+  /** Includes the clusters that an earlier call has closed, if they still have launches, disks or instances. */
   async #allUids(): Promise<string[]> {
     const { agreements, instances } = this.#components;
     const open = (await agreements.openClusters()).map(({ uid }) => uid);
-    const withLaunches = [...(await agreements.list()).keys()].map((key) => key.split('/')[1]!);
+    const keys = [...(await agreements.list()).keys(), ...(await agreements.listDisks()).keys()];
+    const withRows = keys.map((key) => key.split('/')[1]!);
     const withInstances = (await instances.list({})).flatMap(({ machine }) => machine?.clusterUid ?? []);
-    return [...new Set([...open, ...withLaunches, ...withInstances])];
+    return [...new Set([...open, ...withRows, ...withInstances])];
   }
 
   /** Here and below, an undefined uid stands for the whole deployment. */
-  async #endAll(uids: readonly (string | undefined)[], waitMs: number): Promise<TeardownAnswer> {
+  async #endAll(
+    uids: readonly (string | undefined)[],
+    waitMs: number,
+    keepDisks: boolean,
+  ): Promise<TeardownAnswer> {
     const { clock, agreements } = this.#components;
     const deadlineMs = clock.now() + waitMs;
-    for (const uid of uids) await agreements.close(uid);
+    for (const uid of uids) await agreements.close(uid, keepDisks);
     for (;;) {
       const left: string[] = [];
       for (const uid of uids) left.push(...(await this.#endOnce(uid)));
       if (left.length === 0) {
         for (const uid of uids) await agreements.remove(await agreements.list(uid));
-        return { state: 'gone', left, gone: [] };
+        return { state: 'gone', left, gone: [], ...(keepDisks && { kept: await this.#describeDisks(uids) }) };
       }
       if (clock.now() + POLL_MS > deadlineMs) return { state: 'ending', left, gone: [] };
       await sleep(clock, POLL_MS);
@@ -88,8 +94,16 @@ export class ClusterTeardown {
       ),
       ...open.map((token) => `the launch with token ${token.slice(0, 8)} may still succeed`),
     ];
-    // Terminating an instance deletes its interface, so clean up interfaces last.
-    return left.length > 0 ? left : this.#endInterfaces(clusterUid);
+    if (left.length > 0) return left;
+    // Terminating an instance deletes its interface and detaches its volume, so these come last.
+    const keepsDisks = await this.#components.agreements.keepsDisks(clusterUid);
+    const disks = keepsDisks ? [] : await deleteDisks(this.#components, clusterUid);
+    return [...disks, ...(await this.#endInterfaces(clusterUid))];
+  }
+
+  async #describeDisks(uids: readonly (string | undefined)[]): Promise<string[]> {
+    const found = await Promise.all(uids.map((clusterUid) => this.#components.volumes.list({ clusterUid })));
+    return found.flat().map(({ volumeId, slot }) => `${volumeId} (${slot})`);
   }
 
   async #endLaunches(clusterUid: string | undefined): Promise<ReadonlyMap<string, VersionedRow>> {

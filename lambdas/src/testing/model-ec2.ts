@@ -17,8 +17,8 @@ interface ModelInstance {
 /**
  * Listing delay, and how long after its timeout a late call takes effect. Together they fit in `MARGIN_MS`.
  */
-const LAG_MS = 15_000;
-const LATE_MS = 10_000;
+export const LAG_MS = 15_000;
+export const LATE_MS = 10_000;
 
 export type CallBehaviour =
   | 'answered'

@@ -1,6 +1,7 @@
 /** Prepares an agent on a real machine. The agent may have its own process, or share one. */
 
 import { readFileSync, writeFileSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { FREEZER_PORT } from '@skep/contract/aws/instance';
 import { AgentConfig } from '@skep/contract/cluster/agent';
@@ -98,9 +99,20 @@ const withoutNamespaces = async () => ({
   '/tmp and all ports': 'they have no namespaces. `skep doctor` says what kernel shaping needs',
 });
 
+/** As in `df`, the blocks that are reserved for root do not count. */
+async function measureDisk(folder: string) {
+  const { blocks, bfree, bavail, bsize } = await statfs(folder);
+  const usedBytes = (blocks - bfree) * bsize;
+  return {
+    usedBytes,
+    totalBytes: usedBytes + bavail * bsize,
+    problem: process.env.SKEP_DISK_PROBLEM || undefined,
+  };
+}
+
 /** The parts that run the user's commands and hold their files. An agent outside its node needs `access`. */
 export async function programParts(config: AgentConfig, access?: NodeAccess): Promise<MachineParts> {
-  const { image, user, powerCuts, dataDirectory, hostsFile } = config;
+  const { image, user, powerCuts, dataDirectory, diskDirectory, hostsFile } = config;
   // Only the process runner has that socket.
   const isOnProcesses = config.apiSocket !== undefined;
   const common = {
@@ -108,6 +120,7 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
     separateFolders: isOnProcesses ? withoutNamespaces : undefined,
     computerUse: () => computerUse(isOnProcesses),
     countMemoryKills,
+    measureDisk: diskDirectory === undefined ? undefined : () => measureDisk(diskDirectory),
     unpack,
     setHosts: hostsFile === undefined ? undefined : hostsWriter(hostsFile),
   };

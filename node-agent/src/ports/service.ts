@@ -1,5 +1,5 @@
 /** The interface between the agent and its services. ../services/index.ts lists the services. */
-import type { AgentConfig, Command, NodeEvent, Report } from '@skep/contract';
+import type { AgentConfig, Command, DiskUsage, NodeEvent, Report } from '@skep/contract';
 import type { AgentClient } from '@skep/contract/api/agent-endpoints';
 import type { Address, Host } from '@skep/host';
 import type { ShapedHost } from '@skep/host/shaped';
@@ -41,6 +41,8 @@ export interface MachineParts {
   readonly groupPrograms?: Programs | undefined;
   /** Set if the configuration has `powerCuts`. */
   readonly disk?: Disk | undefined;
+  /** Set if the configuration has `diskDirectory`. */
+  readonly measureDisk?: (() => Promise<Omit<DiskUsage, 'emptyData'>>) | undefined;
   readonly separateWriters?: SeparateWriters | undefined;
   readonly computerUse?: () => ComputerUse;
   /** Writes the files of a pack into a folder. */

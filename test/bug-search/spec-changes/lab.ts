@@ -2,13 +2,13 @@
 import {
   type ApiClient,
   ApiError,
+  type DiskUsage,
   formatMachineId,
   isUpdating,
   prefixOf,
   runnerAbilities,
   type UpdateView,
 } from '@skep/contract';
-import type { Launcher } from '@skep/control-api';
 import { ADMIN_TOKEN, createWorld, FakeAgent, type World } from '@skep/control-api/testing';
 import { Machine } from './machine.ts';
 
@@ -29,6 +29,8 @@ export class Lab {
   onReadyStop: ((slot: string) => void) | undefined;
   /** The slots whose reports do not arrive. */
   isCutOff: (slot: string) => boolean = () => false;
+  /** The disk as each program reports it. */
+  usageOf: (machine: Machine) => DiskUsage | undefined = () => undefined;
   /** All machines so far, by their tokens. */
   readonly #machines = new Map<string, Machine>();
 
@@ -43,10 +45,6 @@ export class Lab {
     const abilities = { ...runnerAbilities[runner], startMs: 120_000 };
     Object.assign(world.launcher, { abilities, baseRevision: async () => ({ image: 'skep' }) });
     return new Lab(world);
-  }
-
-  get losesDisks(): boolean {
-    return (this.world.launcher as Launcher).abilities!.losesDisks === true;
   }
 
   async close(): Promise<void> {
@@ -96,6 +94,7 @@ export class Lab {
     const { slot } = agent.id;
     return new Machine(agent, {
       group: () => this.membersOf(prefixOf(slot)),
+      usageOf: (machine) => this.usageOf(machine),
       onReadyStop: () => this.onReadyStop?.(slot),
     });
   }

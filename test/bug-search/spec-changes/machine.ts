@@ -1,5 +1,5 @@
 /** A machine without processes. It has the agent's real state machine, and plays the program that its settings name. */
-import type { AgentEvent, Report, RunProgram } from '@skep/contract';
+import type { AgentEvent, DiskUsage, Report, RunProgram } from '@skep/contract';
 import type { FakeAgent } from '@skep/control-api/testing';
 import { ProgramLife } from '../../../node-agent/src/programs/life.ts';
 import type { LifeInput, LifeOutput } from '../../../node-agent/src/programs/life-step.ts';
@@ -16,6 +16,7 @@ export interface Surroundings {
   group(): Machine[];
   /** Called just before the control API stops a program that is ready. */
   onReadyStop(): void;
+  usageOf(machine: Machine): DiskUsage | undefined;
 }
 
 export class Machine {
@@ -58,7 +59,7 @@ export class Machine {
     this.#endIfDue();
     this.#step({ kind: 'timer' });
     const fields: Partial<Report> = this.#isProgram
-      ? { program: { ...this.#life.status(nowMs), metrics: {} } }
+      ? { program: { ...this.#life.status(nowMs), metrics: {}, disk: this.#surroundings.usageOf(this) } }
       : {};
     const state = this.#isProgram && !this.#life.hasBeenReady ? 'joined' : 'serving';
     const { commands = [], eventsTaken } = await this.agent.report(state, {

@@ -1,5 +1,14 @@
 /** Applies random sequences of specs, and compares the machines with a plain model of what a spec means. */
-import { type ClusterPlan, ClusterSpec, hasWork, numberOf, prefixOf, runsProgram } from '@skep/contract';
+import {
+  type ClusterPlan,
+  ClusterSpec,
+  diskGiBOf,
+  hasWork,
+  numberOf,
+  prefixOf,
+  runsProgram,
+} from '@skep/contract';
+import type { Launcher } from '@skep/control-api';
 import type { Tables } from '@skep/control-api/decisions';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -17,7 +26,7 @@ const group = fc.record({
   image: rarely('crash', 'one', 'one', 'two'),
   ready: rarely({ command: 'check more' }, { command: 'check' }),
   maxUnavailable: fc.constantFrom(1, 2),
-  replaceable: rarely(false, true),
+  disk: fc.constantFrom('10GiB', '10GiB', '20GiB'),
 });
 const wish = fc.record({
   groups: fc.record({ db: group, app: group, cache: group }, { requiredKeys: ['db'], noNullPrototype: true }),
@@ -80,6 +89,8 @@ class Operator {
   /** The changes by hand since the last spec. */
   readonly #removed = new Set<string>();
   readonly #set = new Set<string>();
+  /** By slot: the disk with which its program has first started. */
+  readonly #disks = new Map<string, string>();
 
   constructor(lab: Lab, first: ClusterSpec) {
     this.#lab = lab;
@@ -113,14 +124,7 @@ class Operator {
 
   async apply(body: ClusterSpec, during: readonly Interference[]): Promise<void> {
     const lab = this.#lab;
-    const dryRun = await lab.api
-      .applySpec({ params, body, query: { dryRun: 'true' } })
-      .catch((error: Error) => error);
-    if (dryRun instanceof Error) {
-      expect(dryRun.message).toContain('replaceable');
-      expect(body, 'the way back is accepted').not.toBe(this.specs.at(-2));
-      return;
-    }
+    const dryRun = await lab.api.applySpec({ params, body, query: { dryRun: 'true' } });
     const before = this.#identities();
     const { plan, update, cluster } = await lab.api.applySpec({ params, body });
     expect(plan).toEqual(dryRun.plan);
@@ -137,8 +141,6 @@ class Operator {
         .membersOf(name)
         .every(({ isReady, started }) => isReady && !badCommands.includes(String(started!.command)));
     const healthyGroups = Object.keys(body.groups!).filter(isWell);
-    // Without their disks, the nodes of a broken group get the new version only one at a time.
-    const canRepair = !lab.losesDisks || plan.replace.every(({ slot }) => isWell(prefixOf(slot)));
     const checkRemovals = this.#removalCheck(plan);
     const ended =
       update &&
@@ -149,8 +151,7 @@ class Operator {
       }));
     for (const slot of ended?.removed ?? []) this.#added.delete(slot);
     const { state = 'complete', message } = ended ?? {};
-    if (isQuiet && isGood(body) && canRepair)
-      expect(state, `a good spec succeeds: ${message}`).toBe('complete');
+    if (isQuiet && isGood(body)) expect(state, `a good spec succeeds: ${message}`).toBe('complete');
     for (const name of isQuiet ? healthyGroups : []) {
       const reached = lab
         .membersOf(name)
@@ -162,6 +163,7 @@ class Operator {
     }
     lab.surplus = [];
     await lab.pass(isQuiet ? 5 : 20);
+    this.#expectSameDisks();
     if (state !== 'complete') return;
     this.#expectToMeet(body);
     if (!isQuiet) return;
@@ -172,6 +174,13 @@ class Operator {
       undefined,
       cluster!.specVersion,
     ]);
+  }
+
+  #expectSameDisks(): void {
+    const { disks } = this.#lab.world.launcher;
+    for (const [slot, { started }] of this.#lab.living())
+      if (started && !this.#disks.has(slot)) this.#disks.set(slot, disks.get(slot)!.id);
+    for (const [slot, id] of this.#disks) expect(disks.get(slot)?.id, `${slot} keeps its disk`).toBe(id);
   }
 
   #expectAvailability(slot: string): void {
@@ -242,6 +251,11 @@ class Operator {
     );
     for (const slot of wanted) {
       const { started } = living.get(slot)!;
+      const { launcher } = this.#lab.world;
+      if ((launcher as Launcher).abilities!.hasVolumes)
+        expect(launcher.disks.get(slot)!.sizeGiB, `the disk of ${slot} has grown`).toBeGreaterThanOrEqual(
+          diskGiBOf(groups[prefixOf(slot)]!),
+        );
       // A bad version that no update has touched can keep a group with `after` waiting.
       if (started === undefined && !isGood(this.specs.at(-1)!)) continue;
       expect(settingsOf(started), `${slot} has the settings of the spec`).toEqual(

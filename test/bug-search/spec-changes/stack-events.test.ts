@@ -1,5 +1,5 @@
 /** Sends CloudFormation's events to the real lifecycle and deploy functions and the real control API, on a virtual clock. */
-import { DeployRequest, TeardownRequest } from '@skep/contract';
+import { DeployRequest, replaceOutputDescription, TeardownRequest } from '@skep/contract';
 import { Orders } from '@skep/control-api';
 import type { Http, HttpInit } from '@skep/host';
 import { sleep } from '@skep/host/timing';
@@ -24,7 +24,12 @@ const kinds: Record<Kind, readonly [object, string, string, string]> = {
   'balancer-name': [{}, '', '', ''],
   name: [{ HostedZone: 'Z1', Name: 'control' }, '', '', 'name removed'],
   'control-api': [{ Revision: 'one', ControlGroup: 'group' }, '', '', 'torn down'],
-  cluster: [{ RollingUpdate: 'true', BaseRevision: baseRevision }, 'v1, v1', 'v2, v2', ''],
+  cluster: [
+    { Deployment: 'Shop', RollingUpdate: 'true', BaseRevision: baseRevision },
+    'v1, v1',
+    'v2, v2',
+    '',
+  ],
 };
 
 type Answer = { Status: string; Reason?: string; PhysicalResourceId: string };
@@ -41,7 +46,12 @@ async function openStack(Kind: Kind) {
     if (request.scope === 'deployment') account.add('torn down');
     await agreements.close(request.scope === 'cluster' ? request.clusterUid : undefined);
     for (const { agent } of lab.living().values()) launcher.crash(agent.launched.machine, 'terminated');
-    return { state: 'gone', left: [], gone: [] };
+    return {
+      state: 'gone',
+      left: [],
+      gone: [],
+      kept: 'keepDisks' in request && request.keepDisks ? ['vol-1 (db-1)'] : [],
+    };
   }
   async function call(name: string, request: object): Promise<unknown> {
     await sleep(host.clock, 40);
@@ -62,6 +72,7 @@ async function openStack(Kind: Kind) {
     lab,
     phase: 'deploying' as 'deploying' | 'rolling back' | 'cleaning up',
     log: [] as string[],
+    outputs: new Map<string, string>(),
     startControlApi() {
       orders = new Orders(
         { ...host, store, client: lab.api },
@@ -132,7 +143,8 @@ async function openStack(Kind: Kind) {
       parts: {
         isRollingBack: async () => stack.phase === 'rolling back',
         hasFinishedUpdate: async () => stack.phase === 'cleaning up',
-        outputs: async () => new Map(),
+        isInUpdate: async () => stack.phase !== 'deploying',
+        outputs: async () => stack.outputs,
         createLogGroup: async () => void account.add('logs'),
         deleteLogGroup: async () => void account.delete('logs'),
         createServiceLinkedRole: async () => account.size < account.add('role').size,
@@ -249,6 +261,27 @@ describe('the cluster', () => {
     if (type !== 'Delete')
       expect(await stack.lab.api.getCluster({ params })).toMatchObject({ specVersion: 3 });
   });
+
+  it.each([
+    ['cluster', 'deploying', undefined, false],
+    ['cluster', 'rolling back', undefined, false],
+    ['cluster', 'cleaning up', params.cluster, false],
+    ['cluster', 'cleaning up', 'another', true],
+    ['cluster', 'cleaning up', undefined, true],
+    ['control-api', 'deploying', undefined, false],
+    ['control-api', 'rolling back', undefined, true],
+    ['control-api', 'cleaning up', undefined, true],
+  ] as const)(
+    'in the Delete of %s while %s with `replace: %s` keeps its disks: %s',
+    async (kind, phase, replace, keeps) => {
+      const stack = await openStack(kind);
+      const id = await stack.create();
+      stack.phase = phase;
+      if (replace) stack.outputs.set(replaceOutputDescription('Shop'), replace);
+      await stack.send(stack.event('Delete', id));
+      expect(stack.log.join().includes('vol-1 (db-1)')).toBe(keeps);
+    },
+  );
 
   it('names the lack of capacity in a first deployment', async () => {
     const stack = await openStack('cluster');

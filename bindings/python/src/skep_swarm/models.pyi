@@ -33,6 +33,10 @@ class BuiltImage(TypedDict):
     """
     The `STOPSIGNAL` of the image. Only Kubernetes needs it.
     """
+    volumes: NotRequired[list[str]]
+    """
+    The `VOLUME`s of the image. Only Kubernetes needs them.
+    """
 
 
 class ClusterFileGroupsBuild(TypedDict):
@@ -310,6 +314,33 @@ class ClusterSpecBuildContext(TypedDict):
     target: NotRequired[str]
     """
     The stage to build. By default, the last one.
+    """
+
+
+class DiskUsageEmptyData(TypedDict):
+    """
+    Set while the program of an image has no file in `SKEP_DATA`.
+    """
+
+    imageVolume: NotRequired[str]
+    """
+    A `VOLUME` to which the program has written instead.
+    """
+
+
+class DiskUsage(TypedDict):
+    usedBytes: float
+    totalBytes: float
+    """
+    On a local runner, all nodes share the computer’s file system.
+    """
+    emptyData: NotRequired[DiskUsageEmptyData]
+    """
+    Set while the program of an image has no file in `SKEP_DATA`.
+    """
+    problem: NotRequired[str]
+    """
+    Why the file system is smaller than its volume.
     """
 
 
@@ -647,6 +678,10 @@ class ProgramStatus(TypedDict):
     load: NotRequired[NodeLoad]
     """
     Whether the program has got the processor time that it wanted.
+    """
+    disk: NotRequired[DiskUsage]
+    """
+    Set if the node has a disk.
     """
     workload: NotRequired[ProgramStatusWorkload]
     """
@@ -1140,9 +1175,9 @@ class Update(TypedDict):
     """
     The machines whose programs did not end within `stopGracePeriod`.
     """
-    skipped: list[SlotName]
+    warnings: list[str]
     """
-    Programs that stay outdated, because they are not `replaceable`.
+    Problems that have not stopped the update, such as a disk that did not grow.
     """
     message: NotRequired[str]
     """
@@ -1151,6 +1186,22 @@ class Update(TypedDict):
     log: NotRequired[str]
     """
     The end of the log of the machine that did not become healthy.
+    """
+
+
+class Volume(TypedDict):
+    """
+    A disk on AWS or Kubernetes.
+    """
+
+    id: str
+    """
+    The ID of the EBS volume, or the name of the claim.
+    """
+    sizeGiB: float
+    problem: NotRequired[str]
+    """
+    Why the volume is smaller than the spec says.
     """
 
 
@@ -1237,9 +1288,9 @@ class ClusterFileGroups(TypedDict):
     """
     How long a new program must stay ready before an update goes on. By default, 10 s, or 30 s on AWS.
     """
-    replaceable: NotRequired[bool]
+    disk: NotRequired[str]
     """
-    Lets a rolling update replace the outdated machines of this program. A new machine may have an empty disk.
+    The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
     """
     maxUnavailable: NotRequired[int | str]
     """
@@ -1562,9 +1613,9 @@ class ClusterSpecGroups(TypedDict):
     """
     How long a new program must stay ready before an update goes on. By default, 10 s, or 30 s on AWS.
     """
-    replaceable: NotRequired[bool]
+    disk: NotRequired[str]
     """
-    Lets a rolling update replace the outdated machines of this program. A new machine may have an empty disk.
+    The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
     """
     maxUnavailable: NotRequired[int | str]
     """
@@ -1602,6 +1653,18 @@ class ClusterSpecGroups(TypedDict):
     subnets: NotRequired[int]
     """
     /24 networks that hold the identities of each attacker. By default, 10.
+    """
+
+
+class Disk(TypedDict):
+    slot: SlotName
+    isUnused: NotRequired[Literal[True]]
+    """
+    Set if the node was removed. It gets this disk again.
+    """
+    volume: NotRequired[Volume]
+    """
+    Missing on a local runner, and before the first launch.
     """
 
 
@@ -2611,6 +2674,10 @@ class Cluster(TypedDict):
     update: NotRequired[Update]
     """
     The latest rolling update, while it runs or if it has failed.
+    """
+    disks: NotRequired[list[Disk]]
+    """
+    The disks of the programs. Missing if there are none.
     """
     nodes: list[Node]
 

@@ -48,7 +48,7 @@ export function costCommand(perform: Perform): Command {
           contentBytes: flags.content,
           loadBalancer: flags.loadBalancer ?? settings.loadBalancer,
         });
-        const cost = costOf(priceTable, hasCluster ? size : { ...size, nodes: [] });
+        const cost = costOf(priceTable, hasCluster ? size : { ...size, nodes: [], disks: [] });
         if ((flags.context?.spot ?? 'false') !== 'false')
           context.output.note(
             'Spot prices change all the time, so this estimate uses the higher on-demand prices.',

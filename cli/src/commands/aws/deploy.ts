@@ -88,7 +88,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     ...settings,
     ...(localBuild && { isPrebuilt: true }),
   });
-  const deployed = hasCluster ? size : { ...size, nodes: [] };
+  const deployed = hasCluster ? size : { ...size, nodes: [], disks: [] };
   const cost = printCost(output, deployed);
   const identity = await account.identity();
   output.note(`Signed in as ${identity.caller}`);

@@ -9,6 +9,8 @@ import { timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
+import { confirm } from '../../basics/terminal/confirm.ts';
+import { describeDisk } from '../../operations/cluster/live-state.ts';
 import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../operations/daemon/connect.ts';
 import { claimDaemon, releaseDaemon } from '../../operations/daemon/daemon.ts';
 
@@ -17,6 +19,7 @@ const DELETION_MS = 120_000;
 interface DownFlags extends ApiFlags {
   /** Milliseconds. */
   readonly timeout?: number;
+  readonly yes?: true;
 }
 
 export function downCommand(perform: Perform): Command {
@@ -26,6 +29,7 @@ export function downCommand(perform: Perform): Command {
     .addOption(
       timeOption('--timeout', 'maximum time to wait for the deletion (default: `stopGracePeriod` plus 2m)'),
     )
+    .option('-y, --yes', 'do not ask before deleting the disks of programs on AWS or Kubernetes')
     .addHelpText('after', EXIT_CODE_HELP)
     .action((named: string | undefined, flags: DownFlags) =>
       perform(flags, (context) => down(context, named, flags)),
@@ -43,7 +47,12 @@ async function down(context: Context, named: string | undefined, flags: DownFlag
   if (isOwn) claimDaemon(directory);
   // The dashboard or the API may have deleted the daemon's last cluster.
   const isIdle = isOwn && named === undefined && (await api.listClusters({})).length === 0;
-  const { name, spec } = isIdle ? {} : await chooseCluster(connection, named);
+  const { name, spec, disks = [] } = isIdle ? {} : await chooseCluster(connection, named);
+  const volumes = disks.filter(({ volume }) => volume);
+  if (volumes.length > 0) {
+    output.note(`This deletes the disks of ${volumes.map(describeDisk).join(', ')}.`);
+    await confirm(context, { text: `Delete ${name} and all its data?`, yes: flags.yes ?? false });
+  }
   const timeoutMs = flags.timeout ?? DELETION_MS + (spec ? programTimesOf(spec).stopMs : 0);
   const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs };
   if (name !== undefined) await deleteCluster(api, name, limits);

@@ -6,8 +6,8 @@ import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { readInputFile } from '../../basics/input-file.ts';
 import { formatDuration, formatTable } from '../../basics/terminal/format.ts';
+import { describeFault, timeLeft } from '../../operations/cluster/live-state.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { describeFault, timeLeft } from './live-state.ts';
 import { awaitingElection, parseInFileForm } from './selection.ts';
 
 const MAX_FAULT_BYTES = 1_000_000;

@@ -1,8 +1,10 @@
-/** `skep nodes add` and `skep nodes remove`. */
+/** `skep nodes add`, `skep nodes remove` and `skep nodes delete-disk`. */
 import { Role } from '@skep/contract';
+import { shortList } from '@skep/contract/words';
 import { type Command, Option } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
+import { confirm } from '../../basics/terminal/confirm.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
@@ -20,13 +22,38 @@ export function removeNodeCommand(perform: Perform): Command {
   return clusterCommand('remove')
     .description('Stop a node gracefully and remove its slot (bootstrap nodes leave the ring one at a time)')
     .argument('<node>', 'node name, such as bootstrap-4')
-    .action((slot: string, flags: ClusterFlags) =>
+    .option('--force', 'do not wait for proof that a silent machine has ended')
+    .action((slot: string, flags: ClusterFlags & { readonly force?: true }) =>
       perform(flags, async (context) => {
         const { api, cluster } = await connectToCluster(context, flags);
-        const node = await api.removeNode({ params: { cluster, slot } });
+        const node = await api.removeNode({
+          params: { cluster, slot },
+          query: { force: flags.force ? 'true' : 'false' },
+        });
         await awaitProgramStops(context, { api, cluster }, [node]);
         context.output.result(node);
         context.output.line(`Removing ${slot}. Watch the progress with \`skep events -f\`.`);
+        if (node.program?.disk)
+          context.output.line(`Its disk stays until you run \`skep nodes delete-disk ${slot}\`.`);
+      }),
+    );
+}
+
+export function deleteDiskCommand(perform: Perform): Command {
+  return clusterCommand('delete-disk')
+    .description('Delete the disks of removed nodes, with their data')
+    .argument('<nodes...>', 'the names that `skep nodes` lists as unused disks')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .action((slots: string[], flags: ClusterFlags & { readonly yes?: true }) =>
+      perform(flags, async (context) => {
+        const { api, cluster } = await connectToCluster(context, flags);
+        await confirm(context, { text: `Delete all data of ${shortList(slots)}?`, yes: flags.yes ?? false });
+        const disks = [];
+        for (const slot of new Set(slots)) {
+          disks.push(await api.deleteDisk({ params: { cluster, slot } }));
+          context.output.line(`Deleting the disk of ${slot}.`);
+        }
+        context.output.result(disks);
       }),
     );
 }

@@ -3,10 +3,18 @@ import { formatAddress } from '@skep/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../basics/terminal/format.ts';
+import {
+  activeFaults,
+  describeMetrics,
+  describeOutdated,
+  describeTroubles,
+  describeUnusedDisks,
+  describeUsage,
+  timeLeft,
+} from '../../operations/cluster/live-state.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
-import { activeFaults, describeMetrics, describeOutdated, describeTroubles, timeLeft } from './live-state.ts';
-import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
+import { addNodeCommand, deleteDiskCommand, removeNodeCommand } from './nodes-changes.ts';
 import { redeployCommand } from './redeploy.ts';
 import { redeploymentsCommand } from './redeployments.ts';
 import { reputationCommand } from './reputation.ts';
@@ -20,6 +28,7 @@ export function nodesCommand(perform: Perform): Command {
       .enablePositionalOptions()
       .addCommand(addNodeCommand(perform))
       .addCommand(removeNodeCommand(perform))
+      .addCommand(deleteDiskCommand(perform))
       .addCommand(redeployCommand(perform))
       .addCommand(redeploymentsCommand(perform))
       .addCommand(reputationCommand(perform))
@@ -34,7 +43,7 @@ export function nodesCommand(perform: Perform): Command {
               .filter(({ fault }) => fault.nodes.includes(slot))
               .map((each) => `${faultWords(each.fault)} (${timeLeft(each, context.host.clock.wallTime())})`);
           const rows = cluster.nodes.map((node) => rowOf(node, faultsOf(node)));
-          const optional = ['REVISION', 'GROUP', 'PROGRAM', 'STARTS', 'FAULTS', 'METRICS'];
+          const optional = ['REVISION', 'GROUP', 'PROGRAM', 'STARTS', 'DISK', 'FAULTS', 'METRICS'];
           if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');
           const isShown = (_: string, column: number) =>
             !optional.includes(header[column]!) || rows.some((row) => row[column] !== '-');
@@ -44,6 +53,8 @@ export function nodesCommand(perform: Perform): Command {
           );
           for (const line of table) context.output.line(line);
           for (const line of describeTroubles(cluster.nodes)) context.output.note(line);
+          const unused = describeUnusedDisks(cluster);
+          if (unused !== undefined) context.output.line(unused);
           const outdated = describeOutdated(cluster, flags);
           if (outdated !== undefined) context.output.note(outdated);
         }),
@@ -65,6 +76,7 @@ const header = [
   'GROUP',
   'PROGRAM',
   'STARTS',
+  'DISK',
   'FAULTS',
   'METRICS',
 ];
@@ -90,6 +102,7 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
     node.group ?? '-',
     node.program?.state ?? '-',
     String(node.program?.starts ?? '-'),
+    describeUsage(node.program?.disk),
     faults.join(', ') || '-',
     describeMetrics(node) || '-',
   ];

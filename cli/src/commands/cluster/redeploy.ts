@@ -1,17 +1,13 @@
 /** `skep nodes redeploy` starts, follows and cancels a rolling update. */
-import { isUpdating, MaxUnavailable, NodeSelector, prefixOf, type UpdateView } from '@skep/contract';
+import { isUpdating, MaxUnavailable, NodeSelector, type UpdateView } from '@skep/contract';
 import { countOf, shortList } from '@skep/contract/words';
 import { type Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
+import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
-import {
-  followUpdate,
-  redeployAdvice,
-  type UpdateTarget,
-  updateFailure,
-} from '../../operations/cluster/update.ts';
+import { followUpdate, type UpdateTarget, updateFailure } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { awaitingElection, parseInFileForm, selectNodes } from './selection.ts';
 
@@ -20,6 +16,8 @@ interface RedeployFlags extends ClusterFlags {
   readonly maxUnavailable?: string;
   readonly cancel?: true;
   readonly force?: true;
+  readonly emptyDisk?: true;
+  readonly yes?: true;
 }
 
 const REDEPLOY_HELP = `
@@ -47,6 +45,13 @@ export function redeployCommand(perform: Perform): Command {
         'replace the nodes at once and do not wait for the new ones, even if that loses data',
       ).conflicts(['outdated', 'cancel', 'maxUnavailable']),
     )
+    .addOption(
+      new Option(
+        '--empty-disk',
+        'like --force, but also delete the disks of these programs, with their data',
+      ).conflicts(['outdated', 'cancel', 'maxUnavailable']),
+    )
+    .option('-y, --yes', 'do not ask before --empty-disk deletes data')
     .action((text: string | undefined, flags: RedeployFlags) =>
       perform(flags, (context) => redeploy(context, text, flags)),
     );
@@ -55,13 +60,15 @@ export function redeployCommand(perform: Perform): Command {
 async function redeploy(context: Context, text: string | undefined, flags: RedeployFlags): Promise<void> {
   if ([text, flags.outdated, flags.cancel].filter((each) => each !== undefined).length !== 1)
     throw usageError('Name the nodes, or use either --outdated or --cancel. See --help.');
+  if (flags.yes && !flags.emptyDisk)
+    throw usageError('Only --empty-disk asks for confirmation. Remove --yes.');
   const nodes = text === undefined ? undefined : parseInFileForm(NodeSelector, text, 'selector');
   const maxUnavailable =
     flags.maxUnavailable === undefined
       ? undefined
       : parseInFileForm(MaxUnavailable, flags.maxUnavailable, 'value of --max-unavailable');
   const target = await connectToCluster(context, flags);
-  if (flags.force) return replaceAtOnce(context, target, nodes!);
+  if (flags.force || flags.emptyDisk) return replaceAtOnce(context, target, nodes!, flags);
   const params = { cluster: target.cluster };
   const begun = await (flags.cancel
     ? target.api.cancelUpdate({ params })
@@ -73,15 +80,24 @@ async function redeploy(context: Context, text: string | undefined, flags: Redep
   }
   const update = await followUpdate(context, target, begun, flags);
   if (update.state !== (flags.cancel ? 'cancelled' : 'complete')) throw updateFailure(context, update);
-  report(context, update, flags);
+  report(context, update);
 }
 
-async function replaceAtOnce(context: Context, target: UpdateTarget, selector: NodeSelector): Promise<void> {
+async function replaceAtOnce(
+  context: Context,
+  target: UpdateTarget,
+  selector: NodeSelector,
+  { emptyDisk, yes }: RedeployFlags,
+): Promise<void> {
   const { api, cluster } = target;
-  if (selector === 'all')
-    throw usageError('--force would stop the whole cluster at once. Name the nodes, or remove --force.');
+  if (selector === 'all') throw usageError('This would stop the whole cluster at once. Name the nodes.');
   const { slots } = await selectNodes(context, target, selector);
-  const views = await Promise.all(slots.map((slot) => api.redeployNode({ params: { cluster, slot } })));
+  if (emptyDisk)
+    await confirm(context, { text: `Delete all data of ${shortList(slots)}?`, yes: yes ?? false });
+  const query = { emptyDisk: emptyDisk ? 'true' : 'false' } as const;
+  const views = await Promise.all(
+    slots.map((slot) => api.redeployNode({ params: { cluster, slot }, query })),
+  );
   await awaitProgramStops(
     context,
     target,
@@ -93,8 +109,8 @@ async function replaceAtOnce(context: Context, target: UpdateTarget, selector: N
   );
 }
 
-function report({ output }: Context, update: UpdateView, flags: ClusterFlags): void {
-  const { id, state, done, pending, skipped, startedAtMs, endedAtMs = startedAtMs } = update;
+function report({ output }: Context, update: UpdateView): void {
+  const { id, state, done, pending, startedAtMs, endedAtMs = startedAtMs } = update;
   output.result(update);
   if (state === 'cancelled')
     output.line(
@@ -102,9 +118,5 @@ function report({ output }: Context, update: UpdateView, flags: ClusterFlags): v
     );
   if (done.length > 0)
     output.line(`Updated ${countOf(done.length, 'machine')} in ${formatDuration(endedAtMs - startedAtMs)}.`);
-  else if (state === 'complete' && skipped.length === 0) output.line('No machine needs a replacement.');
-  for (const [group, slots] of Map.groupBy(skipped, prefixOf)) {
-    output.line(`Still outdated, because groups.${group}.replaceable is not set: ${shortList(slots)}`);
-    output.line(`  If the program survives new machines, run: ${redeployAdvice(group, flags)}`);
-  }
+  else if (state === 'complete') output.line('No machine needs a replacement.');
 }

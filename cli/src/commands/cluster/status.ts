@@ -8,20 +8,20 @@ import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { formatBytes } from '../../basics/terminal/format.ts';
 import {
-  type ApiFlags,
-  connect,
-  pageAddress,
-  readOnlyAddress,
-  withApiOptions,
-} from '../../operations/daemon/connect.ts';
-import {
   activeFaults,
   describeFault,
   describeMetrics,
   describeOutdated,
   describeTroubles,
   timeLeft,
-} from './live-state.ts';
+} from '../../operations/cluster/live-state.ts';
+import {
+  type ApiFlags,
+  connect,
+  pageAddress,
+  readOnlyAddress,
+  withApiOptions,
+} from '../../operations/daemon/connect.ts';
 
 const MIN_FREE_BYTES = 16 * 2 ** 20;
 const MAX_NODES_WITH_METRICS = 12;

@@ -40,6 +40,7 @@ import { connectOrStart, type Target } from '../daemon/start.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
+import { describeTroubles } from './live-state.ts';
 import { followUpdate, updateFailure } from './update.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
@@ -113,6 +114,7 @@ export async function up(context: Context, specPath: string | undefined, flags: 
     return;
   }
   const { name } = cluster;
+  for (const trouble of describeTroubles(cluster.nodes)) context.output.note(`skep: ${trouble}`);
   const page = await pageAddress(connection, name);
   context.output.result({ api: connection.url, page: readOnlyAddress(page), plan, cluster });
   context.output.line(

@@ -52,8 +52,9 @@ export async function followUpdate(
           exitCodes.failed,
           `Rolling update ${update.id} has taken over. See \`skep status\`.`,
         );
-      const { starting, done, removed, killed, message } = update;
+      const { starting, done, removed, killed, warnings, message } = update;
       for (const name of killed) printOnce(describeKills([name]));
+      for (const warning of warnings) printOnce(printable(warning));
       for (const name of done) printOnce(`${name} is healthy.`);
       for (const name of starting) printOnce(`Starting ${name}.`);
       for (const slot of removed) printOnce(`Removing ${slot}.`);

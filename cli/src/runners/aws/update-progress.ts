@@ -26,9 +26,8 @@ export async function watchUpdate(
       .invoke(outputs.DeployFunction, request, { stack, answer: UpdateView, timeoutMs: POLL_MS })
       .catch(() => undefined);
     if (update && (isUpdating(update) || (update.id === last?.id && update.state === 'complete'))) {
-      const text = printable(
-        describeUpdate(update) + (update.killed.length > 0 ? ` ${describeKills(update.killed)}` : ''),
-      );
+      const kills = update.killed.length > 0 ? [describeKills(update.killed)] : [];
+      const text = printable([describeUpdate(update), ...kills, ...update.warnings].join(' '));
       if (text !== last?.text) note(text);
       last = { id: update.id, text };
     }

@@ -35,6 +35,7 @@ interface ImageFacts {
     readonly Entrypoint?: string[] | null;
     readonly Cmd?: string[] | null;
     readonly StopSignal?: string;
+    readonly Volumes?: object | null;
   };
 }
 
@@ -48,7 +49,7 @@ export async function buildLocally(
   source: BuildSource,
   architecture: Architecture,
   repository = BUILD_REPOSITORY,
-): Promise<{ image: string; command: string[]; stopSignal: string | undefined }> {
+): Promise<{ image: string; command: string[]; stopSignal: string | undefined; volumes: string[] }> {
   const engine = await docker(context, ['version', '--format={{.Server.Arch}}']);
   if (!engine.isOk) {
     const message = `Skep needs a Docker engine to build ${source.title}. ${engine.lastLine}`;
@@ -84,6 +85,7 @@ export async function buildLocally(
       image,
       command: [...(Config.Entrypoint ?? []), ...(Config.Cmd ?? [])],
       stopSignal: Config.StopSignal,
+      volumes: Object.keys(Config.Volumes ?? {}),
     };
   } finally {
     await docker(context, ['image', 'rm', draft]);

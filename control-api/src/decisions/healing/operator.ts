@@ -9,7 +9,8 @@ import {
   refuse,
   remove,
 } from '../decision.ts';
-import { needsProofOfEnd } from '../machine-life.ts';
+import { diskDeletion } from '../disks.ts';
+import { forceStops } from '../machine-life.ts';
 import { withCurrentSpec } from '../programs.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
 import { type RedeploymentInput, replace } from './redeployment.ts';
@@ -59,7 +60,10 @@ function holdEmpty(state: ClusterState, slot: SlotRow, machine: MachineRow, now:
   ];
 }
 
-export type RedeployNodeInput = Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'>;
+export type RedeployNodeInput = Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'> & {
+  /** Deletes the slot's disk after its machine has ended. */
+  readonly deletesDisk?: boolean;
+};
 
 /**
  * Replaces a slot's machine. A living node gets the current spec, and a dead one keeps its settings, as in healing. This does
@@ -78,13 +82,14 @@ export function decideRedeployNode(
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${input.slot}`);
   if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
   const machine = currentMachine(state, slot);
-  if (machine.tokenSha256 === undefined && !slot.held) {
-    const inProgress = state.redeployments.get(machineKey(slot.slot, slot.generation));
-    const stops = [...state.effects.values()].filter(
-      (effect) => effect.slot === slot.slot && needsProofOfEnd(state, effect),
+  if (input.deletesDisk && !state.disks.has(slot.slot))
+    return refuse(
+      'bad-request',
+      `${slot.slot} has no disk that Skep could empty. Only programs of lasting clusters have one.`,
     );
-    if (inProgress !== undefined)
-      return { answer: inProgress, changes: stops.map((stop) => put.effect({ ...stop, isForced: true })) };
+  if (machine.tokenSha256 === undefined && !slot.held && !input.deletesDisk) {
+    const inProgress = state.redeployments.get(machineKey(slot.slot, slot.generation));
+    if (inProgress !== undefined) return { answer: inProgress, changes: forceStops(state, slot.slot) };
     return refuse(
       'not-healed',
       `${slot.slot}@${slot.generation} is still being launched. Failed launches are retried automatically.`,
@@ -100,9 +105,11 @@ export function decideRedeployNode(
   } as const;
   const next = machine.state === 'dead' ? slot : withCurrentSpec(state, slot);
   const replaced = replace(state, next, machine, { ...input, ...by }, now);
+  const changes = [...replaced.changes];
+  if (input.deletesDisk) changes.push(diskDeletion(slot, now), put.disk({ slot: slot.slot }));
   const { update } = state;
-  if (machine.state === 'dead' || !update?.servers.includes(slot.slot)) return replaced;
   // This is how an operator says that the program may exit from now on.
-  const servers = update.servers.filter((other) => other !== slot.slot);
-  return { ...replaced, changes: [...replaced.changes, put.update({ ...update, servers })] };
+  if (machine.state !== 'dead' && update?.servers.includes(slot.slot))
+    changes.push(put.update({ ...update, servers: update.servers.filter((other) => other !== slot.slot) }));
+  return { ...replaced, changes };
 }

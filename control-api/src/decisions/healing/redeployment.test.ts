@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../../clusters/cluster-record.ts';
+import { slotPorts } from '../../ports/launcher.ts';
 import {
   apply,
   silentFollower as ask,
@@ -280,10 +281,19 @@ describe('a redeployment', () => {
 
 describe('placement', () => {
   const placement = { instanceTypes: ['large', 'small'], zones: ['a', 'b', 'c'] };
+  const peer = (ordinal: number) => ({ role: 'peer', ordinal, addresses: slotPorts }) as const;
+
+  it('changes only the instance type of a peer that keeps its address', () => {
+    const spec = serving({ placement }).about.spec;
+    const slot = { ...peer(1), addresses: { ...slotPorts, listen: { host: '10.0.0.4', port: 1 } } };
+    const tried = [1, 2, 3].map((attempt) => describePlacement(placementFor(spec, slot, attempt)!));
+    expect(tried).toEqual(['large', 'small', 'large']);
+  });
+
   it('tries all instance types in each zone, starting with the slot’s zone, then repeats', () => {
     const spec = serving({ placement }).about.spec;
     const tried = Array.from({ length: 7 }, (_, index) =>
-      describePlacement(placementFor(spec, { ordinal: 3 }, index + 1)!),
+      describePlacement(placementFor(spec, peer(3), index + 1)!),
     );
     expect(tried).toEqual([
       'large in c',
@@ -294,7 +304,7 @@ describe('placement', () => {
       'small in b',
       'large in c',
     ]);
-    expect(placementCount(spec)).toBe(6);
+    expect(placementCount(spec, peer(3))).toBe(6);
   });
 
   it.each([
@@ -304,8 +314,8 @@ describe('placement', () => {
     [{ instanceTypes: ['large', 'small'] }, { instanceType: 'large' }, 2],
   ])('handles the spec %j', (asked, first, count) => {
     const spec = serving(asked === undefined ? {} : { placement: asked }).about.spec;
-    expect(placementFor(spec, { ordinal: 1 }, 1)).toEqual(first);
-    expect(placementCount(spec)).toBe(count);
+    expect(placementFor(spec, peer(1), 1)).toEqual(first);
+    expect(placementCount(spec, peer(1))).toBe(count);
   });
 
   it('applies to first launches, replacements and retries', () => {

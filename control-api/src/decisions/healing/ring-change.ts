@@ -47,7 +47,6 @@ import {
   type Decided,
   type DecidedEvent,
   type Decision,
-  isLasting,
   MAX_CHANGES,
   pendingLaunches,
   put,
@@ -56,6 +55,7 @@ import {
   remove,
   stopGraceOf,
 } from '../decision.ts';
+import { diskDeletion, getsDisk } from '../disks.ts';
 import { type AboutRow, machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
 import { rewire } from '../topology.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
@@ -145,6 +145,7 @@ export function decideAddSlot(
     put.about({ ...withSlot(about, slot, group), ...(rewired && { addedEdges: rewired.addedEdges }) }),
     ...firstMachine(about.spec, slot, now),
   ];
+  if (getsDisk(about, name)) changes.push(put.disk(state.disks.get(name) ?? { slot: name }));
   const events: DecidedEvent[] = [
     { kind: 'node-added', slot: name, generation, data: {} },
     ...(rewired?.events ?? []),
@@ -260,7 +261,7 @@ export function decideRingStep(
   const { about, ring, slots } = state;
   if (about.state === 'deleting') return nothing;
   const gone = [...slots.values()].find((slot) => slot.leaving && isEmptied(state, slot));
-  if (gone !== undefined) return deleteSlot(state, gone);
+  if (gone !== undefined) return deleteSlot(state, gone, now);
   const member = ring.members.find((candidate) => !candidate.voter);
   if (member === undefined) return nothing;
   const slot = slots.get(member.slot)!;
@@ -346,23 +347,23 @@ function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow)
   return true;
 }
 
-function deleteSlot(state: ClusterState, { slot, generation, addresses }: SlotRow): Decided<undefined> {
+function deleteSlot(
+  state: ClusterState,
+  { slot, generation, addresses }: SlotRow,
+  now: number,
+): Decided<undefined> {
   const machines = [...state.machines].filter(([, machine]) => machine.slot === slot);
-  if (machines.length + 2 > MAX_CHANGES) {
+  if (machines.length + 4 > MAX_CHANGES) {
     const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, MAX_CHANGES);
     return { answer: undefined, changes: old.map(([key]) => remove('machines', key)) };
   }
-  return {
-    answer: undefined,
-    changes: [
-      remove('slots', slot),
-      ...machines.map(([key]) => remove('machines', key)),
-      ...(runsProgram(slot)
-        ? [put.removedSlot({ slot, generation, ...(isLasting(state) && { addresses }) })]
-        : []),
-    ],
-    events: [{ kind: 'node-removed', slot, generation, data: {} }],
-  };
+  const changes = [remove('slots', slot), ...machines.map(([key]) => remove('machines', key))];
+  const disk = state.disks.get(slot);
+  const keepsDisk = disk?.usedSince !== undefined;
+  if (runsProgram(slot)) changes.push(put.removedSlot({ slot, generation, ...(keepsDisk && { addresses }) }));
+  // A disk that no machine has joined with has no data, and would only cost money.
+  if (disk && !keepsDisk) changes.push(remove('disks', slot), diskDeletion({ slot, generation }, now));
+  return { answer: undefined, changes, events: [{ kind: 'node-removed', slot, generation, data: {} }] };
 }
 
 function votersOf({ members }: RingConfiguration): readonly Member[] {

@@ -130,7 +130,8 @@ function storeSpec(
   const slots = [...state.slots.values()];
   const specVersion = about.specVersion + 1;
   const undoneOverrides = slotsOf(slots.filter(({ program }) => program !== undefined));
-  const inUse = new Set(slots.map((slot) => String(slot.specVersion)));
+  // The version before a slot's own tells whether a later spec is a rollback.
+  const inUse = new Set(slots.flatMap(({ specVersion: own }) => [`${own}`, `${own - 1}`]));
   const unused = isChanged ? [...state.earlierSpecs.keys()].filter((version) => !inUse.has(version)) : [];
   const fromOldSpec = defined({ roster: torrentRoster(about), firstEdges: firstEdgesFor(about) });
   return {
@@ -145,13 +146,12 @@ function storeSpec(
 
 function startUpdate(
   state: ClusterState,
-  { plan, permissions, additions }: PlannedChange,
+  { plan, rollingUpdate, givenUp, additions }: PlannedChange,
   nodes: readonly JudgedNode[],
   now: number,
 ): Decided<UpdateRow | undefined> {
   const { about, update: last } = state;
   if (isPerforming(last, plan)) return { answer: last };
-  const isRolling = permissions.pools.length > 0;
   const hasOnlyFailingNodes = (group: string) =>
     nodes.filter((node) => poolOf(node) === group).every(isFailing);
   const firstGroups = Object.entries(additions)
@@ -168,15 +168,15 @@ function startUpdate(
   );
   const starting = notReady.slice(0, MAX_STARTING).map(({ machine }) => watched(machine, now));
   const fields = {
-    ...permissions,
+    takesOutdated: rollingUpdate,
+    givenUp,
     additions,
     firstGroups,
     toAdopt: plan.adopt,
     toRemove: plan.remove,
     leaving: last?.leaving ?? [],
-    skipped: isRolling ? slotsOf(plan.stayOutdated) : [],
     ...(plan.add.length > 0 && { batch: about.lastBatch + 1 }),
-    ...(isFirstDeployment && isRolling && { starting }),
+    ...(isFirstDeployment && rollingUpdate && { starting }),
   };
   const begun = begin(state, slotsOf([...plan.replace, ...plan.restart]), fields, now);
   const isOperatorUpdating = isUpdating(last) && last?.request !== undefined;

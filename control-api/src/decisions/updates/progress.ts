@@ -57,6 +57,7 @@ export function withProgress(
     );
   const starting: StartingMachine[] = [];
   const done = [...sorted.done];
+  const warnings = new Set(sorted.warnings);
   for (const before of sorted.starting) {
     const node = afterRestart(before, bySlot.get(slotOfMachine(before.name))!);
     const entry = withSignsOfLife(before, node, timing);
@@ -68,12 +69,23 @@ export function withProgress(
       timing.now - readySinceMs >= minReadyMs && node.passedAtMs >= readySinceMs + minReadyMs / 2;
     if (node.health === 'ready' && hasServed) done.push(entry.name);
     else starting.push(entry);
+    const warning = diskWarning(state, node);
+    if (warning !== undefined && warnings.size < MAX_WARNINGS) warnings.add(warning);
   }
   const changedAtMs = starting.length < sorted.starting.length ? timing.now : update.changedAtMs;
   const notReady = update.notReady.filter(
     (slot) => bySlot.has(slot) && !isWellSince(bySlot.get(slot)!, update.startedAtMs),
   );
-  return { ...sorted, starting, done, notReady, changedAtMs };
+  return { ...sorted, starting, done, notReady, warnings: [...warnings], changedAtMs };
+}
+
+/** The update's row must stay small. */
+const MAX_WARNINGS = 10;
+
+function diskWarning({ disks }: ClusterState, { slot: { slot }, report }: JudgedNode): string | undefined {
+  // Until the new machine reports, the row may still describe the launch of the old one.
+  const problem = report && (disks.get(slot)?.volume?.problem ?? report.program?.disk?.problem);
+  return problem && `The disk of ${slot} has kept its old size. ${problem}`;
 }
 
 /** How long a new node must stay ready. */
@@ -154,7 +166,7 @@ function withCurrentMachines(
     const finished = wasDone.get(slot);
     // Healing keeps a slot's settings, so a healed machine may still need its replacement.
     const isDue = old === name || (old !== undefined && slotChanges(state, row).length > 0);
-    const isSelected = isDue && (update.pools.length === 0 || staysEmpty(state, row, machine));
+    const isSelected = isDue && (!update.takesOutdated || staysEmpty(state, row, machine));
     if (isSelected || needsUpdate(machine)) {
       pending.push(name);
     } else if (entry !== undefined) {

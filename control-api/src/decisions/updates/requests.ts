@@ -1,16 +1,12 @@
 /** Starts and cancels rolling updates. A cluster has one update at a time. */
 import {
-  choicesOf,
   formatMachineId,
   isUpdating,
   MAX_STARTING,
   type NewUpdate,
   planOutdated,
   prefixOf,
-  replaceablePools,
-  replacementRefusal,
   runsProgram,
-  wordOf,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import {
@@ -29,7 +25,7 @@ import { runningCluster, slotOfMachine, watched, withUndoneOverride } from './up
 /** Replaces the outdated machines. If an update does that already, answers with that one. */
 export function decideUpdateOutdated(
   state: ClusterState,
-  { request, losesDisks }: { request: NewUpdate; losesDisks: boolean },
+  request: NewUpdate,
   now: number,
 ): Decision<UpdateRow> {
   const conflict = conflictOf(state, request);
@@ -40,52 +36,34 @@ export function decideUpdateOutdated(
       'This runner does not know which machines are outdated. Select the nodes instead.',
     );
   const { spec } = state.about;
-  const permissions = { pools: replaceablePools(spec), losesDisks };
   const running = runningCluster(state);
   const nodes = running.nodes.map((node) => withUndoneOverride(state, node));
-  const { replace, restart, stayOutdated } = planOutdated(
-    { ...running, nodes },
-    { spec, base: state.baseRevision },
-    permissions,
-  );
-  const refusal = replacementRefusal(stayOutdated);
-  if (refusal !== undefined) return refuse('update-not-possible', refusal);
-  return begin(
-    state,
-    slotsOf([...replace, ...restart]),
-    { request, ...permissions, skipped: slotsOf(stayOutdated) },
-    now,
-  );
+  const { replace, restart } = planOutdated({ ...running, nodes }, { spec, base: state.baseRevision });
+  return begin(state, slotsOf([...replace, ...restart]), { request, takesOutdated: true }, now);
 }
 
 /** Replaces the machines of `slots`, which the request's selector has chosen. */
 export function decideUpdateSelected(
   state: ClusterState,
-  { request, slots, losesDisks }: { request: NewUpdate; slots: readonly string[]; losesDisks: boolean },
+  request: NewUpdate,
+  slots: readonly string[],
   now: number,
 ): Decision<UpdateRow> {
   const conflict = conflictOf(state, request);
   if (conflict !== undefined) return conflict;
-  const permitted = [...replaceablePools(state.about.spec), ...choicesOf(request.nodes!).map(wordOf)];
   for (const slot of slots) {
     const row = state.slots.get(slot);
     if (row === undefined) return refuse('node-not-found', `${state.about.name} has no slot ${slot}`);
     if (row.leaving) return refuse('held', `${slot} is being removed and cannot be redeployed`);
-    const group = prefixOf(slot);
-    if (!losesDisks || permitted.includes(slot) || permitted.includes(group)) continue;
-    return refuse(
-      'update-not-possible',
-      `${slot} would lose its disk, and groups.${group}.replaceable is not set. If the program survives that, name ${group} in the selector.`,
-    );
   }
-  return begin(state, slots, { request, losesDisks }, now);
+  return begin(state, slots, { request }, now);
 }
 
 /** Refuses a second update. A request for the work of the running one gets that, so a client can repeat its request. */
 function conflictOf({ about, update }: ClusterState, request: NewUpdate): Decision<UpdateRow> | undefined {
   if (about.state === 'deleting') return refuseDeleting(about.name);
   if (update === undefined || !isUpdating(update)) return undefined;
-  const runningRequest = update.request ?? (update.pools.length > 0 ? {} : undefined);
+  const runningRequest = update.request ?? (update.takesOutdated ? {} : undefined);
   if (update.state === 'running' && JSON.stringify(runningRequest) === JSON.stringify(request))
     return { answer: update };
   return refuse(
@@ -101,10 +79,10 @@ export function begin(
   fields: Partial<UpdateRow>,
   now: number,
 ): Decided<UpdateRow> {
-  const { pools = [], toRemove = [], additions = {} } = fields;
+  const { takesOutdated = false, toRemove = [], additions = {} } = fields;
   const planned = new Set([...slots, ...toRemove]);
   const last = state.update?.state === 'complete' ? undefined : state.update;
-  const unproven = pools.length > 0 ? unprovenMachines(state, last, planned, now) : [];
+  const unproven = takesOutdated ? unprovenMachines(state, last, planned, now) : [];
   // The version of those machines may be the reason why the rest of their group is not ready. It must not spread as a repair.
   const doubted = new Set(unproven.map(poolOf));
   const wasNotReady = new Set(last?.notReady);
@@ -116,7 +94,7 @@ export function begin(
     state: 'running',
     startedAtMs: now,
     changedAtMs: now,
-    pools,
+    takesOutdated,
     pending: slots.map((slot) => formatMachineId(state.slots.get(slot)!)),
     starting: unproven,
     done: [],
@@ -124,8 +102,8 @@ export function begin(
     servers: last?.servers ?? [],
     killed: [],
     diedOnce: [],
-    skipped: [],
-    losesDisks: false,
+    warnings: [],
+    givenUp: [],
     additions,
     firstGroups: [],
     toAdopt: [],

@@ -14,10 +14,9 @@ import {
   formatTime,
   isUpdating,
   MAX_STARTING,
-  partsOf,
+  misplacedDataRefusal,
   prefixOf,
   programTimesOf,
-  replacementRefusal,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
@@ -49,17 +48,7 @@ import {
   type Step,
   type StepInput,
 } from './situation.ts';
-import {
-  ended,
-  isAdded,
-  remedyOf,
-  save,
-  slotChanges,
-  slotOfMachine,
-  staysEmpty,
-  stopped,
-  watched,
-} from './update-row.ts';
+import { ended, isAdded, remedyOf, save, slotOfMachine, staysEmpty, stopped, watched } from './update-row.ts';
 
 export function decideUpdateStep(state: ClusterState, input: StepInput, now: number): Decided<Next> {
   const stored = state.update;
@@ -78,7 +67,7 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const update = withFinishedRemovals({ ...facts, update: sorted });
   const situation = { ...facts, update };
   const isRunning = update.state === 'running';
-  const refusal = isRunning ? (lastCopyRefusal(copies, update) ?? diskRefusal(situation)) : undefined;
+  const refusal = isRunning ? (lastCopyRefusal(copies, update) ?? dataRefusal(situation)) : undefined;
   if (refusal !== undefined) return save(state, stopped(update, refusal, now));
 
   const step = isRunning ? nextStep(situation) : undefined;
@@ -98,15 +87,15 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   );
 }
 
-/** A plan may replace a program without `replaceable` while it has no machine. It may have got one since then. */
-function diskRefusal({ state, update, staying }: Situation): string | undefined {
-  if (update.pools.length === 0 || !update.losesDisks) return undefined;
-  const kept = staying.filter(
-    (node) => !update.pools.includes(poolOf(node)) && !remedyOf(state, update, node.machine),
-  );
-  return replacementRefusal(
-    kept.map(({ slot }) => ({ slot: slot.slot, parts: partsOf(slotChanges(state, slot)) })),
-  );
+/** Protects the data that a program keeps in a `VOLUME` of its image, because that would end with the machine. */
+function dataRefusal({ state, update, nodes }: Situation): string | undefined {
+  for (const { slot, machine, name } of nodes) {
+    const imageVolume = machine.emptyData?.imageVolume;
+    if (imageVolume === undefined || !isUp(machine) || update.givenUp.includes(slot.slot)) continue;
+    if (update.pending.includes(name) && remedyOf(state, update, machine) !== 'restart')
+      return misplacedDataRefusal(slot.slot, imageVolume);
+  }
+  return undefined;
 }
 
 function nextStep(situation: Situation): Step {
@@ -161,7 +150,9 @@ function nextFailing(
     if (hasNothingToLose(node)) return true;
     if (!notReady.has(node.slot.slot)) return hasRoom && (isUntouched || isMostlyWell);
     const keepsData =
-      !update.losesDisks || !isUp(node.machine) || remedyOf(state, update, node.machine) === 'restart';
+      state.disks.has(node.slot.slot) ||
+      !isUp(node.machine) ||
+      remedyOf(state, update, node.machine) === 'restart';
     return keepsData || hasRoom;
   });
 }
@@ -268,7 +259,7 @@ function awaitLastMachines({ update, staying }: Situation): Step {
     const { slot, machine } = node;
     if (done.has(node.name) || slot.batch === update.batch) return !isWell(node);
     const isLaunching = machine.name === undefined && machine.state !== 'dead' && !slot.held;
-    return isLaunching && update.pools.includes(poolOf(node));
+    return isLaunching && update.takesOutdated;
   });
   return awaited && describeNode(awaited);
 }

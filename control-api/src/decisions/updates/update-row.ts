@@ -1,6 +1,7 @@
 /** Reads and changes the rows of a rolling update. */
 import {
   changesOf,
+  diskGiBOfSlot,
   formatMachineId,
   groupingOf,
   type NodeChange,
@@ -32,7 +33,16 @@ function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): R
     isDeclared: !slot.isAddedByHand,
     machine: staysEmpty(state, slot, machine) ? 'none' : unlessEmpty,
     hasOverride: slot.program !== undefined,
+    diskGiB: askedGiBOf(state, slot, machine),
+    emptyData: isUp(machine) ? machine.emptyData : undefined,
   };
+}
+
+/** A launch that has not returned yet asks for the size in the slot's own spec. */
+function askedGiBOf(state: ClusterState, slot: SlotRow, machine: MachineRow): number | undefined {
+  const askedGiB = state.disks.get(slot.slot)?.askedGiB;
+  if (askedGiB === undefined || machine.name !== undefined) return askedGiB;
+  return Math.max(askedGiB, diskGiBOfSlot(specOf(state, slot), slot.slot));
 }
 
 /** The differences between a slot and the stored spec. Settings by hand count only once a spec has undone them. */
@@ -55,8 +65,8 @@ export function withUndoneOverride(
 
 /** How the update brings a machine up to date. Undefined if it need not or may not. */
 export function remedyOf(state: ClusterState, update: UpdateRow, machine: MachineRow) {
-  const slot = state.slots.get(machine.slot)!;
-  return remedyFor(runningNode(state, slot, machine), slotChanges(state, slot, machine), update);
+  if (!update.takesOutdated) return undefined;
+  return remedyFor(slotChanges(state, state.slots.get(machine.slot)!, machine));
 }
 
 /** The entry of a machine that must become healthy from now on. */
@@ -107,7 +117,7 @@ export function updateView(row: UpdateRow): UpdateView {
     toRemove,
     removed,
     killed,
-    skipped,
+    warnings,
     message,
     log,
   } = row;
@@ -125,7 +135,7 @@ export function updateView(row: UpdateRow): UpdateView {
     toRemove,
     removed,
     killed,
-    skipped,
+    warnings,
     message,
     log,
   };
@@ -133,7 +143,7 @@ export function updateView(row: UpdateRow): UpdateView {
 
 /** The input for `planChange`. */
 export function runningCluster(state: ClusterState): RunningCluster {
-  const { about, update } = state;
+  const { about } = state;
   const slots = [...state.slots.values()].filter(({ leaving }) => !leaving).sort(inSlotOrder(state));
   return {
     spec: about.spec,
@@ -141,7 +151,7 @@ export function runningCluster(state: ClusterState): RunningCluster {
     earlierSpecs: Object.fromEntries(state.earlierSpecs),
     roster: torrentRoster(about),
     lastNumbers: about.lastNumbers,
-    openPools: update === undefined || update.state === 'complete' ? [] : update.pools,
+    disks: [...state.disks.keys()],
     nodes: slots.map((slot) => runningNode(state, slot, currentMachine(state, slot))),
   };
 }

@@ -27,26 +27,45 @@ it.each([
   ],
   ['returns undefined if too few addresses are free', [{ ...a, cidr: '10.0.0.0/29' }], 4, [], undefined],
 ])('%s', (_, subnets, count, taken, found) => {
-  expect(freeAddresses(subnets, count, new Set(taken))).toEqual(found);
+  expect(freeAddresses(subnets, Array(count).fill({}), new Set(taken))).toEqual(found);
 });
 
 it.each([
   ['in the requested zones', ['c', 'a', 'c', undefined], ['10.0.2.4', '10.0.0.4', '10.0.2.5', '10.0.1.4']],
   ['in another zone if the requested zone does not exist', ['z', 'b'], ['10.0.0.4', '10.0.1.4']],
 ])('allocates addresses %s', (_, zones, found) => {
-  expect(freeAddresses([a, b, c], zones.length, new Set(), zones)).toEqual(found);
+  expect(
+    freeAddresses(
+      [a, b, c],
+      zones.map((zone) => ({ zones: zone ? [zone] : undefined })),
+      new Set(),
+    ),
+  ).toEqual(found);
 });
 
 it('uses another zone if the requested zone is full', () => {
   const small = { ...a, cidr: '10.0.0.0/29' };
-  const found = freeAddresses([small, b], 4, new Set(), ['a', 'a', 'a', 'a']);
+  const found = freeAddresses([small, b], Array(4).fill({ zones: ['a'] }), new Set());
   expect(found).toEqual(['10.0.0.4', '10.0.0.5', '10.0.0.6', '10.0.1.4']);
+});
+
+it('spreads each group over the zones, also if the slots of two groups alternate', () => {
+  const slots = ['db', 'web', 'db', 'web'].map((name) => ({ group: { name, hosts: [] } }));
+  const zones = freeAddresses([a, b], slots, new Set())!.map((address) => address.split('.')[2]);
+  expect(zones).toEqual(['0', '1', '1', '0']);
+});
+
+it('adds a slot to the zone that lacks its group, even if that zone is the fullest', () => {
+  const hosts = ['10.0.0.4', '10.0.2.4'];
+  const taken = new Set([...hosts, '10.0.1.4', '10.0.1.5']);
+  expect(freeAddresses([a, b, c], [{ group: { name: 'db', hosts } }], taken)).toEqual(['10.0.1.6']);
 });
 
 it('reserves allocated addresses for one minute', async () => {
   const { host, advance } = createVirtualHost();
   const addresses = new AwsAddresses(host, { subnets: [a] });
-  const hosts = (count: number) => addresses.allocate(count, [], []).map(({ listen }) => listen.host);
+  const hosts = (count: number) =>
+    addresses.allocate(Array(count).fill({}), []).map(({ listen }) => listen.host);
   expect(hosts(6)).toHaveLength(6);
   expect(new Set([...hosts(5)]).has('10.0.0.4')).toBe(false);
   expect(() => hosts(1)).toThrow(/the subnets 10.0.0.0\/28 have too few free addresses \(1 needed\)/);

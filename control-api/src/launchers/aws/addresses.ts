@@ -5,18 +5,19 @@
  */
 import { hostRange, ipv4Text, type NodeSubnet, subnetOf } from '@skep/contract';
 import type { Clock } from '@skep/host';
-import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
+import { LaunchError, type NewSlot, type SlotAddresses } from '../../ports/launcher.ts';
 import { OwnAddresses } from '../own-addresses.ts';
 
+type Wish = Omit<NewSlot, 'role'>;
+
 /**
- * Returns `count` free addresses, or undefined if there are too few. Address `i` is in `zones[i]` if that
- * zone has room. Each address comes from the eligible subnet with the fewest addresses in use.
+ * Returns a free address for each slot, or undefined if there are too few. A slot gets one of its `zones` if that has room. Among
+ * those, it gets the zone with the fewest slots of its group, and then the subnet with the fewest addresses in use.
  */
 export function freeAddresses(
   subnets: readonly NodeSubnet[],
-  count: number,
+  slots: readonly Wish[],
   taken: ReadonlySet<string>,
-  zones: readonly (string | undefined)[] = [],
 ): string[] | undefined {
   const inUse = [...taken].map((address) => subnetOf(address, subnets)?.subnetId);
   const places = subnets.map(({ subnetId, zone, cidr }) => ({
@@ -25,18 +26,30 @@ export function freeAddresses(
     next: 0,
     used: inUse.filter((each) => each === subnetId).length,
   }));
+  /** By group: the zone of each of its slots. */
+  const zonesOfGroups = new Map<string, (string | undefined)[]>();
+  for (const { group } of slots)
+    if (group)
+      zonesOfGroups.set(
+        group.name,
+        group.hosts.map((host) => subnetOf(host, subnets)?.zone),
+      );
   const found: string[] = [];
-  while (found.length < count) {
+  while (found.length < slots.length) {
+    const { zones, group } = slots[found.length]!;
     const open = places.filter(({ next, range }) => next < range.count);
     if (open.length === 0) return undefined;
-    const inZone = open.filter(({ zone }) => zone === zones[found.length]);
-    const place = (inZone.length > 0 ? inZone : open).reduce((best, each) =>
-      each.used < best.used ? each : best,
-    );
+    const preferred = open.filter(({ zone }) => zones?.includes(zone));
+    const zonesOfGroup = group ? zonesOfGroups.get(group.name)! : [];
+    const membersIn = ({ zone }: { zone: string }) => zonesOfGroup.filter((each) => each === zone).length;
+    const place = (preferred.length > 0 ? preferred : open).toSorted(
+      (one, other) => membersIn(one) - membersIn(other) || one.used - other.used,
+    )[0]!;
     const address = ipv4Text(place.range.first + place.next);
     place.next += 1;
     if (taken.has(address)) continue;
     place.used += 1;
+    zonesOfGroup.push(place.zone);
     found.push(address);
   }
   return found;
@@ -52,18 +65,14 @@ export class AwsAddresses {
   }
 
   /** See `Launcher.allocate`. */
-  allocate(
-    count: number,
-    taken: readonly SlotAddresses[],
-    zones: readonly (string | undefined)[],
-  ): readonly SlotAddresses[] {
+  allocate(slots: readonly Wish[], taken: readonly SlotAddresses[]): readonly SlotAddresses[] {
     return this.#own.reserve(taken, (unavailable) => {
-      const found = freeAddresses(this.#subnets, count, unavailable, zones);
+      const found = freeAddresses(this.#subnets, slots, unavailable);
       if (found !== undefined) return found;
       const cidrs = this.#subnets.map(({ cidr }) => cidr).join(', ');
       throw new LaunchError(
         'no-free-address',
-        `the subnets ${cidrs} have too few free addresses (${count} needed): make the cluster smaller, delete another cluster, or deploy with larger subnets`,
+        `the subnets ${cidrs} have too few free addresses (${slots.length} needed): make the cluster smaller, delete another cluster, or deploy with larger subnets`,
       );
     });
   }

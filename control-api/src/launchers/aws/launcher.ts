@@ -3,7 +3,7 @@
  * have the EC2 permissions, and learns of exits from EC2 events. It has no durable state, so it can restart
  * or run next to another launcher at any time.
  *
- * Bootstrap and index slots keep their addresses. Peers are launched through EC2 Fleet, which is faster and can
+ * Bootstrap slots, index slots and slots with disks keep their addresses. The other peers are launched through EC2 Fleet, which is faster and can
  * choose among instance types and zones, but cannot launch at a given address.
  */
 import type { LambdaClient } from '@aws-sdk/client-lambda';
@@ -23,6 +23,7 @@ import {
   type MachineOrder,
   type NodeSubnet,
   runnerAbilities,
+  spotRefusal,
   TeardownAnswer,
   type TeardownRequest,
 } from '@skep/contract';
@@ -164,9 +165,9 @@ export class AwsLauncher implements Launcher {
     taken: readonly SlotAddresses[],
     { slots }: { slots: readonly NewSlot[] },
   ): Promise<readonly SlotPlace[]> {
-    const zones = slots.filter(({ role }) => role !== 'peer').map(({ zone }) => zone);
-    const kept = [...this.#addresses.allocate(zones.length, taken, zones)];
-    return slots.map(({ role }) => (role === 'peer' ? slotPorts : kept.shift()!));
+    const keepsAddress = ({ role, group }: NewSlot) => role !== 'peer' || group !== undefined;
+    const kept = [...this.#addresses.allocate(slots.filter(keepsAddress), taken)];
+    return slots.map((slot) => (keepsAddress(slot) ? kept.shift()! : slotPorts));
   }
 
   /** Asks the function that launches the machines, because a deployment changes that before or after this process. */
@@ -174,7 +175,12 @@ export class AwsLauncher implements Launcher {
     return (await this.#deploy({ action: 'describe' }, DescribeAnswer)).baseRevision;
   }
 
-  /** Every machine starts with an empty disk, which is deleted with the instance. */
+  async diskRefusal(group: string): Promise<string | undefined> {
+    const { hasSpotPeers } = await this.#deploy({ action: 'describe' }, DescribeAnswer);
+    return hasSpotPeers ? spotRefusal(group) : undefined;
+  }
+
+  /** Every machine starts with an empty root volume, which is deleted with the instance. */
   async launch(request: LaunchRequest): Promise<LaunchedMachine> {
     const { machine } = request;
     const launches = request.config.listen.host === undefined ? this.#fleets : this.#runs;
@@ -183,10 +189,10 @@ export class AwsLauncher implements Launcher {
     });
     switch (outcome.outcome) {
       case 'launched': {
-        const { instanceId, host, placement, revision } = outcome;
+        const { instanceId, host, placement, revision, volume } = outcome;
         this.#adopt(machine, instanceId);
         if (this.#unknownExits.delete(instanceId)) this.#checkInBackground(instanceId);
-        return { machine, name: instanceId, ...defined({ host, placement, revision }) };
+        return { machine, name: instanceId, ...defined({ host, placement, revision, volume }) };
       }
       case 'exited': {
         const name = outcome.instanceId ?? 'an instance that EC2 no longer lists';
@@ -270,6 +276,19 @@ export class AwsLauncher implements Launcher {
         await sleep(this.#clock, backoffMs(logRetry, retries));
       }
     }
+  }
+
+  async deleteDisk({
+    generation,
+    ...slot
+  }: Pick<MachineRef, 'clusterUid' | 'slot' | 'generation'>): Promise<void> {
+    const { state, left } = await this.#tearDown({
+      scope: 'disk',
+      ...slot,
+      before: generation,
+      waitMs: FORGET_WAIT_MS,
+    });
+    if (state !== 'gone') throw new Error(`${left.join(', ')}.`);
   }
 
   async forget(clusterUid: string): Promise<void> {
@@ -407,14 +426,8 @@ export class AwsLauncher implements Launcher {
   }
 }
 
-function orderOf({ machine, config, placement, choices, emptyDisk }: LaunchRequest): MachineOrder {
-  return {
-    machine,
-    config,
-    ...(choices === undefined ? {} : { choices }),
-    ...(placement === undefined ? {} : { placement }),
-    ...(emptyDisk === undefined ? {} : { emptyDisk }),
-  };
+function orderOf({ machine, config, placement, choices, disk }: LaunchRequest): MachineOrder {
+  return { machine, config, ...defined({ choices, placement, disk }) };
 }
 
 function isAlive({ state }: ListedInstance): boolean {

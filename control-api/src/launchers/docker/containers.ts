@@ -7,7 +7,7 @@ import { type LaunchRequest, type MachineRef, withSlotHost } from '../../ports/l
 import type { ArchiveEntry } from './archive.ts';
 import type { Companion } from './companions.ts';
 import type { DockerEngine } from './engine.ts';
-import { containerName, hostName, labels, machineLabels, networkName } from './naming.ts';
+import { containerName, diskName, hostName, labels, machineLabels, networkName } from './naming.ts';
 
 export interface ContainerLimits {
   /** The node gets the same number as its memory budget. @default 512 MiB */
@@ -18,9 +18,11 @@ export interface ContainerLimits {
 
 /** The user that the image runs as. */
 export const USER_ID = 10001;
-/** Mount point of the slot's volume, which holds the slot's data and one directory per machine. */
-export const DISK_DIRECTORY = '/data';
-export const DATA_DIRECTORY = `${DISK_DIRECTORY}/slot`;
+/** Mount point of the agent's volume, which holds the slot's data and one directory per machine. */
+export const VOLUME_DIRECTORY = '/data';
+export const DATA_DIRECTORY = `${VOLUME_DIRECTORY}/slot`;
+/** Mount point of a program's disk. The agent's files are not on it, so a node also starts if it is full. */
+export const DISK_MOUNT = `${VOLUME_DIRECTORY}/disk`;
 /** Holds BusyBox and the pipes through which the agent starts programs in the user's image. */
 export const TOOLS_DIRECTORY = '/.skep';
 const DEFAULT_CPUS = 1;
@@ -58,7 +60,7 @@ export function containerOf(
       [labels.clusterName]: config.cluster,
       [labels.disk]: disk,
     },
-    Env: [`SKEP_CONFIG=${DISK_DIRECTORY}/${folderOf(machine)}/agent.json`, ...environment],
+    Env: [`SKEP_CONFIG=${VOLUME_DIRECTORY}/${folderOf(machine)}/agent.json`, ...environment],
     NetworkingConfig: {
       // Docker answers for an alias on the container's loopback device, which no network fault reaches.
       EndpointsConfig: {
@@ -68,7 +70,7 @@ export function containerOf(
     HostConfig: {
       NetworkMode: network,
       Mounts: [
-        { Type: 'volume', Source: disk, Target: DISK_DIRECTORY },
+        { Type: 'volume', Source: disk, Target: VOLUME_DIRECTORY },
         ...sharedMounts(parts, request, disk),
       ],
       ReadonlyRootfs: true,
@@ -110,14 +112,18 @@ export async function companionsOf(
   }
   if (image === undefined) return companions;
   const addProgram = async (name: string, Image: string, mounts: HostConfig) => {
-    const { command, stopSignal } = await engine.programOf(Image);
+    const { command, stopSignal, volumes } = await engine.programOf(Image);
     const container = {
       ...endsWithAgent,
       Image,
       ...(user && { User: user }),
       Entrypoint: [`${TOOLS_DIRECTORY}/busybox`, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
       Cmd: command,
-      Env: [`SKEP_CONTAINER=${name}`, ...(stopSignal ? [`SKEP_STOP_SIGNAL=${stopSignal}`] : [])],
+      Env: [
+        `SKEP_CONTAINER=${name}`,
+        `SKEP_VOLUMES=${volumes.join(':')}`,
+        ...(stopSignal ? [`SKEP_STOP_SIGNAL=${stopSignal}`] : []),
+      ],
       // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
       HostConfig: {
         ...mounts,
@@ -136,7 +142,8 @@ export async function companionsOf(
 }
 
 /** The mounts that the agent and the user's image both have. Docker fills a new volume from Skep's image. */
-function sharedMounts({ owner, content }: ContainerParts, { machine, config }: LaunchRequest, disk: string) {
+function sharedMounts({ owner, content }: ContainerParts, request: LaunchRequest, disk: string) {
+  const { machine, config } = request;
   const Labels = { [labels.owner]: owner, [labels.cluster]: machine.clusterUid };
   const VolumeOptions = { Labels, NoCopy: false, DriverConfig: { Name: 'local', Options: {} } };
   const volume = (Source: string, Target: string): MountSettings => ({
@@ -147,6 +154,7 @@ function sharedMounts({ owner, content }: ContainerParts, { machine, config }: L
   });
   return [
     ...content.map((path): MountSettings => ({ Type: 'bind', Source: path, Target: path, ReadOnly: true })),
+    ...(request.disk ? [volume(diskName(machine), DISK_MOUNT)] : []),
     ...(config.image === undefined
       ? []
       : [volume(`${disk}-data`, DATA_DIRECTORY), volume(`${containerName(machine)}-tools`, TOOLS_DIRECTORY)]),
@@ -193,12 +201,13 @@ export function tombstoneOf(
  * them.
  */
 export function configFiles(
-  { machine, config, ephemeral }: LaunchRequest,
+  { machine, config, ephemeral, disk }: LaunchRequest,
   { memoryBytes }: ContainerLimits,
 ): ArchiveEntry[] {
   const fullConfig: AgentConfig = {
     ...withSlotHost(config),
     dataDirectory: DATA_DIRECTORY,
+    ...(disk && { diskDirectory: DISK_MOUNT }),
     memoryBytes,
     // With an image, the directory is a mount point, which the agent cannot remove.
     ...(ephemeral && !config.image ? { ephemeralDirectory: DATA_DIRECTORY } : {}),
@@ -207,6 +216,7 @@ export function configFiles(
   return [
     // The user's image may run as any user.
     { path: 'slot/', mode: config.image ? 0o777 : OWNER_ONLY, userId: USER_ID },
+    ...(disk ? [{ path: 'disk/', mode: 0o777, userId: USER_ID }] : []),
     { path: `${folder}/`, mode: OWNER_ONLY, userId: USER_ID },
     { path: `${folder}/agent.json`, mode: 0o600, userId: USER_ID, text: JSON.stringify(fullConfig) },
   ];
@@ -224,7 +234,7 @@ export function composeConfig(
   return {
     ...withSlotHost(config),
     memoryBytes: memoryBytes || undefined,
-    dataDirectory: `${DISK_DIRECTORY}/${disk}`,
+    dataDirectory: `${VOLUME_DIRECTORY}/${disk}`,
   };
 }
 

@@ -3,10 +3,10 @@
  * - Each token maps to one container name, and Docker rejects duplicate names.
  * - An exited container is kept as the record that its token was used.
  * - A token that is stopped before its launch gets a tombstone, a container that never starts.
- * - Each slot has a volume, which it keeps across generations.
+ * - Each slot has a volume, which it keeps across generations. The disk of a program is a second one.
  * - Each cluster has a network, in which each slot has a fixed address.
  */
-import { describeMissingImage, runnerAbilities } from '@skep/contract';
+import { describeLostDisk, describeMissingImage, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
 import {
@@ -28,14 +28,14 @@ import {
   companionsOf,
   configFiles,
   containerOf,
-  DISK_DIRECTORY,
   evidenceOf,
   tombstoneOf,
+  VOLUME_DIRECTORY,
 } from './containers.ts';
 import { DeathWatch } from './deaths.ts';
 import { type ContainerDetails, type DockerEngine, isAlive } from './engine.ts';
 import { asLaunch, EngineError } from './engine-error.ts';
-import { containerName, type Labels, labels, machineOf, networkName } from './naming.ts';
+import { containerName, diskName, type Labels, labels, machineOf, networkName } from './naming.ts';
 import { removeLabelled } from './remains.ts';
 
 export interface DockerLauncherOptions {
@@ -179,7 +179,7 @@ export class DockerLauncher implements Launcher {
       const config = served === undefined ? request.config : { ...request.config, apiUrl: served.url };
       await this.#engine.putFiles(
         id,
-        DISK_DIRECTORY,
+        VOLUME_DIRECTORY,
         configFiles({ ...request, config }, this.#parts.limits),
       );
       await this.#engine.start(id).catch(async (error: unknown) => {
@@ -195,9 +195,14 @@ export class DockerLauncher implements Launcher {
     // Healing may need an old image that somebody has removed. Without this check, the agent would start alone.
     if (config.image !== undefined && !(await this.hasImage(config.image)))
       throw new LaunchError('not-launched', describeMissingImage(config.image));
+    // Docker would silently create a missing volume.
+    if (request.disk?.isUsed && !(await this.#engine.volumes({})).includes(diskName(machine)))
+      throw new LaunchError(
+        'refused',
+        describeLostDisk(machine.slot, `Docker has no volume ${diskName(machine)}.`),
+      );
     const disk = await this.#diskFor(request);
-    const { clusterUid, slot } = machine;
-    await this.#engine.createVolume(disk, { ...this.#ownerLabels(clusterUid), [labels.slot]: slot });
+    await this.#engine.createVolume(disk, this.#slotLabels(machine));
     return this.#engine.create(containerName(machine), containerOf(this.#parts, request, disk));
   }
 
@@ -205,15 +210,12 @@ export class DockerLauncher implements Launcher {
    * Returns the volume of the slot's previous machine, or a new name if there is none or `emptyDisk` is set.
    */
   async #diskFor({ machine, emptyDisk }: LaunchRequest): Promise<string> {
-    const { clusterUid, slot } = machine;
     const before = emptyDisk
       ? []
-      : (await this.#engine.containers({ ...this.#ownerLabels(clusterUid), [labels.slot]: slot })).flatMap(
-          ({ labels: found }) => {
-            const disk = found[labels.disk];
-            return disk === undefined ? [] : [{ disk, at: launchOrder(found) }];
-          },
-        );
+      : (await this.#engine.containers(this.#slotLabels(machine))).flatMap(({ labels: found }) => {
+          const disk = found[labels.disk];
+          return disk === undefined ? [] : [{ disk, at: launchOrder(found) }];
+        });
     const last = before.sort((a, b) => b.at - a.at)[0];
     return last?.disk ?? containerName(machine);
   }
@@ -271,6 +273,16 @@ export class DockerLauncher implements Launcher {
 
   apiHosts(): readonly string[] {
     return [...this.#apiHosts];
+  }
+
+  /** Docker removes no volume that an exited container has mounted, so the slot's old containers and their logs go too. */
+  async deleteDisk(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): Promise<void> {
+    for (const agent of await this.#engine.containers(this.#slotLabels(slot))) {
+      const machine = machineOf(this.#host.compute, agent.labels)!;
+      const companions = await this.#engine.containers({ [labels.companionOf]: containerName(machine) });
+      for (const { id } of [...companions, agent]) await this.#engine.remove(id, { force: true });
+    }
+    await this.#engine.removeVolume(diskName(slot));
   }
 
   async forget(clusterUid: string): Promise<void> {
@@ -360,6 +372,10 @@ export class DockerLauncher implements Launcher {
         return served.close();
       },
     };
+  }
+
+  #slotLabels({ clusterUid, slot }: Pick<MachineRef, 'clusterUid' | 'slot'>): Record<string, string> {
+    return { ...this.#ownerLabels(clusterUid), [labels.slot]: slot };
   }
 
   #ownerLabels(clusterUid?: string): Record<string, string> {

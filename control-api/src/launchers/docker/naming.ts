@@ -15,7 +15,7 @@ export const labels = {
   generation: 'skep.generation',
   attempt: 'skep.attempt',
   token: 'skep.token',
-  /** Name of the volume that is the slot's disk. */
+  /** Name of the volume that has the agent's own files. */
   disk: 'skep.disk',
   /** Marks a companion, with the name of the agent's container. */
   companionOf: 'skep.companion-of',
@@ -35,6 +35,11 @@ export function networkName(clusterUid: string): string {
 /** `skep-0123456789ab-peer-1-2.1`: cluster, slot, generation, attempt. */
 export function containerName({ clusterUid, slot, generation, attempt }: Omit<MachineRef, 'token'>): string {
   return `${networkName(clusterUid)}-${slot}-${generation}.${attempt}`;
+}
+
+/** The name of the volume or the claim that is a slot's disk. */
+export function diskName({ clusterUid, slot }: Pick<MachineRef, 'clusterUid' | 'slot'>): string {
+  return `${networkName(clusterUid)}-${slot}`;
 }
 
 /** A program sees the name of its node. */

@@ -1,4 +1,4 @@
-/** A small client for the pods and secrets of one namespace. It logs in with the pod's service account. */
+/** A small client for the pods, secrets and claims of one namespace. It logs in with the pod's service account. */
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
@@ -84,6 +84,11 @@ export class KubernetesApi {
     return this.#json<T>('POST', path, CONFLICT, body);
   }
 
+  /** Applies a JSON merge patch. */
+  async patch(path: string, body: object): Promise<void> {
+    await this.#call('PATCH', path, { body }, text);
+  }
+
   async delete(path: string): Promise<void> {
     await this.#json('DELETE', path, NOT_FOUND);
   }
@@ -158,7 +163,8 @@ export class KubernetesApi {
         ['token', 'ca.crt'].map((name) => readFile(join(credentials, name), 'utf8')),
       );
       const url = `${server}/api/v1/namespaces/${namespace}/${path}`;
-      const headers = { authorization: `Bearer ${token!.trim()}`, 'content-type': 'application/json' };
+      const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
+      const headers = { authorization: `Bearer ${token!.trim()}`, 'content-type': type };
       const options = { method, headers, ca, signal, agent: this.#agent };
       const [response, socket] = await new Promise<[IncomingMessage, Duplex?]>((resolve, reject) => {
         if (protocol === undefined) {

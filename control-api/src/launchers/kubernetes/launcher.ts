@@ -6,8 +6,8 @@
  * - A token that is stopped before its launch gets a tombstone, which is an empty secret.
  * - The pod of a machine that has exited stays for its log.
  *
- * Generations share neither an address nor a disk, so `stop` may give up on a pod whose Kubernetes node is
- * dead. docs/explanation/healing.md states the guarantee.
+ * Generations share no address, so `stop` may give up on a pod whose Kubernetes node is dead. That does not apply to
+ * a program with a disk, whose stop needs proof. docs/explanation/healing.md states the guarantee.
  */
 import { launchLimits, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/host';
@@ -26,6 +26,7 @@ import {
 import { containerName, labels, machineOf } from '../docker/naming.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
+import { Claims } from './claims.ts';
 import { BUSYBOX, memoryBytesOf, metadataOf, type PodParts, podOf, secretDataOf } from './manifests.ts';
 import { BLOCKED, NETWORK_TEST, NETWORK_TEST_MS, networkTestPod } from './network-test.ts';
 import { PodWatch } from './pod-watch.ts';
@@ -71,6 +72,8 @@ const OBSTACLE_MS = 3_000;
 /** This long after the fence deadline, a launch says that it is slow. The next call continues it. */
 const START_MS = 10_000;
 const CHECK_MS = 1_000;
+/** Kubernetes looks for a free volume every 15 s. */
+const BIND_MS = 18_000;
 /** Kubernetes deletes a log with its pod, so the launcher keeps the ends of the latest ones. */
 const keptLogs = { count: 200, lines: 500, characters: 64_000 };
 /** Converts a number of bytes to the number of lines to request. */
@@ -84,6 +87,7 @@ export class KubernetesLauncher implements Launcher {
   readonly #fenceMs: number;
   readonly #api: KubernetesApi;
   readonly #pods: PodWatch;
+  readonly #claims: Claims;
   readonly #watched = new WatchedMachines<Watched>();
   /** Serializes the launches and stops of each token. */
   readonly #queue = new KeyedQueue();
@@ -97,6 +101,7 @@ export class KubernetesLauncher implements Launcher {
     this.#options = options;
     this.#fenceMs = options.fenceMs ?? DEFAULT_FENCE_MS;
     this.#api = new KubernetesApi(components.host.clock, options);
+    this.#claims = new Claims({ api: this.#api, clock: components.host.clock }, options);
     this.#pods = new PodWatch(
       { clock: components.host.clock, api: this.#api },
       { release: options.release, onChange: (token, pod) => this.#reportIfOver(token, pod) },
@@ -138,19 +143,21 @@ export class KubernetesLauncher implements Launcher {
   }
 
   async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
-    const { machine } = request;
+    const { machine, disk } = request;
     const name = containerName(machine);
     await this.start();
     const secret = await this.#api.get<Secret>(`secrets/${name}`);
     if (secret !== undefined && secret.data === undefined) throw calledOffError(machine);
     if (!secret && this.#options.testNetwork) await this.#requireNetwork(request);
+    if (!secret && disk) await this.#claims.provide(machine, disk);
     const created = secret ? undefined : await this.#createPod(request);
     const pod = created ?? (await this.#api.get<Pod>(`pods/${name}`));
     if (pod !== undefined) {
       if (!secret) await this.#createSecret(machine, secretDataOf(this.#options, request, pod));
-      await this.#awaitStart(name, () => this.#stop(machine, 0));
+      await this.#awaitStart(name, () => this.#stop(machine, 0), disk && machine);
     }
-    return this.#adopt(machine);
+    const volume = disk && (await this.#claims.volumeOf(machine, disk));
+    return { ...this.#adopt(machine), ...(volume && { volume }) };
   }
 
   /** The launches of a cluster share one test. A cluster that has machines passed it before a restart. */
@@ -213,7 +220,7 @@ export class KubernetesLauncher implements Launcher {
   }
 
   /** Waits until the agent runs or the machine is over. After a refusal, the pod stays and may still start. */
-  async #awaitStart(name: string, discard: () => Promise<void>): Promise<void> {
+  async #awaitStart(name: string, discard: () => Promise<void>, withDisk?: MachineRef): Promise<void> {
     const { clock } = this.#host;
     if (!(await this.#pods.until(name, Boolean, START_MS + this.#fenceMs)))
       throw new KubernetesError(`Kubernetes does not report the pod ${name}. Check the right to watch pods.`);
@@ -224,11 +231,8 @@ export class KubernetesLauncher implements Launcher {
       const node = pod.spec.nodeName;
       const obstacle = obstacleOf(pod);
       if (obstacle !== undefined && clock.now() - startMs >= OBSTACLE_MS) {
-        const { scheduleTimeoutSeconds: seconds } = this.#options;
-        const reason = whyUnschedulable(pod);
-        if (reason && clock.wallTime() - Date.parse(pod.metadata.creationTimestamp!) < seconds * 1_000)
-          throw new LaunchError('no-room', `${reason} Skep waits up to ${seconds} s for an autoscaler.`);
-        throw new LaunchError('refused', obstacle);
+        const error = await this.#errorOf(pod, obstacle, withDisk);
+        if (error !== undefined) throw error;
       }
       if (node === undefined) unscheduledAtMs = clock.now();
       // Kubernetes keeps placing pods on a dead node until it notices the death.
@@ -238,8 +242,27 @@ export class KubernetesLauncher implements Launcher {
         throw new LaunchError('no-capacity', `The Kubernetes node ${node} did not accept the pod ${name}.`);
       }
       if (clock.now() - startMs > START_MS + this.#fenceMs)
-        throw new KubernetesError(`The pod ${name} is still starting.`);
+        throw new KubernetesError(`The pod ${name} is still starting. ${obstacle ?? ''}`.trim());
     }
+  }
+
+  /** Decides whether a pod that cannot start is worth waiting for. Undefined if it is too early to tell. */
+  async #errorOf(
+    pod: Pod,
+    obstacle: string,
+    withDisk: MachineRef | undefined,
+  ): Promise<LaunchError | undefined> {
+    const reason = whyUnschedulable(pod);
+    if (reason === undefined) return new LaunchError('refused', obstacle);
+    const ageMs = this.#host.clock.wallTime() - Date.parse(pod.metadata.creationTimestamp!);
+    if (withDisk && /unbound immediate PersistentVolumeClaims|available persistent volumes/.test(reason)) {
+      const lack = await this.#claims.lackOfStorage(withDisk);
+      return lack && ageMs >= BIND_MS ? new LaunchError('refused', lack) : undefined;
+    }
+    const { scheduleTimeoutSeconds: seconds } = this.#options;
+    return ageMs < seconds * 1_000
+      ? new LaunchError('no-room', `${reason} Skep waits up to ${seconds} s for an autoscaler.`)
+      : new LaunchError('refused', obstacle);
   }
 
   stop(
@@ -394,10 +417,23 @@ export class KubernetesLauncher implements Launcher {
     return new TextDecoder().decode(new TextEncoder().encode(log).slice(-tailBytes));
   }
 
+  async deleteDisk(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): Promise<void> {
+    // Even a pod that has ended blocks the deletion of its claim.
+    await this.#api.delete(
+      `pods?${this.#selectorOf(slot.clusterUid)},${labels.slot}=${slot.slot}&gracePeriodSeconds=0`,
+    );
+    await this.#claims.delete(slot);
+  }
+
+  #selectorOf(clusterUid: string): string {
+    return `labelSelector=${labels.owner}=${this.#options.release},${labels.cluster}=${clusterUid}`;
+  }
+
   async forget(clusterUid: string): Promise<void> {
-    const selector = `labelSelector=${labels.owner}=${this.#options.release},${labels.cluster}=${clusterUid}`;
+    const selector = this.#selectorOf(clusterUid);
     await this.#api.delete(`pods?${selector}&gracePeriodSeconds=0`);
     await this.#api.delete(`secrets?${selector}`);
+    await this.#claims.deleteAll(selector);
     this.#networkTests.delete(clusterUid);
   }
 

@@ -1,10 +1,17 @@
 /** The pod and secret of a machine. Without kernel shaping and `keepsUser`, the pod meets the `restricted` standard. */
 
+import { defined } from '@skep/contract/unknown-values';
 import { networkHelperCommand } from '@skep/linux';
 import * as z from 'zod';
 import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
-import { DATA_DIRECTORY, DISK_DIRECTORY, TOOLS_DIRECTORY, USER_ID } from '../docker/containers.ts';
-import { containerName, hostName, labels, machineLabels } from '../docker/naming.ts';
+import {
+  DATA_DIRECTORY,
+  DISK_MOUNT,
+  TOOLS_DIRECTORY,
+  USER_ID,
+  VOLUME_DIRECTORY,
+} from '../docker/containers.ts';
+import { containerName, diskName, hostName, labels, machineLabels } from '../docker/naming.ts';
 import { MEMORY_ADVICE, type Pod } from './status.ts';
 
 const memorySize = /^([\d.]+)(?:([kKMGT])(i?))?$/;
@@ -20,6 +27,7 @@ export const PodSettings = z.strictObject({
   annotations: Texts.optional(),
   priorityClassName: z.string().optional(),
   diskLimit: z.string().optional(),
+  storageClassName: z.string().optional(),
   nodeSelector: Texts.optional(),
   tolerations: z.array(z.unknown()).optional(),
   resources: z.strictObject({
@@ -38,9 +46,16 @@ export interface PodParts {
 }
 
 export const BUSYBOX = `${TOOLS_DIRECTORY}/busybox`;
-const CONFIG = `${DISK_DIRECTORY}/agent.json`;
+const CONFIG = `${VOLUME_DIRECTORY}/agent.json`;
 /** Kubernetes' own /etc/hosts belongs to root. The pod of a program has a copy, to which the agent adds names. */
 const hostsMount = { name: 'hosts', mountPath: '/etc/hosts', subPath: 'hosts' };
+/**
+ * After a deletion by force, the old pod may still run, and some storage lets both pods mount the claim. The agent holds this lock
+ * until it ends. A file system without locks gives another exit code, and the agent then starts anyway.
+ */
+const LOCK_DISK = `exec 9>>${DISK_MOUNT}/lock; flock --nonblock --conflict-exit-code 75 9
+[ $? != 75 ] || { printf 'an earlier pod still uses its disk' >/dev/termination-log; exit 1; }
+`;
 const confined = {
   runAsNonRoot: true,
   runAsUser: USER_ID,
@@ -87,8 +102,12 @@ export function metadataOf({ release }: PodParts, machine: MachineRef, ownerUid:
 }
 
 /** The configuration's key is the UID of its pod, so a second pod of the same name could not start. */
-export function secretDataOf(parts: PodParts, { config }: LaunchRequest, pod: Pod) {
-  const paths = { dataDirectory: DATA_DIRECTORY, hostsFile: config.programGroup && hostsMount.mountPath };
+export function secretDataOf(parts: PodParts, { config, disk }: LaunchRequest, pod: Pod) {
+  const paths = {
+    dataDirectory: DATA_DIRECTORY,
+    diskDirectory: disk && DISK_MOUNT,
+    hostsFile: config.programGroup && hostsMount.mountPath,
+  };
   const program = pod.spec.initContainers?.find(({ name }) => name === 'program');
   const user = program?.securityContext?.runAsUser !== undefined && { replacesUser: true };
   const memory = { memoryBytes: memoryBytesOf(parts), memoryAdvice: MEMORY_ADVICE };
@@ -103,20 +122,21 @@ export function podOf(
   silentNodes: readonly string[],
   keepsUser = false,
 ) {
-  const { machine, config } = request;
+  const { machine, config, disk } = request;
   const { resources, imagePullPolicy, groupImagePullPolicy, tolerations = [], ...rest } = parts.pod;
-  const { labels: ownLabels, annotations, diskLimit, ...placement } = rest;
+  const { labels: ownLabels, annotations, diskLimit, storageClassName: _, ...placement } = rest;
   const metadata = metadataOf(parts, machine, ownerUid);
   const common = { image: parts.image, imagePullPolicy, resources, securityContext: confined };
   const mount = (name: string, mountPath: string) => ({ name, mountPath });
   const field = (name: string, fieldPath: string) => ({ name, valueFrom: { fieldRef: { fieldPath } } });
   const shared = config.image ? [mount('slot', DATA_DIRECTORY), mount('tools', TOOLS_DIRECTORY)] : [];
+  if (disk) shared.push(mount('claim', DISK_MOUNT));
   const hosts = config.programGroup ? [hostsMount] : [];
   const agent = {
     ...common,
     name: 'agent',
     // The agent writes beside its configuration, and a secret's volume is read-only.
-    args: ['sh', '-c', `cp /secret/$SKEP_POD ${CONFIG} && exec agent`],
+    args: ['sh', '-c', `${disk ? LOCK_DISK : ''}cp /secret/$SKEP_POD ${CONFIG} && exec agent`],
     env: [
       ...Object.entries({ ...parts.environment, SKEP_CONFIG: CONFIG }).map(([name, value]) => ({
         name,
@@ -127,7 +147,7 @@ export function podOf(
     ],
     volumeMounts: [
       mount('secret', '/secret'),
-      mount('disk', DISK_DIRECTORY),
+      mount('disk', VOLUME_DIRECTORY),
       mount('tmp', '/tmp'),
       ...shared,
       ...hosts,
@@ -177,13 +197,19 @@ export function podOf(
     command: [BUSYBOX, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
     // Kubernetes would replace $(NAME) and $$ in these words, unless each dollar sign is doubled.
     args: config.imageCommand?.map((word) => word.split('$').join('$$')),
-    env: config.imageStopSignal ? [{ name: 'SKEP_STOP_SIGNAL', value: config.imageStopSignal }] : undefined,
+    env: Object.entries(
+      defined({ SKEP_STOP_SIGNAL: config.imageStopSignal, SKEP_VOLUMES: config.imageVolumes?.join(':') }),
+    ).map(([name, value]) => ({ name, value })),
     // As on Docker, an image needs the default capabilities to change its user. Raw sockets would bypass faults.
     securityContext: keepsUser
       ? { allowPrivilegeEscalation: false, capabilities: { drop: ['NET_RAW'] } }
       : { ...confined, readOnlyRootFilesystem: false },
     // The image could otherwise send the agent, with its token, to a false control API.
     volumeMounts: [...shared, ...hosts.map((each) => ({ ...each, readOnly: true }))],
+  };
+  const sources: Record<string, object> = {
+    secret: { secret: { secretName: metadata.name } },
+    claim: { persistentVolumeClaim: { claimName: diskName(machine) } },
   };
   const role = { [labels.cluster]: machine.clusterUid, 'skep.role': config.role };
   return {
@@ -203,15 +229,16 @@ export function podOf(
       enableServiceLinks: false,
       securityContext: {
         seccompProfile: { type: 'RuntimeDefault' },
+        // The default policy would change the mode of every file at each start, and PostgreSQL refuses that mode.
+        ...(disk && { fsGroup: USER_ID, fsGroupChangePolicy: 'OnRootMismatch' }),
         sysctls: config.programGroup && [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }],
       },
       initContainers: [...(copies.length > 0 ? [setup] : []), ...(config.image ? [program] : [])],
       containers: config.shapesInKernel ? [agent, network] : [agent],
-      volumes: agent.volumeMounts.map(({ name }) =>
-        name === 'secret'
-          ? { name, secret: { secretName: metadata.name } }
-          : { name, emptyDir: { sizeLimit: diskLimit || undefined } },
-      ),
+      volumes: agent.volumeMounts.map(({ name }) => ({
+        name,
+        ...(sources[name] ?? { emptyDir: { sizeLimit: diskLimit || undefined } }),
+      })),
     },
   };
 }

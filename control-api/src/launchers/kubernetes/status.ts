@@ -106,6 +106,7 @@ export function endingOf(pod: Pod | undefined, memoryBytes: number): Ending | un
   if (isDeleted) return deleted;
   if (end === undefined) return { evidence: 'its pod failed before the agent started' };
   if (end.reason === 'StartError') return { evidence: explain(end) };
+  if (end.message) return { evidence: end.message };
   // With cgroups of version 2, the kernel kills a command together with the agent in its container.
   const outOfMemory = end.reason === 'OOMKilled';
   const evidence = evidenceOf({ ...end, outOfMemory, memoryBytes });

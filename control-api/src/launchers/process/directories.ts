@@ -42,6 +42,20 @@ export class ProcessDirectories {
     return `/tmp/skep-${clusterUid.slice(0, 8)}-${slot}`;
   }
 
+  /**
+   * Replaces `data` for a program with its own user, which could not follow a link into the launcher's private directory.
+   * A reboot may empty /tmp, so a disk needs another place. Only root can switch users, and root can write there.
+   */
+  userData(machine: Pick<MachineName, 'clusterUid' | 'slot'>, isDisk: boolean): string {
+    const path = this.shortData(machine);
+    return isDisk ? path.replace('/tmp/', '/var/lib/') : path;
+  }
+
+  /** All places in which a slot's data can be. */
+  allData(machine: Pick<MachineName, 'clusterUid' | 'slot'>): string[] {
+    return [this.shortData(machine), this.userData(machine, true), this.data(machine)];
+  }
+
   machine(machine: MachineName): string {
     return join(this.slot(machine), `${machine.generation}.${machine.attempt}`);
   }

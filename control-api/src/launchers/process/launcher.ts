@@ -13,7 +13,13 @@ import { closeSync, existsSync, lstatSync, openSync, readFileSync, writeFileSync
 import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism, userInfo } from 'node:os';
 import { join } from 'node:path';
-import { type Abilities, type AgentConfig, needsRoot, runnerAbilities } from '@skep/contract';
+import {
+  type Abilities,
+  type AgentConfig,
+  describeLostDisk,
+  needsRoot,
+  runnerAbilities,
+} from '@skep/contract';
 import type { Address, Host, Timer } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/host/timing';
@@ -30,6 +36,7 @@ import {
   type MachineRef,
   machineRef,
   type SlotAddresses,
+  withSlotHost,
 } from '../../ports/launcher.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { fixedAddresses, ProcessAddresses } from './addresses.ts';
@@ -188,10 +195,13 @@ export class ProcessLauncher implements Launcher {
     return tailOfLog(this.#directories.log(machine), tailBytes);
   }
 
+  async deleteDisk(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): Promise<void> {
+    for (const path of this.#directories.allData(slot)) await rm(path, { recursive: true, force: true });
+  }
+
   async forget(clusterUid: string): Promise<void> {
     await this.#namespaces.forget(this.#directories.network(clusterUid));
-    for (const machine of this.#directories.machines(clusterUid))
-      await rm(this.#directories.shortData(machine), { recursive: true, force: true });
+    for (const machine of this.#directories.machines(clusterUid)) await this.deleteDisk(machine);
     await rm(this.#directories.cluster(clusterUid), { recursive: true, force: true });
   }
 
@@ -202,41 +212,41 @@ export class ProcessLauncher implements Launcher {
   }
 
   /** Creates the machine's directories and configuration file. Idempotent. */
-  async #prepare({ machine, config, ephemeral, emptyDisk }: LaunchRequest): Promise<void> {
+  async #prepare({ machine, config, ephemeral, emptyDisk, disk }: LaunchRequest): Promise<void> {
     const path = this.#directories.config(machine);
-    // Another user could not follow a link into the launcher's private directory.
-    const dataDirectory = config.user
-      ? this.#directories.shortData(machine)
-      : this.#directories.data(machine);
-    if (config.programGroup !== undefined) await this.#followUser(machine, config.user);
     // Keep the data if an earlier call has spawned a process. That call has already emptied the disk, and the
     // process may be using it.
-    if (emptyDisk && !this.#hasProcess(machine)) await rm(dataDirectory, { recursive: true, force: true });
+    if (emptyDisk && !this.#hasProcess(machine)) await this.deleteDisk(machine);
+    const ownData = this.#directories.data(machine);
+    const userData = this.#directories.userData(machine, disk !== undefined);
+    if (disk?.isUsed && !existsSync(ownData) && !existsSync(userData)) {
+      const missing = config.user ? userData : ownData;
+      throw new LaunchError(
+        'refused',
+        describeLostDisk(machine.slot, `The folder ${missing} does not exist.`),
+      );
+    }
+    const usesUserData =
+      config.programGroup !== undefined && (await followUser(ownData, userData, config.user));
+    const dataDirectory = usesUserData ? userData : ownData;
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
     await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
-    const fullConfig = { ...config, dataDirectory, ...(ephemeral ? this.#ephemeral(machine) : {}) };
+    const fullConfig: Partial<AgentConfig> = {
+      ...withSlotHost(config),
+      dataDirectory,
+      ...(ephemeral ? this.#ephemeral(machine) : {}),
+    };
     if (config.programGroup !== undefined) {
-      fullConfig.dataDirectory = this.#directories.shortData(machine);
-      if (!existsSync(fullConfig.dataDirectory)) await symlink(dataDirectory, fullConfig.dataDirectory);
+      if (!usesUserData) {
+        fullConfig.dataDirectory = this.#directories.shortData(machine);
+        if (!existsSync(fullConfig.dataDirectory)) await symlink(dataDirectory, fullConfig.dataDirectory);
+      }
+      if (disk) fullConfig.diskDirectory = fullConfig.dataDirectory;
       if (config.shapesInKernel) fullConfig.hostsFile = join(this.#directories.machine(machine), 'hosts');
     }
     // Write and rename, so that an agent that is already starting never reads a partial file.
     await writeFile(`${path}.new`, JSON.stringify(fullConfig, null, 2), { mode: OWNER_ONLY });
     await rename(`${path}.new`, path);
-  }
-
-  /** Makes the data usable for a group that has got or lost its `user`. It is safe to repeat this after a crash. */
-  async #followUser(machine: MachineRef, user: string | undefined): Promise<void> {
-    const from = this.#directories.data(machine);
-    const to = this.#directories.shortData(machine);
-    const hasHadUser = lstatSync(to, { throwIfNoEntry: false })?.isDirectory();
-    if (hasHadUser && user === undefined) await giveTo(userInfo().username, to, '--recursive');
-    if (hasHadUser || user === undefined || !existsSync(from)) return;
-    const copy = await mkdtemp(`${to}-`);
-    await runTool(['cp', '--archive', '--reflink=auto', '--no-target-directory', from, copy]);
-    await rm(to, { force: true });
-    await rename(copy, to);
-    await rm(from, { recursive: true });
   }
 
   #ephemeral(machine: MachineRef): Pick<AgentConfig, 'ephemeralDirectory' | 'ephemeralRoot'> {
@@ -409,4 +419,21 @@ export class ProcessLauncher implements Launcher {
     }
     if (this.#watched.size > 0) this.#timer ??= this.#host.clock.setTimer(POLL_MS, () => this.#poll());
   }
+}
+
+/**
+ * Makes the data usable for a group that has got or lost its `user`. Returns true if the data belongs in `userData` from now on.
+ * It is safe to repeat this after a crash.
+ */
+async function followUser(ownData: string, userData: string, user: string | undefined): Promise<boolean> {
+  const hasHadUser = lstatSync(userData, { throwIfNoEntry: false })?.isDirectory() ?? false;
+  if (hasHadUser && user === undefined) await giveTo(userInfo().username, userData, '--recursive');
+  if (!hasHadUser && user !== undefined && existsSync(ownData)) {
+    const copy = await mkdtemp(`${userData}-`);
+    await runTool(['cp', '--archive', '--reflink=auto', '--no-target-directory', ownData, copy]);
+    await rm(userData, { force: true });
+    await rename(copy, userData);
+    await rm(ownData, { recursive: true });
+  }
+  return hasHadUser || user !== undefined;
 }

@@ -11,6 +11,7 @@ import {
   MANUAL_UPDATE_ADVICE,
   MAX_UPDATE_WAIT_MS,
   planOutdated,
+  replaceOutputDescription,
   StandUpAnswer,
 } from '@skep/contract';
 import { shortList } from '@skep/contract/words';
@@ -25,6 +26,7 @@ import {
   type Resource,
   type ResourceRequest,
   tearDown,
+  whenPermitted,
 } from '../request.ts';
 
 type Answer = z.infer<typeof StandUpAnswer>;
@@ -56,14 +58,26 @@ export const cluster: Resource<'cluster'> = {
   },
 
   /** CloudFormation knows the uid only if the creation has succeeded. */
-  async remove(request, { Spec, Deploy, Teardown }) {
+  async remove(request, { Spec, Deploy, Teardown, Deployment }) {
+    const { name } = JSON.parse(Spec);
     const clusterUid =
-      ClusterUid.safeParse(request.event.PhysicalResourceId).data ??
-      (await findUid(request, Deploy, JSON.parse(Spec).name));
-    if (clusterUid !== undefined) await tearDown(request, Teardown, { scope: 'cluster', clusterUid });
+      ClusterUid.safeParse(request.event.PhysicalResourceId).data ?? (await findUid(request, Deploy, name));
+    if (clusterUid === undefined) return;
+    const keepDisks = await whenPermitted(request, () => isDropped(request, Deployment, name));
+    await tearDown(request, Teardown, { scope: 'cluster', clusterUid, keepDisks });
   },
   afterFailedRollback: { OutdatedNodes: 'unknown' },
 };
+
+/** Whether an update has dropped the cluster together with its construct. The user has then not asked to delete its data. */
+async function isDropped(
+  { parts, event }: ResourceRequest,
+  deployment: string,
+  name: string,
+): Promise<boolean> {
+  if (!(await parts.hasFinishedUpdate(event.StackId))) return false;
+  return (await parts.outputs(event.StackId)).get(replaceOutputDescription(deployment)) !== name;
+}
 
 /** Finds only a cluster that the stack has created. */
 async function findUid(
@@ -124,10 +138,6 @@ async function listOutdated(request: ResourceRequest, deployFunction: string, na
     DescribeAnswer,
   );
   if (running === undefined) return 'none';
-  const { stayOutdated } = planOutdated(
-    running,
-    { spec: running.spec, base },
-    { pools: [], losesDisks: true },
-  );
+  const { stayOutdated } = planOutdated(running, { spec: running.spec, base }, false);
   return shortList(stayOutdated.map(({ slot }) => slot)) || 'none';
 }

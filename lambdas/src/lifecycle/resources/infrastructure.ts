@@ -70,7 +70,9 @@ export const controlApi: Resource<'control-api'> = {
     }
   },
   async remove(request, { Teardown }) {
-    if (request.event.PhysicalResourceId !== NOT_CREATED)
-      await tearDown(request, Teardown, { scope: 'deployment' });
+    const { event, parts } = request;
+    if (event.PhysicalResourceId === NOT_CREATED) return;
+    const keepDisks = await whenPermitted(request, () => parts.isInUpdate(event.StackId));
+    await tearDown(request, Teardown, { scope: 'deployment', keepDisks });
   },
 };

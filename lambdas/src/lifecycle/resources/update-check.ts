@@ -25,7 +25,7 @@ async function checkNewConstruct(request: ResourceRequest, { Constructs, Fixed }
     const path = description.slice(CONSTRUCT_OUTPUT.length);
     if (Constructs.includes(path) && deployment !== Fixed.deploymentName) continue;
     throw new Error(
-      `This update would replace the construct ${path}, and delete its clusters with their data. Give the construct its old id and place again. ` +
+      `This update would replace the construct ${path}, and delete its clusters. Give the construct its old id and place again. ` +
         'To delete it on purpose, remove it in one deployment, and add the new one in the next.',
     );
   }

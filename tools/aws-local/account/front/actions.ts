@@ -11,7 +11,8 @@ import type { Instances } from './instances.ts';
 import { launchOf } from './launch.ts';
 import { readForm } from './query-protocol.ts';
 import type { Records } from './records.ts';
-import { CreateFleet, RunInstances, type Tag } from './requests.ts';
+import { CreateFleet, CreateVolume, RunInstances, type Tag } from './requests.ts';
+import type { Volumes } from './volumes.ts';
 
 export interface Call {
   /** The service that the call is signed for, or `registry` for a call of `docker pull`. */
@@ -25,6 +26,7 @@ export interface Call {
 
 export interface ActionSources {
   readonly instances: Instances;
+  readonly volumes: Volumes;
   readonly records: Records;
   readonly autoScaling: AutoScalingClient;
   /** Returns the ARN of the role in an instance profile. */
@@ -156,11 +158,20 @@ export class Actions {
         return this.#ofFleet(CreateFleet.parse(input));
       case 'ec2:TerminateInstances':
       case 'ec2:GetConsoleOutput':
-        return [input.InstanceId].flat().map((id) => ({
-          action,
-          resource: this.arn('ec2', `instance/${id}`),
-          context: tagKeys('ResourceTag', this.#sources.instances.get(id).launch.instanceTags),
-        }));
+        return [input.InstanceId].flat().map((id) => this.#onInstance(action, id));
+      case 'ec2:CreateVolume': {
+        const resource = this.arn('ec2', 'volume/*');
+        const tags = CreateVolume.parse(input).TagSpecification.flatMap(({ Tag }) => Tag);
+        return [
+          { action, resource, context: tagKeys('RequestTag', tags) },
+          { action: 'ec2:CreateTags', resource, context: { 'ec2:CreateAction': 'CreateVolume' } },
+        ];
+      }
+      case 'ec2:AttachVolume':
+        return [...this.#onVolume(action, input.VolumeId), this.#onInstance(action, input.InstanceId)];
+      case 'ec2:ModifyVolume':
+      case 'ec2:DeleteVolume':
+        return this.#onVolume(action, input.VolumeId);
       case 'ec2:DeleteNetworkInterface': {
         const id = input.NetworkInterfaceId;
         const owner = this.#sources.instances.all().find((each) => each.networkInterfaceId === id);
@@ -185,6 +196,20 @@ export class Actions {
       default:
         return [{ action }];
     }
+  }
+
+  #onInstance(action: string, id: string): Request {
+    const context = tagKeys('ResourceTag', this.#sources.instances.get(id).launch.instanceTags);
+    return { action, resource: this.arn('ec2', `instance/${id}`), context };
+  }
+
+  /** A call for a missing volume gets the error `NotFound` instead. */
+  #onVolume(action: string, id: string): Request[] {
+    const volume = this.#sources.volumes.all().find(({ volumeId }) => volumeId === id);
+    if (volume === undefined) return [];
+    return [
+      { action, resource: this.arn('ec2', `volume/${id}`), context: tagKeys('ResourceTag', volume.tags) },
+    ];
   }
 
   /** A fleet needs its own permissions, and then launches with the caller's permissions for RunInstances. */

@@ -15,17 +15,23 @@ import {
 } from './query-protocol.ts';
 import {
   AnyLaunch,
+  AttachVolume,
   CreateFleet,
+  CreateVolume,
   DeleteNetworkInterface,
+  DeleteVolume,
   DescribeInstances,
   DescribeInstanceTypeOfferings,
   DescribeInstanceTypes,
   DescribeNetworkInterfaces,
+  DescribeVolumes,
   GetConsoleOutput,
+  ModifyVolume,
   RunInstances,
   type Tag,
   TerminateInstances,
 } from './requests.ts';
+import type { Volume, Volumes } from './volumes.ts';
 
 export interface Ec2Options {
   readonly account: string;
@@ -54,11 +60,15 @@ export class Ec2 {
   readonly #account: string;
   readonly #actions: Readonly<Record<string, (parameters: Parameters) => Content | Promise<Content>>>;
 
-  constructor({ instances }: { instances: Instances }, { account, region }: Ec2Options) {
+  constructor(
+    { instances, volumes }: { instances: Instances; volumes?: Volumes },
+    { account, region }: Ec2Options,
+  ) {
     this.#instances = instances;
     this.#account = account;
     const fleets = new Fleets({ instances });
     this.#actions = {
+      ...(volumes && volumeActions(volumes)),
       CreateFleet: (parameters) => {
         this.#denyInProject('ec2:CreateFleet');
         if (read(AnyLaunch, parameters).DryRun)
@@ -186,6 +196,53 @@ export class Ec2 {
       instancesSet: [instanceContent(instance)],
     };
   }
+}
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Volume.html */
+function volumeActions(volumes: Volumes): Record<string, (parameters: Parameters) => Content> {
+  const contentOf = (volume: Volume): Content => {
+    const instanceId = volumes.userOf(volume);
+    return {
+      volumeId: volume.volumeId,
+      size: volume.sizeGiB,
+      availabilityZone: volume.request.AvailabilityZone,
+      status: volumes.stateOf(volume),
+      attachmentSet: instanceId ? [{ instanceId, status: 'attached', deleteOnTermination: false }] : [],
+      tagSet: tagSet(volume.tags),
+    };
+  };
+  const matching = (parameters: Parameters) => {
+    const { VolumeId, Filter } = read(DescribeVolumes, parameters);
+    const named = VolumeId.length === 0 ? volumes.all() : VolumeId.map((id) => volumes.get(id));
+    return named.filter((each) =>
+      matches(Filter, each.tags, { 'volume-id': each.volumeId, status: volumes.stateOf(each) }),
+    );
+  };
+  return {
+    CreateVolume: (parameters) => contentOf(volumes.create(read(CreateVolume, parameters))),
+    DescribeVolumes: (parameters) => ({ volumeSet: matching(parameters).map(contentOf) }),
+    DescribeVolumesModifications: (parameters) => ({
+      volumeModificationSet: matching(parameters).flatMap(({ volumeId, modification }) =>
+        modification
+          ? { volumeId, targetSize: modification.targetGiB, modificationState: modification.state }
+          : [],
+      ),
+    }),
+    AttachVolume(parameters) {
+      const { VolumeId: volumeId, InstanceId: instanceId } = read(AttachVolume, parameters);
+      volumes.attach(volumeId, instanceId);
+      return { volumeId, instanceId, status: 'attaching' };
+    },
+    ModifyVolume(parameters) {
+      const { VolumeId: volumeId, Size: targetSize } = read(ModifyVolume, parameters);
+      volumes.modify(volumeId, targetSize);
+      return { volumeModification: { volumeId, targetSize, modificationState: 'modifying' } };
+    },
+    DeleteVolume(parameters) {
+      volumes.delete(read(DeleteVolume, parameters).VolumeId);
+      return { return: true };
+    },
+  };
 }
 
 function read<T>(schema: z.ZodType<T>, parameters: Parameters): T {

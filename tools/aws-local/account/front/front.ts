@@ -2,6 +2,9 @@
  * The front proxy sits between clients and MiniStack. It adds missing features of EC2, Auto Scaling, instance
  * metadata, EventBridge, CodeBuild, private DNS and IAM.
  */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
 import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
@@ -24,6 +27,7 @@ import { MiniStackProxy } from './proxy.ts';
 import { MiniStackRecords } from './records.ts';
 import { ScalingGroups } from './scaling-groups.ts';
 import { StateChanges } from './state-changes.ts';
+import { Volumes } from './volumes.ts';
 
 export interface FrontOptions {
   /** MiniStack's URL. */
@@ -46,6 +50,7 @@ export interface FrontOptions {
 
 export interface Front {
   readonly instances: Instances;
+  readonly volumes: Volumes;
   readonly permissions: Permissions;
   readonly builds: Builds;
   /** Terminates all instances and closes the servers. */
@@ -70,10 +75,14 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   const guestEnvironment: Record<string, string> = {};
   const records = new MiniStackRecords({ ec2: new EC2Client(client) });
   const images = new GuestImages({ upstream });
+  const folder = mkdtempSync(join(tmpdir(), 'skep-volumes-'));
   const instances = new Instances(
     {
       records,
-      guests: new DockerGuests({ docker, images }, { network, label, environment: guestEnvironment }),
+      guests: new DockerGuests(
+        { docker, images },
+        { network, label, volumes: folder, environment: guestEnvironment },
+      ),
     },
     {
       onChange: (instance) => {
@@ -84,6 +93,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
       },
     },
   );
+  const volumes = new Volumes({ instances }, { folder, onError });
   const linkLocal = new LinkLocal({
     instances,
     metadata: new Metadata({ region, account, nowMs: () => Date.now() }),
@@ -92,11 +102,11 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   const autoScaling = new AutoScalingClient(client);
   const groups = new ScalingGroups({ autoScaling, instances });
   const iam = new IAMClient(client);
-  const permissions = new Permissions({ iam, instances, records, autoScaling }, { region, account });
+  const permissions = new Permissions({ iam, instances, volumes, records, autoScaling }, { region, account });
   const builds = new Builds({ work: options.build, logs: new CloudWatchLogsClient(client) });
   const proxy = new MiniStackProxy(
     {
-      ec2: new Ec2({ instances }, { account, region }),
+      ec2: new Ec2({ instances, volumes }, { account, region }),
       builds,
       groups,
       permissions,
@@ -119,6 +129,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
 
   return {
     instances,
+    volumes,
     permissions,
     builds,
     stop: async () => {
@@ -126,6 +137,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
       await reconciling;
       await builds.stop();
       await instances.stop();
+      rmSync(folder, { recursive: true });
       await changes.idle();
       await Promise.all([proxy.close(), linkLocal.close()]);
     },

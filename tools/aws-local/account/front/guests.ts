@@ -3,6 +3,7 @@
  * link-local addresses for metadata and DNS. The image (`../instance/`) forwards link-local requests to the
  * front proxy.
  */
+import { text } from 'node:stream/consumers';
 import type Docker from 'dockerode';
 import type { GuestImages } from './guest-images.ts';
 
@@ -11,8 +12,10 @@ export interface Guest {
   readonly exited: Promise<void>;
   /** Returns the most recent console output. */
   output(maxBytes: number): Promise<string>;
-  /** Kills and removes the container. */
-  end(): Promise<void>;
+  /** Adds the volume as a block device. */
+  attach?(volumeId: string): Promise<void>;
+  /** Kills and removes the container. With `cutsPower`, its volume loses the unsynced writes. */
+  end(cutsPower?: boolean): Promise<void>;
 }
 
 export interface Guests {
@@ -25,6 +28,8 @@ export interface DockerGuestsOptions {
   readonly network: string;
   /** Docker label and name prefix for the containers. */
   readonly label: string;
+  /** The folder with the file of each volume. */
+  readonly volumes: string;
   /** Variables that point each guest to the front proxy. */
   readonly environment: Readonly<Record<string, string>>;
 }
@@ -50,7 +55,7 @@ export class DockerGuests implements Guests {
   }
 
   async start({ name, image, address, userData = '' }: Parameters<Guests['start']>[0]): Promise<Guest> {
-    const { network, label, environment } = this.#options;
+    const { network, label, volumes, environment } = this.#options;
     const container = await this.#docker.createContainer({
       name: `${label}-${name}`,
       Hostname: `ip-${address.replaceAll('.', '-')}`,
@@ -67,6 +72,9 @@ export class DockerGuests implements Guests {
         CapAdd: ['NET_ADMIN', 'SYS_ADMIN'],
         SecurityOpt: ['apparmor=unconfined'],
         ReadonlyPaths: [],
+        Binds: [`${volumes}:/opt/volumes`],
+        // The guest sets up the loop device of its volume itself, so that this computer's user need not be root.
+        DeviceCgroupRules: ['b 7:* rwm', 'c 10:237 rwm'],
       },
       NetworkingConfig: {
         EndpointsConfig: {
@@ -82,7 +90,21 @@ export class DockerGuests implements Guests {
       await container.remove({ force: true, v: true });
       throw error;
     }
+    let hasVolume = false;
+    const runVolumeScript = async (...args: string[]) => {
+      const exec = await container.exec({
+        Cmd: ['python3', '/opt/instance/volume.py', ...args],
+        AttachStdout: true,
+        AttachStderr: true,
+      });
+      const output = await text(await exec.start({}));
+      if ((await exec.inspect()).ExitCode !== 0) throw new Error(output);
+    };
     return {
+      attach(volumeId) {
+        hasVolume = true;
+        return runVolumeScript('attach', volumeId);
+      },
       exited: container.wait().then(
         () => {},
         () => {},
@@ -91,7 +113,9 @@ export class DockerGuests implements Guests {
         const logs = await container.logs({ stdout: true, stderr: true, tail: TAIL_LINES });
         return logs.subarray(-maxBytes).toString('utf8');
       },
-      end: async () => {
+      end: async (cutsPower) => {
+        // This fails if the guest has already ended, or has not mounted the volume.
+        if (cutsPower && hasVolume) await runVolumeScript('cut-power').catch(() => undefined);
         try {
           await container.remove({ force: true, v: true });
         } catch (error) {

@@ -1,8 +1,12 @@
-import { describe, expect, it } from 'vitest';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Guest, Guests } from './guests.ts';
 import { type Instance, Instances } from './instances.ts';
 import type { Records } from './records.ts';
-import { RunInstances } from './requests.ts';
+import { CreateVolume, RunInstances } from './requests.ts';
+import { Volumes } from './volumes.ts';
 
 const records: Records = {
   template: async () => ({ ImageId: 'ami-1', InstanceInitiatedShutdownBehavior: 'terminate' }),
@@ -166,4 +170,36 @@ describe('stopping the front proxy', () => {
     await stopped;
     expect(guests.ended).toEqual([instanceId]);
   });
+});
+
+it('a volume has one user at a time, in its own zone', async () => {
+  const { guests, instances } = world();
+  const folder = mkdtempSync(join(tmpdir(), 'skep-volumes-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const volumes = new Volumes({ instances }, { folder, onError: expect.fail });
+  const create = (AvailabilityZone: string) =>
+    volumes.create(
+      CreateVolume.parse({ ClientToken: AvailabilityZone, AvailabilityZone, Size: 1, VolumeType: 'gp3' }),
+    );
+  const { volumeId } = create('eu-central-1a');
+  const elsewhere = create('eu-central-1b');
+  expect(create('eu-central-1a').volumeId).toBe(volumeId);
+  const first = (await instances.run(request())).instanceId;
+  const second = (await instances.run(request())).instanceId;
+  await expect.poll(() => volumes.stateOf(elsewhere), { timeout: 10_000 }).toBe('available');
+  expect(() => volumes.attach(volumeId, first)).toThrow("is not 'running'");
+
+  guests.letStart(0);
+  guests.letStart(1);
+  await settled();
+  expect(() => volumes.attach(elsewhere.volumeId, first)).toThrow('not in the same availability zone');
+  volumes.attach(volumeId, first);
+  expect(() => volumes.attach(volumeId, second)).toThrow('already attached');
+  expect(() => volumes.delete(volumeId)).toThrow('currently attached');
+
+  instances.terminate([first]);
+  await settled();
+  volumes.attach(volumeId, second);
+  volumes.delete(elsewhere.volumeId);
+  expect(readdirSync(folder)).toEqual([volumeId]);
 });

@@ -115,6 +115,14 @@ export class Instances {
     }
   }
 
+  /** Lets the volume's device appear in the guest, unless the instance has begun to end. */
+  async attach(instanceId: string, volumeId: string): Promise<void> {
+    const instance = this.#get(instanceId);
+    await instance.guest?.attach?.(volumeId).catch((error) => {
+      if (instance.state === 'running') throw error;
+    });
+  }
+
   async consoleOutput(instanceId: string): Promise<string> {
     const { guest, console } = this.#get(instanceId);
     return console ?? (await guest?.output(CONSOLE_BYTES)) ?? '';
@@ -221,7 +229,7 @@ export class Instances {
 
   async #finish(instance: InstanceRecord): Promise<void> {
     instance.console = await instance.guest?.output(CONSOLE_BYTES).catch(() => '');
-    await instance.guest?.end();
+    await instance.guest?.end(instance.skippedShutdown);
     this.#setState(instance, 'terminated');
   }
 

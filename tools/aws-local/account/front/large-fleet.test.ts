@@ -16,6 +16,7 @@ import { Launches } from '../../../../lambdas/src/deploy/launch.ts';
 import { Ec2Instances } from '../../../../lambdas/src/ec2/ec2-instances.ts';
 import { Ec2NetworkInterfaces } from '../../../../lambdas/src/ec2/ec2-network-interfaces.ts';
 import { Ec2Runs } from '../../../../lambdas/src/ec2/ec2-runs.ts';
+import { Ec2Volumes } from '../../../../lambdas/src/ec2/ec2-volumes.ts';
 import { LaunchAgreements } from '../../../../lambdas/src/launches/agreement.ts';
 import { ClusterTeardown } from '../../../../lambdas/src/teardown/cluster.ts';
 import { MachineTeardown } from '../../../../lambdas/src/teardown/machines.ts';
@@ -23,6 +24,7 @@ import { errorResponse, scriptedEc2 } from '../../../../lambdas/src/testing/scri
 import { Ec2 } from './ec2.ts';
 import { Instances } from './instances.ts';
 import { Ec2Error } from './query-protocol.ts';
+import { Volumes } from './volumes.ts';
 
 /** The burst and the calls per second: https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html */
 const rates: Record<string, readonly [number, number]> = {
@@ -30,6 +32,7 @@ const rates: Record<string, readonly [number, number]> = {
   RunInstances: [5, 2],
   TerminateInstances: [100, 5],
   DescribeInstances: [100, 20],
+  DescribeVolumes: [50, 10],
   DescribeNetworkInterfaces: [100, 20],
 };
 /** Our guess of how long EC2 takes to answer a launch. */
@@ -56,7 +59,10 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
       containerImage: async () => 'none',
     },
   });
-  const front = new Ec2({ instances }, { account: '0', region: 'eu-central-1' });
+  const front = new Ec2(
+    { instances, volumes: new Volumes({ instances }, { folder: '', onError: () => {} }) },
+    { account: '0', region: 'eu-central-1' },
+  );
   const fullAtMs = new Map<string, number>();
   const { client: ec2, requests } = scriptedEc2(async (number) => {
     const request = requests[number - 1]!;
@@ -80,6 +86,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
     agreements: new LaunchAgreements({ store }),
     instances: new Ec2Instances({ ec2 }, own),
     interfaces: new Ec2NetworkInterfaces({ ec2 }, own),
+    volumes: new Ec2Volumes({ ec2, clock }, own),
   };
   const launches = new Launches(
     { ...components, runs: new Ec2Runs({ ec2, clock }, own), renderUserData: ({ config }) => config.slot },
@@ -92,7 +99,13 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
   );
   const callDeploy = (request: unknown) =>
     deploy(
-      { ...components, launches, baseRevision: { image: 'skep' }, readLog: async () => ({ text: '' }) },
+      {
+        ...components,
+        launches,
+        baseRevision: { image: 'skep' },
+        hasSpotPeers: false,
+        readLog: async () => ({ text: '' }),
+      },
       DeployRequest.parse(request),
     );
   const callTeardown = (asked: unknown) => {

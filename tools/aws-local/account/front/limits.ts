@@ -12,6 +12,10 @@ export interface Limits {
   isOnFreePlan: boolean;
   /** The instance types that the region does not offer. */
   missingTypes: readonly string[];
+  /** With a KMS key that it may not use, EBS accepts a new volume and then deletes it. */
+  deniesVolumeKey: boolean;
+  /** EBS allows only a few changes of a volume per day. */
+  refusesGrowth: boolean;
   /** The speed of Session Manager's tunnel, in each direction. */
   tunnelBytesPerSecond: number;
 }
@@ -23,17 +27,18 @@ export const establishedAccount: Readonly<Limits> = {
   isProject: false,
   isOnFreePlan: false,
   missingTypes: [],
+  deniesVolumeKey: false,
+  refusesGrowth: false,
   tunnelBytesPerSecond: Number.POSITIVE_INFINITY,
 };
 
 /** docs/how-to/deploy-on-aws.md#a-new-account has the sources. */
 export const newAccount: Readonly<Limits> = {
+  ...establishedAccount,
   vcpus: 5,
   shownBuilds: 0,
   refusesBuilds: true,
   isProject: true,
-  isOnFreePlan: false,
-  missingTypes: [],
   tunnelBytesPerSecond: 700_000,
 };
 

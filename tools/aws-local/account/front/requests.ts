@@ -105,3 +105,20 @@ export const DescribeInstanceTypeOfferings = z.object({
   LocationType: z.literal('availability-zone'),
   Filter: z.tuple([z.object({ Name: z.literal('instance-type'), Value: z.array(z.string()) })]),
 });
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateVolume.html */
+export const CreateVolume = z.object({
+  ClientToken: z.string().max(64),
+  AvailabilityZone: z.string(),
+  Size: z.coerce.number().int().min(1).max(16_384),
+  VolumeType: z.literal('gp3'),
+  Encrypted: z.stringbool().default(false),
+  KmsKeyId: z.string().optional(),
+  TagSpecification: RunInstances.shape.TagSpecification,
+});
+export type CreateVolume = z.infer<typeof CreateVolume>;
+
+export const DescribeVolumes = z.object({ VolumeId: z.array(z.string()).default([]), Filter: Filters });
+export const DeleteVolume = z.object({ VolumeId: z.string() });
+export const AttachVolume = DeleteVolume.extend({ InstanceId: z.string(), Device: z.string() });
+export const ModifyVolume = DeleteVolume.extend({ Size: CreateVolume.shape.Size });

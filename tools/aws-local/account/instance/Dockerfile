@@ -4,6 +4,7 @@ ARG PRODUCT_IMAGE
 FROM ${PRODUCT_IMAGE}
 USER root
 WORKDIR /
+RUN command -v mkfs.ext4 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends e2fsprogs; }
 COPY . /opt/instance/
 RUN cd /opt/instance && chmod +x *.ts poweroff \
   && ln -s /opt/instance/docker.ts /usr/local/bin/docker \

@@ -30,6 +30,11 @@ export function costLines(cost: Cost, table: PriceTable): string[] {
         ['total', '', formatDollars(cost.perHour), formatDollars(cost.perDay), formatDollars(cost.untilEnd)],
       ],
     ),
+    ...(cost.perMonthAfterEnd === 0
+      ? []
+      : [
+          `The disks of programs outlast the expiry. They cost ${formatDollars(cost.perMonthAfterEnd)} per month until you destroy the stack.`,
+        ]),
     ...(cost.creditsPerHour === 0
       ? []
       : [

@@ -43,6 +43,7 @@ const size: DeploymentSize = {
     { role: 'bootstrap', count: 3, instanceType: 't4g.large' },
     { role: 'peer', count: 6, instanceType: 'c7g.xlarge' },
   ],
+  disks: [],
   volumeGiB: 20,
   zones: 3,
   leaseMs: 5_000,
@@ -217,4 +218,18 @@ describe('formatting', () => {
     expect(lines.at(-3)).toMatch(/^total +\$13.72 +\$329.16 +\$137.65$/);
     expect(lines.at(-1)).toBe('made up (2026-01-01)');
   });
+});
+
+it('counts the disks of programs, also after the expiry', () => {
+  const groups = {
+    db: { count: 3, command: 'etcd', disk: '50GiB' },
+    web: { command: 'nginx' },
+    cache: { command: 'memcached', disk: 'none' },
+  };
+  const spec = ClusterSpec.parse({ name: 'lab', bootstrap: 0, peers: 5, groups });
+  const { disks } = deploymentSize(spec, { region: 'eu-north-1', hours: 10 });
+  const cost = costOf(plain, { ...size, disks });
+  // 160 GiB at $0.10 for a month of 100 hours.
+  expect(cost.perHour - costOf(plain, size).perHour).toBeCloseTo(0.16);
+  expect(costLines(cost, plain).join()).toContain('They cost $16.00 per month until you destroy the stack.');
 });

@@ -11,9 +11,11 @@ export interface DeploymentSize {
   readonly controlInstanceType: string;
   /** One group per role. */
   readonly nodes: readonly NodeGroup[];
-  /** Size of each node's disk. */
+  /** The disks of each group of programs. A run has none. */
+  readonly disks: readonly { readonly name: string; readonly count: number; readonly diskGiB: number }[];
+  /** Size of each node's root volume. */
   readonly volumeGiB: number;
-  /** Throughput of each node's disk, in MiB/s. */
+  /** Throughput of each volume of a node, in MiB/s. */
   readonly volumeThroughput?: number | undefined;
   /** Whether the deployment uses a prebuilt image. */
   readonly isPrebuilt?: boolean | undefined;
@@ -51,6 +53,8 @@ export interface Cost {
   readonly hours: number;
   /** Total cost over `hours`, including one-time costs. */
   readonly untilEnd: number;
+  /** The cost of the programs' disks, which outlast the time to live. */
+  readonly perMonthAfterEnd: number;
   /** Maximum extra cost of CPU credits, with all burstable instances at full load. */
   readonly creditsPerHour: number;
 }
@@ -103,12 +107,16 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
     item(what, count, type, instancePricePerHour(table, size.region, type));
 
   const perGiB = prices.gp3PerGiBMonth / monthHours;
-  const disk = `${size.volumeGiB} GiB gp3${size.volumeThroughput ? `, ${size.volumeThroughput} MiB/s` : ''}`;
+  const speed = size.volumeThroughput ? `, ${size.volumeThroughput} MiB/s` : '';
+  const volumes = (what: string, count: number, gib: number) =>
+    item(what, count, `${gib} GiB gp3${speed}`, billedGiB(gib, size.volumeThroughput) * perGiB);
+  const disks = size.disks.map(({ name, count, diskGiB }) => volumes(`disks of ${name}`, count, diskGiB));
   const items: CostItem[] = [
     instance('control API', 1, size.controlInstanceType),
     ...groups.map(({ role, count, instanceType }) => instance(`${role} nodes`, count, instanceType)),
     item('control API disk', 1, `${defaultVolume.gib} GiB gp3`, defaultVolume.gib * perGiB),
-    ...(instances > 1 ? [item('node disks', instances - 1, disk, billedGiB(size) * perGiB)] : []),
+    ...(instances > 1 ? [volumes('node disks', instances - 1, size.volumeGiB)] : []),
+    ...disks,
     item('public IPv4 addresses', addresses, 'address', everywhere.publicIpv4PerHour),
     item('secrets', SECRETS, 'secret', everywhere.secretPerMonth / monthHours),
     item('private hosted zone', 1, 'zone', everywhere.hostedZonePerMonth / monthHours),
@@ -137,12 +145,13 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
     perDay: rounded(perHour * 24),
     hours: size.hours,
     untilEnd: rounded(perHour * size.hours + sum(once.map(({ amount }) => amount))),
+    perMonthAfterEnd: rounded(sum(disks.map((each) => each.perHour)) * monthHours),
     creditsPerHour: rounded(sum(credits)),
   };
 }
 
 /** An extra MiB/s costs as much as half a GiB, and 16 extra IOPS as much as one. Each MiB/s needs 4 IOPS. */
-function billedGiB({ volumeGiB, volumeThroughput = defaultVolume.throughput }: DeploymentSize): number {
+function billedGiB(volumeGiB: number, volumeThroughput: number = defaultVolume.throughput): number {
   const extraIops = Math.max(0, 4 * volumeThroughput - defaultVolume.iops);
   return volumeGiB + (volumeThroughput - defaultVolume.throughput) / 2 + extraIops / 16;
 }

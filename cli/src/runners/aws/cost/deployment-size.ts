@@ -1,5 +1,5 @@
 /** Derives the inputs of a cost estimate from a cluster spec and flags. */
-import type { ClusterSpec } from '@skep/contract';
+import { type ClusterSpec, groupsWithDisks } from '@skep/contract';
 import { type DeploymentSize, defaultVolume } from './cost.ts';
 
 /** These must match the defaults in infra/. */
@@ -24,6 +24,8 @@ export interface SizeOptions {
   readonly volumeGiB?: number | undefined;
   readonly volumeThroughput?: number | undefined;
   readonly isPrebuilt?: boolean | undefined;
+  /** Whether a run owns the cluster, so that its programs have no disks. */
+  readonly isRun?: boolean;
 }
 
 /** Assumes the spec's first instance type for all nodes, because the other types are only fallbacks. */
@@ -40,6 +42,7 @@ export function deploymentSize(spec: ClusterSpec, options: SizeOptions): Deploym
       { role: 'index', count: spec.index, instanceType },
       { role: 'peer', count: spec.peers, instanceType },
     ],
+    disks: options.isRun ? [] : groupsWithDisks(spec),
     volumeGiB: options.volumeGiB ?? defaultVolume.gib,
     volumeThroughput: options.volumeThroughput,
     isPrebuilt: options.isPrebuilt,

@@ -32,7 +32,7 @@ const PriceTable = z.strictObject({
     betweenZonesPerGB: price,
     secretPerMonth: price,
     hostedZonePerMonth: price,
-    /** One dashboard, five custom metrics, and alarms on five metrics. */
+    /** One dashboard, six custom metrics, and alarms on six metrics. */
     monitoringPerMonth: price,
     lambdaPerMillionCalls: price,
     lambdaPerGBSecond: price,

@@ -18,7 +18,7 @@ export function priceOfRun(
   const region = priceRegion(context, flags);
   const stray = flags.region && spec.placement?.zones?.find((zone) => !zone.startsWith(region));
   if (stray) throw usageError(`The zone ${stray} is not in ${region}. Change placement.zones or --region.`);
-  const size = deploymentSize(spec, { region, hours: timeMs / 3_600_000, contentBytes });
+  const size = deploymentSize(spec, { region, hours: timeMs / 3_600_000, contentBytes, isRun: true });
   // The deployment has already paid its one-time costs, such as the image build.
   const paid = costOf(priceTable, { ...size, hours: 0, contentBytes: 0 });
   const deployment =

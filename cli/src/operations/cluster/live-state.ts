@@ -3,11 +3,16 @@
 import {
   type ApiClient,
   type ClusterView,
+  type DiskUsage,
+  type DiskView,
+  describeMisplacedData,
   describeParts,
   describeProgress,
   type FaultView,
   faultWords,
   formatMetric,
+  GIB,
+  isNearlyFull,
   isOutage,
   type NodeView,
   ownMetricsOf,
@@ -15,9 +20,9 @@ import {
   unitOf,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { formatDuration, printable } from '../../basics/terminal/format.ts';
-import { redeployAdvice } from '../../operations/cluster/update.ts';
-import type { ApiFlags } from '../../operations/daemon/connect.ts';
+import { formatBytes, formatDuration, formatPercent, printable } from '../../basics/terminal/format.ts';
+import type { ApiFlags } from '../daemon/connect.ts';
+import { redeployAdvice } from './update.ts';
 
 const MAX_SHOWN_NODES = 4;
 
@@ -58,6 +63,30 @@ export function describeOutdated({ name, nodes, update }: ClusterView, flags: Ap
   return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${redeployAdvice('--outdated', { ...flags, cluster: name })}\`.`;
 }
 
+/** For example `12% of 9.7 GiB`. */
+export function describeUsage(disk: DiskUsage | undefined): string {
+  return disk ? `${formatPercent(disk.usedBytes / disk.totalBytes)} of ${formatBytes(disk.totalBytes)}` : '-';
+}
+
+/** For example `db-3 (vol-0123, 10 GiB)`. */
+export function describeDisk({ slot, volume }: DiskView): string {
+  return volume ? `${slot} (${volume.id}, ${formatBytes(volume.sizeGiB * GIB)})` : slot;
+}
+
+/** Undefined if the cluster has no disks of removed nodes. */
+export function describeUnusedDisks({ disks = [] }: ClusterView): string | undefined {
+  const unused = disks.filter(({ isUnused }) => isUnused);
+  if (unused.length === 0) return undefined;
+  return `Unused disks: ${unused.map(describeDisk).join(', ')}. A node of the same name gets its disk again. \`skep nodes delete-disk NODE\` deletes one.`;
+}
+
+function describeDiskTroubles({ slot, program }: NodeView): string[] {
+  const { disk } = program ?? {};
+  const imageVolume = disk?.emptyData?.imageVolume;
+  if (imageVolume) return [describeMisplacedData(slot, printable(imageVolume))];
+  return isNearlyFull(disk) ? [`${slot}: its disk is nearly full (${describeUsage(disk)}).`] : [];
+}
+
 /** A program that restarts quickly looks ready, so its failures stay visible for this long. */
 const RECENT_MS = 3_600_000;
 
@@ -74,7 +103,13 @@ export function describeTroubles(nodes: readonly NodeView[]): string[] {
   const unlaunched = nodes
     .filter(({ state, held, reason }) => state === 'failed' && !held && reason)
     .map(({ slot, reason }) => `${slot}: ${printable(reason!)}`);
-  return [...describeOutage(nodes), ...unlaunched, ...unready, ...recovered].slice(0, MAX_SHOWN_NODES);
+  return [
+    ...describeOutage(nodes),
+    ...unlaunched,
+    ...nodes.flatMap(describeDiskTroubles),
+    ...unready,
+    ...recovered,
+  ].slice(0, MAX_SHOWN_NODES);
 }
 
 function describeOutage(nodes: readonly NodeView[]): string[] {

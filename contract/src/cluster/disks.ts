@@ -1,0 +1,86 @@
+/** The disk on which a program of a lasting cluster keeps `SKEP_DATA`. See docs/how-to/keep-data.md. */
+import * as z from 'zod';
+import { sizes } from '../scenario/units.ts';
+import { SlotName } from './identity.ts';
+
+export const GIB = 2 ** 30;
+const DEFAULT_DISK = '10GiB';
+const DISK_HINT = 'Write a size from 1GiB to 16TiB, or none.';
+
+export const DiskSetting = z
+  .string(DISK_HINT)
+  .refine((text) => text === 'none' || (sizes.parse(text) >= 1e9 && sizes.parse(text) <= 2 ** 44), DISK_HINT);
+
+/** The minimum size of a group's disks, rounded up to whole GiB. 0 for `disk: none`. */
+export function diskGiBOf({ disk = DEFAULT_DISK }: { readonly disk?: string | undefined }): number {
+  return disk === 'none' ? 0 : Math.ceil(sizes.parse(disk) / GIB);
+}
+
+/** The disk that a launch must give to its machine. All launches of one generation have the same `isUsed`. */
+export const DiskOrder = z.strictObject({
+  /** The size of a new disk. A smaller disk should grow to it. */
+  minGiB: z.int().min(1),
+  /** Whether an earlier generation has joined with this disk. A launcher must then never create or format it. */
+  isUsed: z.boolean(),
+});
+export type DiskOrder = z.infer<typeof DiskOrder>;
+
+export const Volume = z
+  .object({
+    id: z.string().describe('The ID of the EBS volume, or the name of the claim.'),
+    sizeGiB: z.number(),
+    problem: z.string().optional().describe('Why the volume is smaller than the spec says.'),
+  })
+  .meta({ id: 'Volume', description: 'A disk on AWS or Kubernetes.' });
+export type Volume = z.infer<typeof Volume>;
+
+export const DiskView = z
+  .object({
+    slot: SlotName,
+    isUnused: z.literal(true).optional().describe('Set if the node was removed. It gets this disk again.'),
+    volume: Volume.optional().describe('Missing on a local runner, and before the first launch.'),
+  })
+  .meta({ id: 'Disk' });
+export type DiskView = z.infer<typeof DiskView>;
+
+export const EmptyData = z.object({
+  imageVolume: z
+    .string()
+    .max(300)
+    .optional()
+    .describe('A `VOLUME` to which the program has written instead.'),
+});
+export type EmptyData = z.infer<typeof EmptyData>;
+
+export const DiskUsage = z
+  .object({
+    usedBytes: z.number().min(0),
+    totalBytes: z.number().min(0).describe('On a local runner, all nodes share the computer’s file system.'),
+    emptyData: EmptyData.optional().describe('Set while the program of an image has no file in `SKEP_DATA`.'),
+    problem: z.string().max(300).optional().describe('Why the file system is smaller than its volume.'),
+  })
+  .meta({ id: 'DiskUsage' });
+export type DiskUsage = z.infer<typeof DiskUsage>;
+
+/** Whether at least 90 % of a disk is in use. */
+export function isNearlyFull(usage: DiskUsage | undefined): boolean {
+  return usage !== undefined && usage.totalBytes > 0 && usage.usedBytes >= 0.9 * usage.totalBytes;
+}
+
+/** The warning for a program that keeps its data in a `VOLUME` of its image. */
+export function describeMisplacedData(slot: string, imageVolume: string): string {
+  return (
+    `${slot} has written to ${imageVolume}, a VOLUME of its image, and its SKEP_DATA is empty. A new machine would lose that data. ` +
+    `Move the files to $SKEP_DATA with \`skep exec ${slot}\`, and let the program use that folder.`
+  );
+}
+
+/** Explains why an update does not replace such a program. */
+export function misplacedDataRefusal(slot: string, imageVolume: string): string {
+  return `${describeMisplacedData(slot, imageVolume)} To give up the data, run \`skep nodes redeploy ${slot} --force\`.`;
+}
+
+/** The reason why a node stays down. `problem` is a sentence. */
+export function describeLostDisk(slot: string, problem: string): string {
+  return `The disk of ${slot} is lost. ${problem} To start with an empty one, run \`skep nodes redeploy ${slot} --empty-disk\`.`;
+}

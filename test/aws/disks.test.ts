@@ -1,0 +1,114 @@
+/** The EBS volumes of programs, on an emulated account (see README.md). The tests share one stack, and depend on their order. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ClusterView } from '@skep/contract';
+import { type Running, startCli } from 'skep/testing';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { expectEtcdToKeepItsKeys, expectToManageDisks, expectToProtectVolumes } from '../cli/kept-data.ts';
+import { BASE_IMAGE } from '../containers/image.ts';
+import { etcdImage } from './redis-image.ts';
+
+const STEP_MS = 1_800_000;
+let user: EmulatedUser;
+let tunnel: Running | undefined;
+let api: string;
+
+const start = (...args: string[]) => startCli(args, user.state, user.environment);
+const deployStack = (...args: string[]) => start('aws', 'deploy', ...args, ...user.context).finished;
+const volumes = () => user.account.front.volumes.all();
+
+async function skep(...args: string[]) {
+  if (tunnel === undefined) {
+    tunnel = start('aws', 'connect', '--json');
+    api = JSON.parse(await tunnel.line()).api;
+  }
+  return start(...args).finished;
+}
+
+/** For a cluster beside the stack, which is deleted after the test. */
+function ownCluster() {
+  onTestFinished(async () => {
+    expect(await skep('down', '--yes')).toMatchObject({ code: 0 });
+    expect(volumes()).toEqual([]);
+  }, STEP_MS);
+  return { deploy: (...args: string[]) => skep('up', ...args, '--api', api), skep, image: BASE_IMAGE };
+}
+
+beforeAll(async () => {
+  user = await emulatedUser();
+  await user.bootstrap();
+}, STEP_MS);
+afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
+afterAll(async () => {
+  tunnel?.child.kill('SIGINT');
+  await tunnel?.finished;
+  expect((await user?.stop()) ?? []).toEqual([]);
+}, STEP_MS);
+
+describe('on AWS', { timeout: STEP_MS }, () => {
+  it('etcd keeps its keys in three zones, and its deletion leaves no volume', async () => {
+    const spec = { placement: { zones: ['a', 'b', 'c'].map((zone) => user.account.region + zone) } };
+    await expectEtcdToKeepItsKeys({ deploy: deployStack, skep, spec, image: etcdImage() }, (nodes) =>
+      user.account.front.instances.terminate(
+        nodes.map(({ machine }) => machine!),
+        true,
+      ),
+    );
+    expect(new Set(volumes().map(({ request }) => request.AvailabilityZone)).size).toBe(3);
+    expect(volumes()).toMatchObject(Array(3).fill({ request: { Encrypted: true } }));
+    const file = join(user.environment.HOME!, 'zones.yaml');
+    writeFileSync(file, JSON.stringify(spec));
+    const { code, stderr } = await deployStack(
+      file,
+      '--yes',
+      '--context',
+      'cluster=false',
+      '--context',
+      'replace=lab',
+    );
+    expect([code, volumes()], stderr).toEqual([0, []]);
+  });
+
+  it('a node leaves, returns and loses its disk', () =>
+    expectToManageDisks(ownCluster(), ({ disks }) =>
+      user.account.front.volumes.delete(disks![0]!.volume!.id),
+    ));
+
+  it('an update spares the data in a VOLUME', () => expectToProtectVolumes(ownCluster()));
+
+  it('a disk needs a usable key, and grows if EBS allows that', async () => {
+    const { deploy } = ownCluster();
+    const { limits } = user.account.front.instances;
+    const file = join(user.environment.HOME!, 'lab.yaml');
+    const up = (disk: string) => {
+      const app = {
+        disk,
+        command: 'printf x >>$SKEP_DATA/starts; cat $SKEP_DATA/starts; echo; exec sleep 1d',
+        minReady: '1s',
+      };
+      writeFileSync(file, JSON.stringify({ groups: { app } }));
+      return deploy(file);
+    };
+    async function sizeGiB() {
+      const [{ nodes }]: [ClusterView] = JSON.parse((await skep('status', '--json')).stdout).clusters;
+      return Math.round(nodes[0]!.program!.disk!.totalBytes / 2 ** 30);
+    }
+
+    limits.deniesVolumeKey = true;
+    expect((await up('1GiB')).stderr).toMatch(/EBS has discarded the new volume.*KMS key/);
+    limits.deniesVolumeKey = false;
+    expect([(await up('1GiB')).code, await sizeGiB()]).toEqual([0, 1]);
+    expect([(await up('3GiB')).code, await sizeGiB()]).toEqual([0, 3]);
+    limits.refusesGrowth = true;
+    expect(await up('5GiB')).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/kept its old size.*RateExceeded/),
+    });
+    expect([await sizeGiB(), (await skep('logs', 'app-1')).stdout]).toEqual([
+      3,
+      expect.stringContaining('xxx'),
+    ]);
+    expect((await skep('down')).stderr).toMatch(/app-1 \(vol-.*--yes/s);
+  });
+});

@@ -1,0 +1,228 @@
+/** The rules of docs/how-to/keep-data.md that the control API decides, each with its smallest example. */
+import { formatMachineId } from '@skep/contract';
+import { EndUnconfirmed, type Launcher } from '@skep/control-api';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { Lab, params } from './lab.ts';
+
+const specWith = (fields: object = {}) => ({
+  groups: { db: { count: 2, image: 'one', command: 'serve', ready: { command: 'check' }, ...fields } },
+});
+const first = { params: { ...params, slot: 'db-1' } };
+const second = { params: { ...params, slot: 'db-2' } };
+
+async function start(fields: object = {}, runner: 'docker' | 'kubernetes' = 'kubernetes', query = {}) {
+  const lab = await Lab.open(runner);
+  onTestFinished(() => lab.close());
+  const { api } = lab;
+  const { launcher } = lab.world;
+  const put = (changed: object, more = {}) => api.applySpec({ params, query: more, body: specWith(changed) });
+  await put(fields, query);
+  await lab.pass(10);
+  return {
+    lab,
+    api,
+    launcher,
+    put,
+    apply: (changed: object, more = {}) => put(changed, more).then(() => lab.finish()),
+    machines: async () => (await api.listNodes({ params })).map(formatMachineId).join(' '),
+    disks: () => [...launcher.disks].map(([slot, { id, sizeGiB }]) => `${slot} ${id} ${sizeGiB}`).sort(),
+  };
+}
+
+const firstDisks = ['db-1 vol-1 10', 'db-2 vol-2 10'];
+
+it('gives no disks to a run', async () => {
+  const { launcher, disks } = await start({ disk: '50GiB' }, 'kubernetes', { owner: 'run' });
+  expect([launcher.living('db-1')!.emptyDisk, disks()]).toEqual([undefined, []]);
+});
+
+describe('disk: none', () => {
+  it('gives each machine an empty folder, and the plan says so', async () => {
+    const { launcher, put, disks } = await start({ disk: 'none' });
+    expect([launcher.living('db-1')!.emptyDisk, disks()]).toEqual([true, []]);
+    const { plan } = await put({ disk: 'none', image: 'two' });
+    expect(plan.notes).toEqual(['These programs have no disk, so they lose their data: db-1, db-2.']);
+  });
+
+  it.each([
+    ['none', '10GiB'],
+    [undefined, 'none'],
+  ])('refuses the change from %s to %s', async (before, after) => {
+    const { put } = await start({ disk: before });
+    await expect(put({ disk: after })).rejects.toThrow('cannot change groups.db.disk');
+  });
+
+  it('is refused for a group that returns, until its old disks are deleted', async () => {
+    const { lab, api, put } = await start({ count: 1 });
+    await api.applySpec({ params, body: { groups: { other: { command: 'serve' } } } });
+    await lab.finish();
+    await expect(put({ disk: 'none' })).rejects.toThrow('skep nodes delete-disk db-1');
+    await api.deleteDisk(first);
+    await put({ disk: 'none' });
+    expect(await lab.finish()).toMatchObject({ state: 'complete' });
+  });
+});
+
+describe('a size', () => {
+  it('grows in a rolling update, and never shrinks', async () => {
+    const { apply, put, machines, disks } = await start();
+    expect(await apply({ disk: '20GiB' })).toMatchObject({ state: 'complete', warnings: [] });
+    expect((await put({ disk: '5GiB' })).update).toBeUndefined();
+    await apply({ disk: '5GiB', count: 3 });
+    expect(disks()).toEqual(['db-1 vol-1 20', 'db-2 vol-2 20', 'db-3 vol-3 5']);
+    await apply({ disk: '20GiB', count: 3 });
+    expect(await machines()).toBe('db-1@2 db-2@2 db-3@2');
+  });
+
+  it('is not spread by healing', async () => {
+    const { lab, api, put, disks } = await start();
+    await put({ disk: '20GiB' }, { rollingUpdate: 'false' });
+    await api.killNode(first);
+    await lab.pass(40);
+    expect(await api.listNodes({ params })).toMatchObject([{ generation: 2, outdated: ['disk'] }, {}]);
+    expect(disks()).toEqual(firstDisks);
+  });
+
+  it('that cannot be reached leaves the old one, and the update says so', async () => {
+    const { launcher, apply, machines, disks } = await start();
+    launcher.growthProblem = 'Too often.';
+    expect(await apply({ disk: '20GiB' })).toMatchObject({
+      state: 'complete',
+      warnings: ['db-1', 'db-2'].map((slot) => `The disk of ${slot} has kept its old size. Too often.`),
+    });
+    expect([await machines(), disks()]).toEqual(['db-1@2 db-2@2', firstDisks]);
+  });
+
+  it('changes nothing on a local runner', async () => {
+    const { put } = await start({}, 'docker');
+    expect((await put({ disk: '20GiB' })).update).toBeUndefined();
+  });
+});
+
+describe('a removed node', () => {
+  it('keeps its disk, and comes back with it', async () => {
+    const { lab, api, put, disks } = await start();
+    expect((await put({ count: 1 })).plan.notes.join()).toMatch(/keep their disks .*: db-2/);
+    await lab.finish();
+    expect((await api.getCluster({ params })).disks).toMatchObject([{}, { slot: 'db-2', isUnused: true }]);
+    expect((await put({})).plan.notes).toEqual(['Removed nodes return with their old data: db-2.']);
+    await lab.finish();
+    expect([lab.world.launcher.living('db-2')!.disk!.isUsed, disks()]).toEqual([true, firstDisks]);
+  });
+
+  it('gets a new disk and a new address after the deletion of its disk', async () => {
+    const { api, apply, disks } = await start();
+    const [, { address } = {}] = await api.listNodes({ params });
+    await expect(api.deleteDisk(second)).rejects.toThrow('still uses its disk');
+    await apply({ count: 1 });
+    await api.deleteDisk(second);
+    await apply({});
+    expect(disks()).toEqual(['db-1 vol-1 10', 'db-2 vol-3 10']);
+    expect((await api.listNodes({ params }))[1]!.address).not.toEqual(address);
+  });
+
+  it('leaves no disk if it has never joined', async () => {
+    const { lab, api, put, apply, disks } = await start();
+    lab.isCutOff = (slot) => slot === 'db-3';
+    await put({ count: 3 });
+    await lab.pass(5);
+    expect(disks()).toHaveLength(3);
+    await apply({});
+    expect([disks(), (await api.getCluster({ params })).disks!.length]).toEqual([firstDisks, 2]);
+  });
+
+  it('cannot return while its old machine may still write', async () => {
+    const { lab, api, launcher, machines } = await start();
+    const stop = launcher.stop.bind(launcher);
+    (launcher as Launcher).stop = (machine, { needsProof }) =>
+      needsProof ? Promise.reject(new EndUnconfirmed('Its node is silent.')) : stop(machine);
+    lab.isCutOff = (slot) => slot === 'db-2';
+    await api.removeNode(second);
+    await lab.pass(60);
+    expect((await api.listNodes({ params }))[1]!.reason).toContain('skep nodes remove db-2 --force');
+    await api.removeNode({ ...second, query: { force: 'true' } });
+    await lab.pass(20);
+    expect(await machines()).toBe('db-1@1');
+  });
+});
+
+describe('an empty disk', () => {
+  it('replaces a lost one only on request', async () => {
+    const { lab, api, launcher, disks } = await start();
+    launcher.disks.delete('db-1');
+    await api.killNode(first);
+    await lab.pass(600);
+    const reason = expect.stringMatching(/is lost.*skep nodes redeploy db-1 --empty-disk/);
+    expect(await api.listNodes({ params })).toMatchObject([{ state: 'failed', reason }, {}]);
+    await api.redeployNode({ ...first, query: { emptyDisk: 'true' } });
+    await lab.pass(30);
+    expect(await api.listNodes({ params })).toMatchObject([{ health: 'healthy' }, {}]);
+    expect(disks()).toEqual(['db-1 vol-3 10', 'db-2 vol-2 10']);
+  });
+
+  it('comes after the end of the running machine, and only once', async () => {
+    const { lab, api, disks } = await start();
+    await api.redeployNode({ ...first, query: { emptyDisk: 'true' } });
+    await lab.world.restart(1_000);
+    await lab.pass(30);
+    await api.killNode(first);
+    await lab.pass(60);
+    expect([disks(), lab.world.errors]).toEqual([['db-1 vol-3 10', 'db-2 vol-2 10'], []]);
+  });
+});
+
+describe('a program with data in a VOLUME', () => {
+  /** Only the programs of this image write to their VOLUME. */
+  async function startWith(image: string) {
+    const started = await start();
+    started.lab.usageOf = ({ agent }) => ({
+      usedBytes: 0,
+      totalBytes: 100,
+      emptyData: agent.launched.config.image === image ? { imageVolume: '/data' } : {},
+    });
+    await started.lab.pass(2);
+    return started;
+  }
+  const refusal = { state: 'failed', message: expect.stringMatching(/\/data.*redeploy db-\d --force/) };
+
+  it('is not replaced by any update, also after a rollback, but may restart', async () => {
+    const { lab, api, apply, machines } = await startWith('one');
+    for (const _ of [1, 2]) {
+      expect(await apply({ image: 'two' })).toMatchObject(refusal);
+      expect(await apply({})).toMatchObject({ state: 'complete' });
+    }
+    await api.startUpdate({ params, body: { nodes: 'db' } });
+    expect(await lab.finish()).toMatchObject(refusal);
+    expect(await apply({ env: { A: 1 } })).toMatchObject({ state: 'complete' });
+    expect(await machines()).toBe('db-1@1 db-2@1');
+  });
+
+  it('gets the new image with --force', async () => {
+    const { lab, api, apply, put } = await startWith('one');
+    await apply({ image: 'two' });
+    for (const node of [first, second]) await api.redeployNode(node);
+    await lab.pass(20);
+    expect((await put({ image: 'two' })).plan.replace).toEqual([]);
+  });
+
+  it('never blocks the way back', async () => {
+    const { lab, put, apply, machines } = await startWith('two');
+    const { plan } = await put({ image: 'two' });
+    expect(plan.notes).toEqual([expect.stringMatching(/^SKEP_DATA is empty .*db-1, db-2/)]);
+    await lab.finish();
+    expect(await apply({})).toMatchObject({ state: 'complete' });
+    expect(await machines()).toBe('db-1@3 db-2@3');
+  });
+
+  it('never blocks a rollback of CloudFormation', async () => {
+    const { apply } = await startWith('one');
+    expect(await apply({ image: 'two' }, { isRollback: 'true' })).toMatchObject({ state: 'complete' });
+  });
+});
+
+it('counts the disks that are nearly full', async () => {
+  const { lab } = await start();
+  lab.usageOf = ({ slot }) => ({ usedBytes: slot === 'db-1' ? 90 : 89, totalBytes: 100 });
+  await lab.pass(2);
+  expect(lab.world.api.countHealth().NearlyFullDisks).toBe(1);
+});

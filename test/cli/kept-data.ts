@@ -1,0 +1,184 @@
+/** Programs keep their data through everything that ends their machines. The tests of all runners share this. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ClusterView, NodeView } from '@skep/contract';
+import type { Finished } from 'skep/testing';
+import { expect, onTestFinished } from 'vitest';
+
+export interface DiskRunner {
+  /** Runs `skep up` or `skep aws deploy` with these arguments. */
+  deploy(...args: string[]): Promise<Finished>;
+  /** Runs another command that reaches the cluster. */
+  skep(...args: string[]): Promise<Finished>;
+  /** The base of the images. Without one, the nodes run on this computer. */
+  readonly image?: string;
+  /** More fields of the cluster's spec. */
+  readonly spec?: object;
+}
+
+const patiently = { timeout: 300_000, interval: 1_000 };
+
+function openProject({ deploy, skep, image, spec }: DiskRunner) {
+  const folder = mkdtempSync(join(tmpdir(), 'skep-kept-data-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const textOf = ({ code, stdout, stderr }: Finished) => `${stdout}${stderr}exit ${code}`;
+  const cluster = async (): Promise<ClusterView | undefined> =>
+    JSON.parse((await skep('status', '--json')).stdout).clusters?.[0];
+  return {
+    cluster,
+    run: (...args: string[]) => skep(...args).then(textOf),
+    node: async (name: string) => (await cluster())?.nodes.find(({ slot }) => slot === name),
+    /** Writes a Dockerfile with these lines, and returns the fields of a group that builds it. */
+    build(name: string, lines: string) {
+      mkdirSync(join(folder, name), { recursive: true });
+      writeFileSync(join(folder, name, 'Dockerfile'), `FROM ${image}\n${lines}\n`);
+      return image ? { build: name } : {};
+    },
+    async apply(groups: object) {
+      writeFileSync(join(folder, 'lab.yaml'), JSON.stringify({ name: 'lab', groups, ...spec }));
+      return textOf(await deploy(join(folder, 'lab.yaml'), '--yes'));
+    },
+  };
+}
+
+const members = ['db-1', 'db-2', 'db-3'];
+/** The members use node names, because the address of a pod changes. */
+const ETCD = `[ "$VERSION" != bad ] && exec etcd --name $SKEP_SLOT --data-dir $SKEP_DATA/etcd
+  --initial-cluster ${members.map((name) => `${name}=http://${name}:2380`)}
+  --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://$SKEP_SLOT:2380
+  --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://$SKEP_SLOT:2379`.replaceAll(
+  '\n',
+  '',
+);
+/** Writes one key after another, and counts the acknowledged keys that a read does not return. */
+const CLIENT = `export ETCDCTL_ENDPOINTS=${members.map((name) => `${name}:2379`)} ETCDCTL_COMMAND_TIMEOUT=2s
+acked=0 lost=0
+while sleep 0.5; do
+  etcdctl put key-$acked x >/dev/null 2>&1 || continue
+  acked=$((acked + 1))
+  keys=$(etcdctl get key- --prefix --keys-only 2>/dev/null) || continue
+  found=$(echo "$keys" | grep -c key-)
+  [ $((acked - found)) -le $lost ] || lost=$((acked - found))
+  echo '{"metrics": {"acked": '$acked', "lost": '$lost'}}'
+done`;
+
+/** Three members of etcd get a new image, then a bad one, and then all end at once. `endAll` ends their machines. */
+export async function expectEtcdToKeepItsKeys(
+  runner: DiskRunner,
+  endAll: (nodes: NodeView[]) => unknown,
+): Promise<void> {
+  const { cluster, node, build, apply } = openProject(runner);
+  const applyVersion = (version: string) =>
+    apply({
+      db: {
+        ...build('db', `ENV VERSION=${version}`),
+        count: 3,
+        disk: '1GiB',
+        command: ETCD,
+        ready: { command: 'etcdctl endpoint health', within: '3m' },
+        minReady: '3s',
+      },
+      client: { ...build('client', ''), disk: 'none', command: CLIENT },
+    });
+  const databases = async () => (await cluster())!.nodes.filter(({ group }) => group === 'db');
+  const acked = async () => Number((await node('client-1'))?.program?.metrics.acked ?? 0);
+  async function expectAllKeys(generations: number[]): Promise<void> {
+    const healthy = generations.map((generation) => ({ generation, health: 'healthy' }));
+    await expect.poll(databases, patiently).toMatchObject(healthy);
+    await expect.poll(acked, patiently).toBeGreaterThan((await acked()) + 2);
+    expect(await node('client-1')).toMatchObject({
+      generation: 1,
+      program: { starts: 1, metrics: { lost: 0 } },
+    });
+  }
+
+  expect(await applyVersion('1')).toMatch(/exit 0$/);
+  await expectAllKeys([1, 1, 1]);
+  const { disks } = (await cluster())!;
+  expect(await applyVersion('2')).toMatch(/replace +db-1, db-2, db-3 .*exit 0$/s);
+  await expectAllKeys([2, 2, 2]);
+  expect(await applyVersion('bad')).toMatch(/keeps failing.*exit 1$/s);
+  expect(await applyVersion('2')).toMatch(/exit 0$/);
+  await expectAllKeys([4, 2, 2]);
+  await endAll(await databases());
+  await expectAllKeys([5, 3, 3]);
+  expect((await cluster())!.disks).toEqual(disks);
+}
+
+/** Appends to a file at each start, and publishes the file as a tag. */
+const COUNTER = `printf x >>$SKEP_DATA/starts; sync
+echo '{"tags": {"starts": "'$(cat $SKEP_DATA/starts)'"}}'; exec sleep 1d`;
+const counter = { command: COUNTER, ready: { log: 'starts' }, minReady: '1s' };
+
+/** A node leaves and returns, loses its disk, and gets an empty one. `loseDisk` destroys the disk of an ended machine. */
+export async function expectToManageDisks(
+  runner: DiskRunner,
+  loseDisk: (cluster: ClusterView, slot: string) => unknown,
+): Promise<void> {
+  const { cluster, run, node, build, apply } = openProject(runner);
+  const groups = {
+    app: { ...build('app', ''), ...counter, disk: '1GiB' },
+    cache: { ...counter, disk: 'none' },
+  };
+  const expectStarts = (slot: string, generation: number, starts: string) =>
+    expect
+      .poll(() => node(slot), patiently)
+      .toMatchObject({ generation, health: 'healthy', tags: { starts } });
+  async function removeApp(): Promise<void> {
+    expect(await run('nodes', 'remove', 'app-1')).toMatch(/Its disk stays.*exit 0$/s);
+    await expect.poll(() => run('nodes'), patiently).toContain('Unused disks: app-1');
+  }
+
+  expect(await apply(groups)).toMatch(/exit 0$/);
+  await expect.poll(() => run('nodes'), patiently).toMatch(/DISK.*\napp-1 .* \d+ ?% of /);
+  expect(await run('nodes', 'redeploy', 'all')).toMatch(/exit 0$/);
+  await expectStarts('app-1', 2, 'xx');
+  await expectStarts('cache-1', 2, 'x');
+
+  const { address } = (await node('app-1'))!;
+  await removeApp();
+  expect(await apply(groups)).toMatch(/return with their old data: app-1.*exit 0$/s);
+  await expectStarts('app-1', 3, 'xxx');
+  // Only a pod gets a new address.
+  if (!(await node('app-1'))!.machine!.startsWith('skep-'))
+    expect((await node('app-1'))!.address).toEqual(address);
+
+  await removeApp();
+  await loseDisk((await cluster())!, 'app-1');
+  expect(await apply(groups)).toMatch(/disk of app-1 is lost.*--empty-disk.*exit [^0]$/s);
+  expect(await run('nodes', 'redeploy', 'app-1', '--empty-disk')).toMatch(/Use --yes.*exit 2$/s);
+  for (const generation of [5, 6]) {
+    expect(await run('nodes', 'redeploy', 'app-1', '--empty-disk', '--yes')).toMatch(/exit 0$/);
+    await expectStarts('app-1', generation, 'x');
+  }
+
+  await removeApp();
+  expect(await run('nodes', 'delete-disk', 'app-1', '--yes')).toMatch(/exit 0$/);
+  expect(await apply(groups)).toMatch(/exit 0$/);
+  await expectStarts('app-1', 7, 'x');
+}
+
+/** An update spares a program that writes to its VOLUME, until the files are in SKEP_DATA. */
+export async function expectToProtectVolumes(runner: DiskRunner): Promise<void> {
+  const { run, node, build, apply } = openProject(runner);
+  // As in Redis's image, the VOLUME contains Skep's own folders. The image also brings a file in another one.
+  const volumes = 'RUN mkdir -m 777 /data /seed && touch /seed/file\nVOLUME /seed /data';
+  const applyVersion = (version: number, folder: string) =>
+    apply({
+      app: {
+        ...build('app', `${volumes}\nENV VERSION=${version}`),
+        ...counter,
+        disk: '1GiB',
+        command: `[ ! -e /data/starts ] || cp /data/starts ${folder}; SKEP_DATA=${folder}; ${COUNTER}`,
+      },
+    });
+
+  expect(await applyVersion(1, '/data')).toMatch(/exit 0$/);
+  await expect.poll(() => run('status'), patiently).toContain('app-1 has written to /data, a VOLUME');
+  expect(await applyVersion(2, '/data')).toMatch(/has stopped.*skep nodes redeploy app-1 --force.*exit 1$/s);
+  expect(await applyVersion(1, '$SKEP_DATA')).toMatch(/exit 0$/);
+  await expect.poll(() => run('status'), patiently).not.toContain('VOLUME');
+  expect(await applyVersion(2, '$SKEP_DATA')).toMatch(/exit 0$/);
+  expect(await node('app-1')).toMatchObject({ generation: 2, tags: { starts: 'xxx' } });
+}

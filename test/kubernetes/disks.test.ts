@@ -1,0 +1,59 @@
+/** The claims of programs. builds.test.ts has the tests that all runners share. */
+import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NodeView } from '@skep/contract';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { openLab, patiently } from './lab.ts';
+
+vi.setConfig({ testTimeout: 600_000 });
+
+async function openCluster() {
+  const lab = await openLab();
+  onTestFinished(() => lab.skep('down', '--yes').then(() => undefined), 300_000);
+  const up = (disk: string) => {
+    const app = { disk, command: 'echo $SKEP_GENERATION >>$SKEP_DATA/starts; exec sleep 1d', minReady: '1s' };
+    return lab.skep('up', lab.write('lab.yaml', JSON.stringify({ groups: { app } })), ...lab.flags);
+  };
+  return { ...lab, up, node: async (): Promise<NodeView> => (await lab.json('nodes'))[0] };
+}
+
+it('says early that there is no storage, and its advice works', async () => {
+  const { up, skep } = await openCluster();
+  const { code, stderr } = await up('1TiB');
+  expect([code, stderr]).toEqual([9, expect.stringMatching(/no storage for its disk.*1Ti.*`disk: none`/)]);
+  await skep('down', '--yes');
+  expect(await up('none')).toMatchObject({ code: 0 });
+});
+
+it('starts with the old size if a claim cannot grow, and keeps the claim after helm uninstall', async () => {
+  const { up, addDisks, helm, kubectl } = await openCluster();
+  await addDisks(1);
+  await up('1GiB');
+  const { code, stderr } = await up('20GiB');
+  expect([code, stderr]).toEqual([
+    0,
+    expect.stringMatching(/app-1 has kept its old size. Kubernetes says: .*resize/),
+  ]);
+  await helm('uninstall', 'skep', '--cascade=foreground');
+  await expect.poll(() => kubectl('get', 'pods', '--output=name'), patiently).toBe('');
+  expect(await kubectl('get', 'pvc', '--selector=skep.slot=app-1', '--no-headers')).toContain('Bound');
+});
+
+it('starts no program on a disk that another pod still uses', async () => {
+  const { up, addDisks, kubectl, skep, node } = await openCluster();
+  const [volume] = await addDisks(1);
+  await up('1GiB');
+  const { machine } = await node();
+  const starts = () => readFileSync(join(volume!, 'program/starts'), 'utf8');
+  // This process gets the lock when the agent ends. It stands for a pod that still runs after a deletion by force.
+  const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
+  onTestFinished(() => void holder.stdin.end());
+  await kubectl('delete', 'pod', machine!);
+  await expect
+    .poll(async () => (await skep('events')).stdout, patiently)
+    .toContain('an earlier pod still uses its disk');
+  expect(starts()).toBe('1\n');
+  holder.stdin.end();
+  await expect.poll(starts, patiently).toBe('1\n2\n');
+});
