@@ -1,4 +1,4 @@
-/** The EBS volumes of programs, on an emulated account (see README.md). The tests share one stack, and depend on their order. */
+/** The EBS volumes of programs, on an emulated account (see README.md). The tests share one stack. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterView } from '@skep/contract';
@@ -16,6 +16,14 @@ let api: string;
 
 const start = (...args: string[]) => startCli(args, user.state, user.environment);
 const deployStack = (...args: string[]) => start('aws', 'deploy', ...args, ...user.context).finished;
+/** Deploys the stack without a cluster of its own. */
+async function deployEmptyStack(...args: string[]): Promise<void> {
+  const file = join(user.environment.HOME!, 'zones.yaml');
+  writeFileSync(file, JSON.stringify(zones()));
+  const { code, stderr } = await deployStack(file, '--yes', '--context', 'cluster=false', ...args);
+  expect(code, stderr).toBe(0);
+}
+const zones = () => ({ placement: { zones: ['a', 'b', 'c'].map((zone) => user.account.region + zone) } });
 const volumes = () => user.account.front.volumes.all();
 
 async function skep(...args: string[]) {
@@ -38,6 +46,7 @@ function ownCluster() {
 beforeAll(async () => {
   user = await emulatedUser();
   await user.bootstrap();
+  await deployEmptyStack();
 }, STEP_MS);
 afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
 afterAll(async () => {
@@ -48,8 +57,7 @@ afterAll(async () => {
 
 describe('on AWS', { timeout: STEP_MS }, () => {
   it('etcd keeps its keys in three zones, and its deletion leaves no volume', async () => {
-    const spec = { placement: { zones: ['a', 'b', 'c'].map((zone) => user.account.region + zone) } };
-    await expectEtcdToKeepItsKeys({ deploy: deployStack, skep, spec, image: etcdImage() }, (nodes) =>
+    await expectEtcdToKeepItsKeys({ deploy: deployStack, skep, spec: zones(), image: etcdImage() }, (nodes) =>
       user.account.front.instances.terminate(
         nodes.map(({ machine }) => machine!),
         true,
@@ -57,17 +65,8 @@ describe('on AWS', { timeout: STEP_MS }, () => {
     );
     expect(new Set(volumes().map(({ request }) => request.AvailabilityZone)).size).toBe(3);
     expect(volumes()).toMatchObject(Array(3).fill({ request: { Encrypted: true } }));
-    const file = join(user.environment.HOME!, 'zones.yaml');
-    writeFileSync(file, JSON.stringify(spec));
-    const { code, stderr } = await deployStack(
-      file,
-      '--yes',
-      '--context',
-      'cluster=false',
-      '--context',
-      'replace=lab',
-    );
-    expect([code, volumes()], stderr).toEqual([0, []]);
+    await deployEmptyStack('--context', 'replace=lab');
+    expect(volumes()).toEqual([]);
   });
 
   it('a node leaves, returns and loses its disk', () =>

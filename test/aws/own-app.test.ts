@@ -9,11 +9,13 @@ import {
   FilterLogEventsCommand,
   PutLogEventsCommand,
 } from '@aws-sdk/client-cloudwatch-logs';
+import { ReapAnswer } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { machineLogStream } from '../../lambdas/src/machine-log.ts';
 import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { root } from '../../tools/current-build.ts';
+import { COUNTER } from '../cli/kept-data.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
 
@@ -25,7 +27,7 @@ let stack: DeployedCluster;
 /** Rejects with the CDK's output if it fails. With an empty `id`, the stack has no cluster. */
 function cdk(command: string, id: string, more: object = {}) {
   const cwd = user.environment.HOME!;
-  const db = { command: 'exec sleep 1d' };
+  const db = { command: COUNTER, ready: { log: 'starts' } };
   const props = {
     localBuild: true,
     baseImage: BASE_IMAGE,
@@ -102,6 +104,23 @@ describe('an app with localBuild', { timeout: STEP_MS }, () => {
       const expected = `${lines.join('\n')}\n`.slice(-tailBytes);
       expect([text.length, text === expected]).toEqual([expected.length, true]);
     }
+  });
+
+  it('uses its disks again after an expiry', async () => {
+    const startedMs = Date.now();
+    await deploy('Nodes', { expiresAt: '2100-01-01T00:00:00Z' });
+    // The next deployment must end before this time.
+    await deploy('Nodes', { expiresAt: new Date(Date.now() + 2 * (Date.now() - startedMs)).toISOString() });
+    async function reap() {
+      await stack.invoke(stack.outputs.ReapFunction!, {}, ReapAnswer);
+      return [user.machines(), user.controlInstance()];
+    }
+    await expect.poll(reap, { timeout: STEP_MS, interval: 5_000 }).toEqual([[], undefined]);
+    await reap();
+    await deploy('Nodes');
+    expect(await stack.api.listNodes({ params: { cluster: 'store' } })).toMatchObject([
+      { generation: 2, health: 'healthy', tags: { starts: 'xx' } },
+    ]);
   });
 
   it('leaves nothing after cdk destroy', async () => {

@@ -107,7 +107,7 @@ export async function expectEtcdToKeepItsKeys(
 }
 
 /** Appends to a file at each start, and publishes the file as a tag. */
-const COUNTER = `printf x >>$SKEP_DATA/starts; sync
+export const COUNTER = `printf x >>$SKEP_DATA/starts; sync
 echo '{"tags": {"starts": "'$(cat $SKEP_DATA/starts)'"}}'; exec sleep 1d`;
 const counter = { command: COUNTER, ready: { log: 'starts' }, minReady: '1s' };
 

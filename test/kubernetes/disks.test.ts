@@ -21,7 +21,7 @@ async function openCluster() {
 it('says early that there is no storage, and its advice works', async () => {
   const { up, skep } = await openCluster();
   const { code, stderr } = await up('1TiB');
-  expect([code, stderr]).toEqual([9, expect.stringMatching(/no storage for its disk.*1Ti.*`disk: none`/)]);
+  expect([code, stderr]).toEqual([7, expect.stringMatching(/no storage for its disk.*1Ti.*`disk: none`/)]);
   await skep('down', '--yes');
   expect(await up('none')).toMatchObject({ code: 0 });
 });
