@@ -26,13 +26,7 @@ async function deployEmptyStack(...args: string[]): Promise<void> {
 const zones = () => ({ placement: { zones: ['a', 'b', 'c'].map((zone) => user.account.region + zone) } });
 const volumes = () => user.account.front.volumes.all();
 
-async function skep(...args: string[]) {
-  if (tunnel === undefined) {
-    tunnel = start('aws', 'connect', '--json');
-    api = JSON.parse(await tunnel.line()).api;
-  }
-  return start(...args).finished;
-}
+const skep = (...args: string[]) => start(...args).finished;
 
 /** For a cluster beside the stack, which is deleted after the test. */
 function ownCluster() {
@@ -47,6 +41,8 @@ beforeAll(async () => {
   user = await emulatedUser();
   await user.bootstrap();
   await deployEmptyStack();
+  tunnel = start('aws', 'connect', '--json');
+  api = JSON.parse(await tunnel.line()).api;
 }, STEP_MS);
 afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
 afterAll(async () => {
