@@ -70,7 +70,7 @@ async function openStack(Kind: Kind) {
 
   const stack = {
     lab,
-    phase: 'deploying' as 'deploying' | 'rolling back' | 'cleaning up',
+    phase: 'deploying' as 'deploying' | 'updating' | 'rolling back' | 'cleaning up',
     log: [] as string[],
     outputs: new Map<string, string>(),
     startControlApi() {
@@ -264,6 +264,7 @@ describe('the cluster', () => {
 
   it.each([
     ['cluster', 'deploying', undefined, false],
+    ['cluster', 'updating', undefined, true],
     ['cluster', 'rolling back', undefined, false],
     ['cluster', 'cleaning up', params.cluster, false],
     ['cluster', 'cleaning up', 'another', true],

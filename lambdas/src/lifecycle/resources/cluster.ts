@@ -75,7 +75,8 @@ async function isDropped(
   deployment: string,
   name: string,
 ): Promise<boolean> {
-  if (!(await parts.hasFinishedUpdate(event.StackId))) return false;
+  // A rollback deletes only the cluster that the failed deployment has created.
+  if (!(await parts.isInUpdate(event.StackId)) || (await parts.isRollingBack(event.StackId))) return false;
   return (await parts.outputs(event.StackId)).get(replaceOutputDescription(deployment)) !== name;
 }
 

@@ -19,6 +19,7 @@ Created = tuple[str, dict[str, str]]
 Create = Callable[[str, Properties, str], Created]
 Credentials = Callable[[Properties], dict[str, str]]
 KillWorkers = Callable[[list[Any]], None]
+ResolveOutputs = Callable[..., tuple[list[Properties], Properties]]
 
 
 def _rule_parameters(properties: Properties) -> Parameters:
@@ -199,6 +200,23 @@ def _custom_resource_create(
     return create
 
 
+def _resolve_stack_outputs(original: ResolveOutputs, stacks: dict[str, Properties]) -> ResolveOutputs:
+    """
+    MiniStack resolves the outputs right before it deletes an update's old resources. On AWS, that is a phase with its own status:
+    https://docs.aws.amazon.com/AWSCloudFormation/latest/UserGuide/view-stack-events.html
+    """
+
+    def resolve(*arguments: Any) -> tuple[list[Properties], Properties]:
+        outputs, exports = original(*arguments)
+        stack_name = arguments[-2]
+        stack = stacks[stack_name]
+        if stack["StackStatus"] == "UPDATE_IN_PROGRESS":
+            stack.update(StackStatus="UPDATE_COMPLETE_CLEANUP_IN_PROGRESS", Outputs=outputs)
+        return outputs, exports
+
+    return resolve
+
+
 def _patch() -> None:
     from ministack.core import lambda_runtime
 
@@ -207,7 +225,7 @@ def _patch() -> None:
     lambda_runtime.kill_workers = _kill_workers(lambda_runtime.kill_workers)
 
     from ministack.services import codebuild, ec2, ecr, iam, s3
-    from ministack.services.cloudformation import provisioners
+    from ministack.services.cloudformation import _stacks, provisioners, stacks
 
     handlers = provisioners._RESOURCE_HANDLERS
     for name, authorize, revoke in (
@@ -221,6 +239,7 @@ def _patch() -> None:
     provisioners._custom_resource_create = _custom_resource_create(
         provisioners._custom_resource_create, provisioners._custom_resource_delete
     )
+    stacks._resolve_stack_outputs = _resolve_stack_outputs(stacks._resolve_stack_outputs, _stacks)
     bucket = handlers["AWS::S3::Bucket"]
     bucket["create"] = _bucket_create(bucket["create"], s3._bucket_tags)
     project = handlers["AWS::CodeBuild::Project"]
