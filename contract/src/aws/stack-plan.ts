@@ -59,7 +59,7 @@ export function planStackUpdate(
   const { plan, obstacle } = planned;
   if (obstacle !== undefined)
     return {
-      refusal: `${obstacle} Before that, deploy without a rolling update, with \`rollingUpdate\` set to false.`,
+      refusal: `${obstacle} That brings the new version only if you first deploy with \`--context rollingUpdate=false\`, or with that property of the construct.`,
     };
   const estimatedMs = estimatedUpdateMs(running, planned);
   if (estimatedMs < MAX_UPDATE_WAIT_MS) return { ...plan, estimatedMs };

@@ -71,7 +71,7 @@ export function isNearlyFull(usage: DiskUsage | undefined): boolean {
 export function describeMisplacedData(slot: string, imageVolume: string): string {
   return (
     `${slot} has written to ${imageVolume}, a VOLUME of its image, and its SKEP_DATA is empty. A new machine would lose that data. ` +
-    `Move the files to $SKEP_DATA with \`skep exec ${slot}\`, and let the program use that folder.`
+    "Keep the image for now, and change the group's `command`: it must copy those files to $SKEP_DATA once, and then use that folder."
   );
 }
 

@@ -3,6 +3,7 @@
  * crash, and nobody waits for that. No volume may be lost, leak, or be formatted after it was used.
  */
 import type { MachineOrder } from '@skep/contract';
+import { sleep } from '@skep/host/timing';
 import { describe, expect, it } from 'vitest';
 import { Launches } from '../deploy/launch.ts';
 import type { NewVolume } from '../ec2/volumes.ts';
@@ -68,10 +69,6 @@ function openAccount(seed: number, bugs: Bugs) {
 async function liveOneSlot(seed: number, bugs: Bugs = {}): Promise<void> {
   const { world, ebs, components, launches, bootDisks } = openAccount(seed, bugs);
   const strays: Promise<unknown>[] = [];
-  const twice = <T>(call: () => Promise<T>) => {
-    strays.push(call());
-    return call();
-  };
   const existing = () => ebs.existing().map(({ volumeId }) => volumeId);
   /** The volume on which a program has written. */
   let used: string | undefined;
@@ -109,7 +106,10 @@ async function liveOneSlot(seed: number, bugs: Bugs = {}): Promise<void> {
         slot: 'db-1',
         before: bugs.deletesAnyGeneration ? 9 : generation + 1,
       };
-      await twice(() => deleteDisk(components, slot, LONG_MS));
+      const remove = () => deleteDisk(components, slot, LONG_MS);
+      // The second call may arrive so late that the slot has its next disk.
+      strays.push(sleep(world.clock, world.choose(4) * 30_000).then(remove));
+      await remove();
       expect(existing(), 'no volume leaks').toEqual([]);
       used = undefined;
     }
@@ -118,7 +118,7 @@ async function liveOneSlot(seed: number, bugs: Bugs = {}): Promise<void> {
     // The control API deletes a closed cluster with a call of its own.
     await new ClusterTeardown(components).end(testUid, LONG_MS);
     await Promise.all(strays);
-    await new Promise((done) => world.clock.setTimer(LONG_MS, () => done(undefined)));
+    await sleep(world.clock, LONG_MS);
     if (!keepsDisks) expect(existing(), 'no volume leaks').toEqual([]);
     else if (used) expect(existing(), 'a used volume is not lost').toEqual([used]);
   }

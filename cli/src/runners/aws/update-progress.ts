@@ -38,5 +38,6 @@ export async function watchUpdate(
 function describeUpdate(update: UpdateView): string {
   const name = `rolling update ${update.id}`;
   if (isUpdating(update)) return `${name}: ${describeProgress(update)}`;
-  return `${name} is complete. Updated and healthy: ${shortList(update.done) || 'no machines'}.`;
+  if (update.done.length === 0) return `${name} is complete.`;
+  return `${name} is complete. Updated and healthy: ${shortList(update.done)}.`;
 }
