@@ -53,7 +53,8 @@ afterAll(async () => {
 
 describe('on AWS', { timeout: STEP_MS }, () => {
   it('etcd keeps its keys in three zones, and its deletion leaves no volume', async () => {
-    await expectEtcdToKeepItsKeys({ deploy: deployStack, skep, spec: zones(), image: etcdImage() }, (nodes) =>
+    const deploy = (...args: string[]) => deployStack(...args, '--context', 'cluster=true');
+    await expectEtcdToKeepItsKeys({ deploy, skep, spec: zones(), image: etcdImage() }, (nodes) =>
       user.account.front.instances.terminate(
         nodes.map(({ machine }) => machine!),
         true,
