@@ -7,6 +7,7 @@ import {
 import { CloudFormationClient, CreateStackCommand, DeleteStackCommand } from '@aws-sdk/client-cloudformation';
 import {
   CreateNetworkInterfaceCommand,
+  CreateVolumeCommand,
   DescribeImagesCommand,
   DescribeInstancesCommand,
   DescribeNetworkInterfacesCommand,
@@ -142,6 +143,7 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
     expect(await run()).toEqual({
       terminated: [late],
       interfaces: [free],
+      volumes: [],
       groups: ['late-control'],
       balancers: [balancer],
       left: [],
@@ -157,10 +159,17 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
     expect(NetworkInterfaces.map(({ NetworkInterfaceId }) => NetworkInterfaceId)).not.toContain(free);
     const { LoadBalancers = [] } = await balancing.send(new DescribeLoadBalancersCommand({}));
     expect(LoadBalancers.map(({ LoadBalancerArn }) => LoadBalancerArn)).toEqual([kept]);
-    expect(await run()).toEqual({ terminated: [], interfaces: [], groups: [], balancers: [], left: [] });
+    expect(await run()).toEqual({
+      terminated: [],
+      interfaces: [],
+      volumes: [],
+      groups: [],
+      balancers: [],
+      left: [],
+    });
   });
 
-  it('reaps instances whose stack no longer exists', async () => {
+  it('reaps instances and disks whose stack no longer exists', async () => {
     const make = async (StackName: string) =>
       (await cloudFormation.send(new CreateStackCommand({ StackName, TemplateBody: template }))).StackId!;
     const [gone, there] = [await make('gone'), await make('there')];
@@ -170,9 +179,17 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
       ...machine,
       [tagKeys.stack]: there.replace('stack/there', 'stack/forgotten'),
     });
-    expect((await run()).terminated).toEqual([forgotten]);
+    const Tags = tagsOf('gone', { [tagKeys.disk]: 'b', [tagKeys.stack]: gone, [tagKeys.expiresAt]: PAST });
+    const { VolumeId } = await account.ec2.send(
+      new CreateVolumeCommand({
+        AvailabilityZone: account.subnets[0]!.zone,
+        Size: 1,
+        TagSpecifications: [{ ResourceType: 'volume', Tags }],
+      }),
+    );
+    expect(await run()).toMatchObject({ terminated: [forgotten], volumes: [] });
     await cloudFormation.send(new DeleteStackCommand({ StackName: gone }));
-    expect((await run()).terminated).toEqual([orphan]);
+    expect(await run()).toMatchObject({ terminated: [orphan], volumes: [VolumeId] });
     expect([await isRunning(kept), await isRunning(forgotten)]).toEqual([true, false]);
   });
 
