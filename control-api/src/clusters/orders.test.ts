@@ -202,7 +202,12 @@ describe('an order to run the tests', () => {
     await agent.report('serving', { scripts: [{ id, checks: [{ ...check, name: 'script' }] }] });
     await world.advance(1_000);
     orders = startOrders();
-    expect(await outcome('b')).toMatchObject({ results: [{ slot: 'peer-1', outcome: 'passed' }] });
+    expect(await outcome('b')).toMatchObject({
+      results: [
+        { slot: 'peer-1', outcome: 'passed' },
+        { slot: 'bootstrap-1', outcome: 'missing' },
+      ],
+    });
   });
 
   it('fails if there is no such cluster', async () => {
