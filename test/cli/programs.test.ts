@@ -265,7 +265,7 @@ it('scrapes 127.0.0.1, and says early that it waits for that', async () => {
     expect: { metrics: [{ metric: 'app.up', atLeast: 1 }] },
   });
   expect(code, said).toBe(0);
-  expect(said).toMatch(/Skep waits for app-1: .* and 127\.0\.0\.1:90\/metrics did not answer/);
+  expect(said).toMatch(/Skep waits for app-1: .* and 127\.0\.0\.1:90\/metrics is closed/);
 });
 
 it('keeps the scraped values while a few scrapes fail, and logs why they fail', async () => {
