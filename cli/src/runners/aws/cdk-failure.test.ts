@@ -15,6 +15,14 @@ const errorOf = (stderr: string, failures: readonly string[] = []) =>
   });
 
 describe('cdkError', () => {
+  it('takes the reason from the CDK’s summary if the CDK has printed no event for the failure', () => {
+    const wrapped = recorded('deploy-fails.stderr.txt').replace(' is not', '\n  is not');
+    const { message } = errorOf(
+      `${wrapped}\n  CloudTrail delivery can lag up to 15 minutes behind the failure.`,
+    );
+    expect(message).toMatch(/^Bad\/X: 'int' object is not iterable\. CloudFormation rolls back/);
+  });
+
   it.each([
     [
       'not-bootstrapped',

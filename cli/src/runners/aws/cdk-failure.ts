@@ -2,6 +2,7 @@
 import { CROSS_BUILD_ADVICE } from '@skep/contract';
 import { type ExitCode, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { withoutLogStream } from './cdk-progress.ts';
 import { logGroupOf } from './stack-outputs.ts';
 
 export interface CdkFailure {
@@ -16,7 +17,18 @@ export interface CdkFailure {
   readonly logFile: string;
 }
 
-export function cdkError(failure: CdkFailure): CliError {
+/** The CDK does not always print the event of a failure. Its summary at the end has the reasons too, in wrapped lines. */
+function summarisedFailures(stderr: string): string[] {
+  const summary = stderr.split('Resource updates failed:\n')[1] ?? '';
+  const blocks = summary.matchAll(/^(\S+) {2}\(.*\)\n((?: {2}.*\n?)+)/gm);
+  return [...blocks].map(
+    ([, path, reason]) => `${path}: ${withoutLogStream(reason!.trim().replace(/\s+/g, ' '))}`,
+  );
+}
+
+export function cdkError(given: CdkFailure): CliError {
+  const failure =
+    given.failures.length > 0 ? given : { ...given, failures: summarisedFailures(given.stderr) };
   const { stderr, failures, stack, account, region, logFile } = failure;
   const output = [stderr, ...failures].join('\n');
   const reason = failures[0] ?? lastErrorLine(stderr);

@@ -29,7 +29,8 @@ const eventLine =
   /^\S+ \| +(?<done>\d+)(?:\/(?<total>\d+))? \| [^|]+ \| (?<status>[A-Z_]+) +\| (?<type>[\w:]+) +\| (?<id>\S+)(?: \([^)]+\))?(?: (?<reason>.+?))? *$/;
 
 /** The `lifecycle` function adds this to a reason. That stream only repeats the reason. */
-const streamForCdk = /\.? CloudWatch Log Stream: failures\/\S+/;
+export const withoutLogStream = (reason: string): string =>
+  reason.replace(/\.? CloudWatch Log Stream: failures\/\S+/, '');
 
 export function advanceProgress(progress: CdkProgress, line: string): CdkProgress {
   const event = eventLine.exec(line)?.groups;
@@ -51,7 +52,7 @@ export function advanceProgress(progress: CdkProgress, line: string): CdkProgres
     }
   }
   const failures =
-    status.endsWith('_FAILED') && reason !== undefined ? [`${id}: ${reason.replace(streamForCdk, '')}`] : [];
+    status.endsWith('_FAILED') && reason !== undefined ? [`${id}: ${withoutLogStream(reason)}`] : [];
   return {
     phase: 'resources',
     done: Math.max(progress.done, Number(done)),

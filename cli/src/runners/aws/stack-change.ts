@@ -62,7 +62,7 @@ export async function changeStack(context: Context, change: StackChange): Promis
   }
   if (exitCode === 0) return template;
   const after =
-    progress.failures.length > 0 ? await deployment.account.stack(stack).catch(() => undefined) : undefined;
+    progress.phase === 'resources' ? await deployment.account.stack(stack).catch(() => undefined) : undefined;
   const isRolledBack = after?.status === 'UPDATE_ROLLBACK_COMPLETE';
   throw cdkError({ stderr, failures: progress.failures, isRolledBack, stack, account, region, logFile });
 }
