@@ -23,6 +23,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     fault: async () => (await import('./commands/cluster/fault.ts')).faultCommand,
     logs: async () => (await import('./commands/cluster/logs.ts')).logsCommand,
     exec: async () => (await import('./commands/cluster/exec.ts')).execCommand,
+    cp: async () => (await import('./commands/cluster/cp.ts')).cpCommand,
     'port-forward': async () => (await import('./commands/cluster/port-forward.ts')).portForwardCommand,
     events: async () => (await import('./commands/cluster/events.ts')).eventsCommand,
     aws: async () => (await import('./commands/aws/aws.ts')).awsCommand,

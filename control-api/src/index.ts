@@ -22,6 +22,7 @@ export type { ImageBuilder } from './ports/image-builder.ts';
 export * from './ports/journal.ts';
 export * from './ports/launcher.ts';
 export type { PackStore } from './ports/packs.ts';
+export * from './ports/secret-store.ts';
 export * from './ports/store.ts';
 export type { Studies } from './ports/studies.ts';
 export { MemoryStore } from './stores/memory.ts';

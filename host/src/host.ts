@@ -255,6 +255,8 @@ export interface HttpInit {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array;
+  /** On a real Host, a body that is read only as fast as the server takes it. If it throws, the request breaks off. */
+  readonly bodyStream?: AsyncIterable<Uint8Array>;
   /** Timeout for the whole request, including the response body. Use Infinity for streams. @default 30000 */
   readonly timeoutMs?: number;
   /**

@@ -26,6 +26,7 @@ const changes: Record<keyof typeof DeploymentContext.shape, [unknown, ...string[
   peers: [1, 'Runningskep'],
   zones: ['eu-north-1a,eu-north-1b,eu-north-1c', 'UpdateCheck'],
   instanceTypes: ['c7g.large', 'Runningskep', 'FleetPeerTemplate'],
+  readableSecrets: ['lab/*', 'ControlPlaneRoleDefaultPolicy'],
   spot: ['bootstrap', 'FleetBootstrapTemplate', 'FunctionsDeploy'],
   onDemandFallback: [true, 'FunctionsDeploy'],
   expiresAt: ['2030-01-01T00:00:00Z', 'Serving', 'Runningskep', 'FunctionsReap'],

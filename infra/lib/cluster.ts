@@ -5,12 +5,7 @@ import type * as ecr from 'aws-cdk-lib/aws-ecr';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Construct } from 'constructs';
 import * as z from 'zod';
-import {
-  type Architecture,
-  checkInstanceType,
-  DEFAULT_ARCHITECTURE,
-  type VolumeProps,
-} from './container-host.ts';
+import { type Architecture, DEFAULT_ARCHITECTURE, type VolumeProps } from './container-host.ts';
 import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
 import { type ClusterSpec, DeclaredCluster, importRepository } from './declared-cluster.ts';
@@ -22,6 +17,7 @@ import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
 import { DEFAULT_CIDR, type INetwork, Network } from './network.ts';
 import { NodeFleet, type NodeRole } from './node-fleet.ts';
+import { grantSecrets, type SecretSource } from './secret-grants.ts';
 import { createServiceLinkedRole } from './service-linked-roles.ts';
 import { tagDeployment } from './tags.ts';
 import { Watchdog } from './watchdog.ts';
@@ -52,6 +48,11 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    * @default true
    */
   readonly rollingUpdate?: boolean;
+  /**
+   * More secrets that programs may use, in the clusters of runs and of `skep up`. A name may have wildcards, as in `lab/*`.
+   * @default - only the `secrets` of the declared cluster
+   */
+  readonly readableSecrets?: readonly SecretSource[];
   /**
    * For an app that takes its settings from the command line, where they are easy to forget. An update fails if an
    * option of the last deployment is in neither list.
@@ -97,7 +98,7 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    */
   readonly onDemandFallback?: boolean;
   /**
-   * Instance type of the nodes in clusters whose placement lists none.
+   * Instance type of the nodes for which neither the group nor the cluster's placement lists one.
    * @default - the first type of the declared cluster, or else t4g.small, or t3.small for x86_64
    */
   readonly nodeInstanceType?: ec2.InstanceType;
@@ -179,9 +180,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     checkNames(deploymentName, spec?.name);
     checkCluster(props, spec);
     this.#cluster = spec && new DeclaredCluster(this, 'Declared', { spec, architecture });
-    const { instanceTypes = [] } = spec?.placement ?? {};
-    const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
-    for (const type of placementTypes) checkInstanceType(type, architecture);
+    const [firstType] = (spec?.placement?.instanceTypes ?? []).map((name) => new ec2.InstanceType(name));
     if (props.expiresAt !== undefined) checkExpiry(props.expiresAt);
     checkUniqueName(this, deploymentName);
     tagDeployment(this, deploymentName);
@@ -229,7 +228,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       deploymentName,
       volumeGiB: props.volumeGiB,
       volumeThroughput: props.volumeThroughput,
-      instanceType: props.nodeInstanceType ?? placementTypes[0],
+      instanceType: props.nodeInstanceType ?? firstType,
       ...(props.spotRoles === undefined ? {} : { spotRoles: props.spotRoles }),
       onDemandFallback: props.onDemandFallback ?? false,
     });
@@ -251,6 +250,10 @@ export class Cluster extends Construct implements ec2.IConnectable {
       ...(props.domain === undefined ? {} : { domain: props.domain }),
       ...(props.expiresAt === undefined ? {} : { expiresAt: props.expiresAt }),
     });
+    grantSecrets(
+      this.controlPlane.role,
+      [this.#cluster?.secrets, props.readableSecrets].flatMap((each) => each ?? []),
+    );
     const bucket = this.controlPlane.state.bundles;
     this.groupBuilder = build && new GroupBuilder(this, 'Groups', { architecture, logGroup, bucket, build });
     this.groupBuilder?.repository.grantPull(this.fleet.role);

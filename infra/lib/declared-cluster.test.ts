@@ -1,5 +1,5 @@
 /** A cluster of the user's programs, in a stack with a private VPC, a database, a repository and a key. */
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { declaredSpec } from '@skep/contract';
 import { Stack } from 'aws-cdk-lib';
@@ -8,6 +8,7 @@ import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as kms from 'aws-cdk-lib/aws-kms';
 import * as rds from 'aws-cdk-lib/aws-rds';
+import { Secret } from 'aws-cdk-lib/aws-secretsmanager';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { describe, expect, it } from 'vitest';
 import { newApp, resourcesOf } from '../testing/synthesis.ts';
@@ -16,6 +17,8 @@ import type { GroupSpec } from './declared-cluster.ts';
 
 const build = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'program-'));
 writeFileSync(join(build, 'Dockerfile'), 'FROM redis');
+mkdirSync(join(build, 'keys'));
+writeFileSync(join(build, 'keys/app-4'), 'private');
 
 describe('a company’s stack', () => {
   const stack = new Stack(newApp(), 'Test');
@@ -36,7 +39,15 @@ describe('a company’s stack', () => {
       env: { HOST: database.dbInstanceEndpointAddress, PORT: database.instanceEndpoint.port, LEVEL: 3 },
     },
     own: { image: { repository: new ecr.Repository(stack, 'OwnImages'), imageTag: 'v2' } },
-    named: { image: '123456789012.dkr.ecr.eu-west-1.amazonaws.com/team/app:1' },
+    named: {
+      image: '123456789012.dkr.ecr.eu-west-1.amazonaws.com/team/app:1',
+      instanceTypes: ['m7g.large'],
+      secrets: {
+        key: 'validators/$SKEP_SLOT',
+        password: new Secret(stack, 'Password', { encryptionKey: new kms.Key(stack, 'SecretKey') }),
+        imported: Secret.fromSecretNameV2(stack, 'Imported', 'team/token'),
+      },
+    },
   };
   const cluster = new Cluster(stack, 'Bees', {
     network: { vpc, nodeSubnets: { subnetGroupName: 'nodes' }, peerSubnets: apps, controlSubnets: apps },
@@ -71,6 +82,26 @@ describe('a company’s stack', () => {
     },
   );
 
+  it('lets only the control API read the secrets, and names each by its name or its complete ARN', () => {
+    expect(propertiesOf('BeesRunning').Groups).toMatchObject({
+      named: {
+        secrets: {
+          key: 'validators/$SKEP_SLOT',
+          password: { Ref: expect.stringMatching(/^Password/) },
+          imported: 'team/token',
+        },
+      },
+    });
+    for (const part of [
+      ':secret:validators/*-??????',
+      ':secret:team/token-??????',
+      '"Ref":"Password',
+      'kms:EncryptionContext:SecretARN',
+    ])
+      expect(textOf('BeesControlPlaneRoleDefaultPolicy')).toContain(part);
+    expect(textOf('BeesFleetRoleDefaultPolicy')).not.toContain('secretsmanager');
+  });
+
   it('lets the nodes reach the database, and asks for no public address', () => {
     const groupOf = (id: string) => ({ 'Fn::GetAtt': [Match.stringLikeRegexp(`^${id}`), 'GroupId'] });
     template.hasResourceProperties('AWS::EC2::SecurityGroupIngress', {
@@ -102,6 +133,8 @@ it.each<[GroupSpec, string]>([
     { build, files: ['a.py'] },
     'cluster.groups.app.files: A deployment cannot send files. Copy them into the image',
   ],
+  [{ build, instanceTypes: ['m7i.large'] }, 'm7i.large is x86_64, but the image is built for arm64'],
+  [{ build, secrets: { key: 'keys/$SKEP_SLOT' } }, 'keys/app-4 lies in the context of a build'],
   [{ build, ready: { tcp: 70_000 } }, 'cluster.groups.app.ready.tcp: '],
   [{ build, region: 'eu-central-1' }, 'cluster.groups.app.region: '],
 ])('names the property of a wrong group: %#', (app, message) => {

@@ -1,14 +1,16 @@
 /** Turns the property `cluster` into the spec that the control API gets, with an image for each `build`. */
-import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import * as contract from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { Annotations, Aws, IgnoreMode, Token } from 'aws-cdk-lib';
+import { Annotations, Aws, IgnoreMode, IgnoreStrategy, Token } from 'aws-cdk-lib';
+import { InstanceType } from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import { DockerImageAsset, Platform } from 'aws-cdk-lib/aws-ecr-assets';
 import { Construct } from 'constructs';
 import type * as z from 'zod';
-import type { Architecture } from './container-host.ts';
+import { type Architecture, checkInstanceType } from './container-host.ts';
+import { type SecretSource, secretIdOf } from './secret-grants.ts';
 
 type RestSpec = z.input<typeof contract.ClusterSpec>;
 
@@ -21,11 +23,16 @@ export interface EcrImage {
 
 /**
  * A group of nodes. The CDK builds the folder in `build`, whose path is absolute or starts at the folder of cdk.json. The values
- * of `env` may be tokens. They are not secret.
+ * of `env` may be tokens. They are not secret, so use `secrets` for keys and passwords.
  */
-export type GroupSpec = Omit<NonNullable<RestSpec['groups']>[string], 'image'> & {
+export type GroupSpec = Omit<NonNullable<RestSpec['groups']>[string], 'image' | 'secrets'> & {
   /** The name of a public image or of one in ECR, or a repository and a tag. The nodes get the right to pull it. */
   image?: string | EcrImage;
+  /**
+   * Files that the program finds in `SKEP_SECRETS`. With a name such as `'keys/$SKEP_SLOT'`, each node gets its own. The control
+   * API gets the right to read them.
+   */
+  secrets?: Record<string, SecretSource>;
 };
 
 /** A cluster in the form of the REST API, such as `{ peers: 5, graceMs: 9000 }`. */
@@ -39,13 +46,17 @@ export class DeclaredCluster extends Construct {
   readonly properties: Pick<contract.DeclaredCluster, 'Spec' | 'Groups'>;
   /** The repositories from which the nodes pull. */
   readonly repositories: ecr.IRepository[] = [];
+  /** The secrets of all groups. */
+  readonly secrets: SecretSource[] = [];
   /** The groups whose nodes have disks. */
   readonly groupsWithDisks: readonly { readonly name: string; readonly count: number }[];
   readonly #architecture: Architecture;
+  readonly #groups: Readonly<Record<string, GroupSpec>>;
 
   constructor(scope: Construct, id: string, props: { spec: ClusterSpec; architecture: Architecture }) {
     super(scope, id);
     this.#architecture = props.architecture;
+    this.#groups = props.spec.groups ?? {};
     const groups: NonNullable<RestSpec['groups']> = {};
     const late: NonNullable<contract.DeclaredCluster['Groups']> = {};
     for (const [name, group] of Object.entries(props.spec.groups ?? {})) {
@@ -55,16 +66,28 @@ export class DeclaredCluster extends Construct {
         ...group.env,
         ...Object.fromEntries(tokens.map(([key]) => [key, UNRESOLVED])),
       };
+      const sources = Object.entries(group.secrets ?? {});
+      this.secrets.push(...sources.map(([, source]) => source));
+      const secretsAs = (textOf: (id: string) => string) =>
+        group.secrets &&
+        Object.fromEntries(sources.map(([file, source]) => [file, textOf(secretIdOf(source))]));
       groups[name] = defined({
         ...group,
         build: undefined,
         env,
+        secrets: secretsAs((id) => (Token.isUnresolved(id) ? UNRESOLVED : id)),
         image: Token.isUnresolved(image) ? UNRESOLVED : image,
       });
       const lateEnv = Object.fromEntries(tokens.map(([key, value]) => [key, Token.asString(value)]));
-      late[name] = defined({ image, env: tokens.length > 0 ? lateEnv : undefined });
+      late[name] = defined({
+        image,
+        secrets: secretsAs(String),
+        env: tokens.length > 0 ? lateEnv : undefined,
+      });
     }
     const spec = defined({ ...props.spec, groups: props.spec.groups && groups });
+    for (const name of contract.instanceTypesOf(spec))
+      checkInstanceType(new InstanceType(name), props.architecture);
     const checked = checkSpec(spec);
     this.groupsWithDisks = checked ? contract.groupsWithDisks(checked) : [];
     this.properties = { Spec: JSON.stringify(spec), ...(props.spec.groups && { Groups: late }) };
@@ -91,6 +114,27 @@ export class DeclaredCluster extends Construct {
     return image;
   }
 
+  /** Throws if the image could get the file from which the user has made a secret. Such a file usually has the secret's name. */
+  #requireNoSecrets(context: string, property: string): void {
+    const ignoreFile = join(context, '.dockerignore');
+    const rules = IgnoreStrategy.docker(
+      context,
+      existsSync(ignoreFile) ? readFileSync(ignoreFile, 'utf8').split(/\r?\n/) : [],
+    );
+    for (const [group, { secrets = {} }] of Object.entries(this.#groups)) {
+      const names = Object.values(secrets)
+        .map(secretIdOf)
+        .filter((id) => !Token.isUnresolved(id));
+      const patterns = names.flatMap((id) =>
+        ['.', context, dirname(context)].map((base) => resolve(base, contract.sourceFor(id, `${group}-*`))),
+      );
+      const exposed = globSync(patterns).find(
+        (path) => path.startsWith(`${context}/`) && statSync(path).isFile() && !rules.ignores(path),
+      );
+      if (exposed) throw new Error(`${property}: ${contract.describeExposedSecret(exposed, 'build')}`);
+    }
+  }
+
   #asset(name: string, build: contract.BuildPlan): DockerImageAsset {
     const { context, ...options } = contract.buildFields(build);
     const [issue] =
@@ -101,6 +145,7 @@ export class DeclaredCluster extends Construct {
     const file = resolve(context, dockerfile);
     if (!existsSync(file))
       throw new Error(`${property}: There is no file ${file}. Name a folder with a Dockerfile.`);
+    this.#requireNoSecrets(resolve(context), property);
     const isArm = this.#architecture === 'arm64';
     if (isArm !== (process.arch === 'arm64'))
       Annotations.of(this).addInfoV2(

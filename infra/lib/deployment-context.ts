@@ -57,6 +57,8 @@ const Settings = z.strictObject({
   peers: count(0, 10_000),
   zones: list(z.string().min(1)).optional(),
   instanceTypes: list(z.string().min(1)).optional(),
+  /** Names of secrets that the programs of later clusters may use, such as `lab/*`. */
+  readableSecrets: list(z.string().min(1)).optional(),
   /** Roles that run on spot instances, or `true` for all roles. */
   spot: z.union([flag, list(z.enum(nodeRoles))]).default(false),
   /** Launches a peer on demand if EC2 has no Spot instance for it. */

@@ -18,4 +18,5 @@ export {
   type NodeSubnet,
 } from './network.ts';
 export { NodeFleet, type NodeFleetProps, type NodeRole } from './node-fleet.ts';
+export type { SecretSource } from './secret-grants.ts';
 export { Watchdog, type WatchdogProps } from './watchdog.ts';

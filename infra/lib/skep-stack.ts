@@ -1,4 +1,4 @@
-import { ClusterSpec } from '@skep/contract';
+import { ClusterSpec, placementOf, planCreation, withProgramDefaults } from '@skep/contract';
 import { monthlyPrice } from '@skep/contract/aws/prices';
 import { Annotations, Stack, type StackProps } from 'aws-cdk-lib';
 import * as kms from 'aws-cdk-lib/aws-kms';
@@ -49,17 +49,16 @@ export class SkepStack extends Stack {
   }
 
   #describeCost({ cluster = {}, architecture = DEFAULT_ARCHITECTURE, ...props }: SkepStackProps): string {
-    const spec = cluster && ClusterSpec.safeParse({ ...cluster, name: 'any' }).data;
-    const count = spec ? spec.bootstrap + spec.index + spec.peers : 0;
-    const node = {
-      type: this.cluster.fleet.instanceType.toString(),
+    const spec = cluster
+      ? ClusterSpec.safeParse(withProgramDefaults({ ...cluster, name: 'any' })).data
+      : undefined;
+    const nodes = (spec ? planCreation(spec).add : []).map((slot) => ({
+      type: placementOf(spec!, slot)?.instanceTypes?.[0] ?? this.cluster.fleet.instanceType.toString(),
       volumeGiB: props.volumeGiB ?? DEFAULT_VOLUME_GIB,
-    };
+    }));
+    const count = nodes.length;
     const controlType = props.controlInstanceType?.toString() ?? defaultInstanceTypes[architecture];
-    const price = monthlyPrice([
-      { type: controlType, volumeGiB: DEFAULT_VOLUME_GIB },
-      ...Array(count).fill(node),
-    ]);
+    const price = monthlyPrice([{ type: controlType, volumeGiB: DEFAULT_VOLUME_GIB }, ...nodes]);
     const subject = count === 0 ? 'Its instance costs' : `Its ${count + 1} instances cost`;
     return price === undefined
       ? `${subject} money every hour.`

@@ -1,6 +1,6 @@
 /**
  * The parts of a machine's user data that surround the agent: the network helper, the group's image, and the service
- * that pauses them. As in a pod, the containers share one network, but neither processes nor secrets.
+ * that pauses them. As in a pod, the containers share one network, but neither processes nor the agent's token.
  */
 import { gzipSync } from 'node:zlib';
 import type { AgentConfig, MachineOrder } from '@skep/contract';
@@ -20,6 +20,8 @@ const PROGRAM_CGROUP = 'skep.slice';
 /** As on Docker and Kubernetes. A mount at /data would hide the folder that many images have there. */
 const SHARED_FOLDER = '/data/slot';
 const SHARED_SOURCE = `${boot.DATA_DIRECTORY}/slot`;
+/** A folder in memory for the program's secrets. */
+const SECRETS_SOURCE = '/dev/shm/skep-secrets';
 
 /**
  * Sets `$memory` to the limit for a user's program, in bytes. The system and Skep keep 512 MiB and 5 %, but at most half of the
@@ -88,6 +90,7 @@ export function startCompanions(image: string, config: NodeConfig): string {
   // Docker fills the new volume from Skep's image. Many images need Docker's default capabilities to change their user.
   // Raw sockets would bypass the faults and the firewall.
   const words = (field: string) => `{{range .Config.${field}}}{{printf "%s%c" . 0}}{{end}}`;
+  const secrets = secretsOption(config, ',readonly');
   const disk = config.diskDirectory ? ` --mount type=bind,source=${DISK_SOURCE},target=${DISK_TARGET}` : '';
   const program = `docker run --pull never --rm --network none ${MOUNT_TOOLS} '${image}' true
 mapfile -d '' -t command < <(docker image inspect --format '${words('Entrypoint')}${words('Cmd')}' '${config.image}')
@@ -97,7 +100,7 @@ volumes=$(setting "':'.join(image.get('Volumes') or [])")
 install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
 ${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --security-opt no-new-privileges \\
   ${LIMIT_MEMORY} --env SKEP_STOP_SIGNAL="$signal" --env SKEP_VOLUMES="$volumes" \\
-  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${disk}${nameOptions(config, ',readonly')} \\
+  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${disk}${secrets}${nameOptions(config, ',readonly')} \\
   --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
 `;
   // As in a container with its own network, a program may listen at any port.
@@ -108,6 +111,7 @@ install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
   return [
     runsOtherProgram(config) && READ_MEMORY,
     config.programGroup && forProgram,
+    config.secretsDirectory && `install -d -m 0755 -o ${boot.CONTAINER_UID} ${SECRETS_SOURCE}\n`,
     config.image && program,
     config.shapesInKernel && helper,
   ]
@@ -121,8 +125,11 @@ export function companionOptions(config: NodeConfig): string {
   // A command without an image runs in the agent's container. start.sh makes the kernel kill it before the agent.
   const forCommand = runsOtherProgram(config) ? ` ${LIMIT_MEMORY}` : '';
   const namesLimit = config.programGroup ? ' --env SKEP_MEMORY_BYTES="$memory"' : '';
-  return nameOptions(config) + (config.image ? forImage : forCommand) + namesLimit;
+  return nameOptions(config) + secretsOption(config) + (config.image ? forImage : forCommand) + namesLimit;
 }
+
+const secretsOption = ({ secretsDirectory }: NodeConfig, mode = '') =>
+  secretsDirectory ? ` --mount type=bind,source=${SECRETS_SOURCE},target=${secretsDirectory}${mode}` : '';
 
 /** Options that give a program the name of its node, and the names of the others. */
 function nameOptions({ programGroup, slot }: NodeConfig, mode = ''): string {

@@ -45,7 +45,7 @@ address=$(metadata meta-data/local-ipv4 --header "X-aws-ec2-metadata-token: $ses
 
 const forPrograms = {
   hostsFile: '/etc/hosts',
-  memoryAdvice: 'To raise the limit, choose a larger instance type in `placement.instanceTypes`.',
+  memoryAdvice: 'To raise the limit, choose a larger type in the group’s `instanceTypes`.',
 };
 
 /** A digest, or the tag of a CDK asset, which never moves either. */

@@ -5,6 +5,8 @@ export type { ShareFiles } from './files/overlay.ts';
 export { type Counters, type KernelTarget, type Nat, networkHelperCommand } from './network/target.ts';
 export { findData } from './programs/find-data.ts';
 export type {
+  ArchivePlace,
+  Archives,
   GuardedMark,
   ProcessLoad,
   ProcessUsage,

@@ -78,6 +78,9 @@ async function main(): Promise<void> {
   const startStrategy =
     (config.strategy ?? config.baseStrategy) && (await import('./strategy/index.ts')).strategyStarter();
   const parts = { ...(await programParts(config)), kernel };
+  // On processes, the nodes may share this computer's ports.
+  if (config.programGroup && config.apiSocket === undefined)
+    await (await import('./machine/port-relay.ts')).serveRelay(config.listen.host);
   const device = process.env.SKEP_INSTANCE_DEVICE;
   const instance = device
     ? await (await import('./machine/instance-counters.ts')).watchInstance(device)

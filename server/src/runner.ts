@@ -2,7 +2,7 @@
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, NodeSubnet } from '@skep/contract';
-import type { ImageBuilder, Launcher } from '@skep/control-api';
+import type { ImageBuilder, Launcher, SecretStore } from '@skep/control-api';
 import type { DockerLauncherOptions } from '@skep/control-api/launchers/docker';
 import { ProcessLauncher } from '@skep/control-api/launchers/process';
 import { formatAddress, type Host } from '@skep/host';
@@ -11,12 +11,15 @@ import * as z from 'zod';
 import { builtFile } from './built-file.ts';
 import { secretFile } from './directory-home.ts';
 import { addressIn, type Environment, jsonIn, required, stateDirectoryIn } from './environment.ts';
+import { localSecretStore } from './local-secrets.ts';
 import type { Installation } from './old-clusters.ts';
 
 export interface Runner {
   readonly launcher: Launcher & { close(): void };
   /** Absent if the runner cannot build the images of groups. */
   readonly imageBuilder?: ImageBuilder | undefined;
+  /** Absent if the runner runs no programs. */
+  readonly secretStore?: SecretStore;
   /** True if the nodes may have another architecture than the control API. */
   readonly mixesArchitectures?: boolean;
   /** Overrides the join timeout for machines that start more slowly than processes or containers. */
@@ -57,6 +60,9 @@ export async function createRunner(host: Host, options: RunnerOptions): Promise<
   throw new Error(`SKEP_RUNNER is ${runner}: set it to process, docker, compose, kubernetes or aws`);
 }
 
+const localSecrets = (env: Environment) =>
+  localSecretStore([stateDirectoryIn(env), env.SKEP_ADMIN_TOKEN_FILE ?? []].flat());
+
 function processRunner(host: Host, { env }: RunnerOptions): Runner {
   const directory = stateDirectoryIn(env);
   const launcher = new ProcessLauncher(
@@ -76,7 +82,7 @@ function processRunner(host: Host, { env }: RunnerOptions): Runner {
       },
     },
   );
-  return { launcher, start: async () => undefined };
+  return { launcher, secretStore: localSecrets(env), start: async () => undefined };
 }
 
 async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner> {
@@ -97,7 +103,7 @@ async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner>
       ...(serveAt === undefined ? {} : { serveAt }),
     },
   );
-  return { launcher, start: () => launcher.start() };
+  return { launcher, secretStore: localSecrets(env), start: () => launcher.start() };
 }
 
 async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promise<Runner> {
@@ -164,6 +170,7 @@ async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Run
   return {
     launcher,
     slowMachines: true,
+    secretStore: launcher.secretStore,
     mixesArchitectures: true,
     installation,
     start: () => launcher.start(),
@@ -171,12 +178,14 @@ async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Run
 }
 
 async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Promise<Runner> {
-  const [{ LambdaClient }, { SQSClient }, { AwsLauncher }, { awsImageBuilder }] = await Promise.all([
-    import('@aws-sdk/client-lambda'),
-    import('@aws-sdk/client-sqs'),
-    import('@skep/control-api/launchers/aws'),
-    import('@skep/control-api/launchers/aws-image-builder'),
-  ]);
+  const [{ LambdaClient }, { SQSClient }, { AwsLauncher }, { awsImageBuilder }, { awsSecretStore }] =
+    await Promise.all([
+      import('@aws-sdk/client-lambda'),
+      import('@aws-sdk/client-sqs'),
+      import('@skep/control-api/launchers/aws'),
+      import('@skep/control-api/launchers/aws-image-builder'),
+      import('@skep/control-api/launchers/aws-secret-store'),
+    ]);
   const lambda = new LambdaClient();
   const launcher = new AwsLauncher(
     { clock, lambda, sqs: new SQSClient() },
@@ -193,6 +202,7 @@ async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Prom
   return {
     launcher,
     imageBuilder,
+    secretStore: awsSecretStore(clock, [env.SKEP_ADMIN_SECRET ?? [], env.SKEP_IDENTITY_SECRET ?? []].flat()),
     joinTimeoutMs: INSTANCE_JOIN_MS,
     slowMachines: true,
     start: async () => undefined,

@@ -1,5 +1,6 @@
-"""Tells Schemathesis that the body of a pack is plain bytes."""
+"""Tells Schemathesis that packs and archives are plain bytes."""
 
 import schemathesis
 
 schemathesis.serializer.alias("application/gzip", "application/octet-stream")
+schemathesis.serializer.alias("application/x-tar", "application/octet-stream")

@@ -17,15 +17,16 @@ export interface DiskRunner {
   readonly spec?: object;
 }
 
-const patiently = { timeout: 300_000, interval: 1_000 };
+export const patiently = { timeout: 300_000, interval: 1_000 };
 
-function openProject({ deploy, skep, image, spec }: DiskRunner) {
+export function openProject({ deploy, skep, image, spec }: DiskRunner) {
   const folder = mkdtempSync(join(tmpdir(), 'skep-kept-data-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const textOf = ({ code, stdout, stderr }: Finished) => `${stdout}${stderr}exit ${code}`;
   const cluster = async (): Promise<ClusterView | undefined> =>
     JSON.parse((await skep('status', '--json')).stdout).clusters?.[0];
   return {
+    folder,
     cluster,
     run: (...args: string[]) => skep(...args).then(textOf),
     node: async (name: string) => (await cluster())?.nodes.find(({ slot }) => slot === name),

@@ -3,11 +3,12 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { runCli } from 'skep/testing';
+import { runCli, startCli } from 'skep/testing';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { etcdImage, redisImage } from '../aws/redis-image.ts';
 import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { expectEtcdToKeepItsKeys, expectToManageDisks, expectToProtectVolumes } from '../cli/kept-data.ts';
+import { expectSecretsAndAccess, textBelow } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 vi.setConfig({ testTimeout: 400_000 });
@@ -50,6 +51,45 @@ it('a node leaves, returns and loses its disk', () =>
 
 it('an update spares the data in a VOLUME', () =>
   expectToProtectVolumes({ ...newState(), image: BASE_IMAGE }));
+
+it('nodes get their secrets, and their operator gets in', () => {
+  const { folder, skep, deploy } = newState();
+  const state = join(folder, 'state');
+  const saved = () =>
+    textBelow(state) +
+    execFileSync('sh', ['-c', 'docker inspect $(docker ps -aq --filter label=skep.cluster)']);
+  return expectSecretsAndAccess({
+    skep,
+    deploy,
+    start: (...args) => startCli(args, state),
+    saved,
+    image: BASE_IMAGE,
+  });
+});
+
+it('refuses a secret in the context of a build, and says if an image cannot run a script', async () => {
+  const { folder, skep, deploy } = newState();
+  const write = (name: string, text: string) => {
+    writeFileSync(join(folder, name), text);
+    return join(folder, name);
+  };
+  write('Dockerfile', `FROM ${BASE_IMAGE}\nRUN rm -f /usr/bin/python3 /bin/bash`);
+  write('app-1.key', 'private');
+  const app = { build: '.', command: 'exec sleep 1d', secrets: { key: '$SKEP_SLOT.key' } };
+  const file = write('lab.yaml', JSON.stringify({ groups: { app } }));
+  expect(await deploy(file)).toMatchObject({
+    code: 2,
+    stderr: expect.stringMatching(/app-1.key lies in the context of a build/),
+  });
+  write('.dockerignore', '*.key\nstate');
+  expect(await deploy(file)).toMatchObject({ code: 0 });
+  expect(
+    await skep('nodes', 'test', '--script', write('check.sh', 'test -s $SKEP_SECRETS/key')),
+  ).toMatchObject({ code: 0 });
+  expect((await skep('nodes', 'test', '--script', write('check.py', 'pass'))).stdout).toMatch(
+    /inconclusive.*has no python3/,
+  );
+});
 
 it('a healed node says so if its image is gone', async () => {
   const { folder, skep, deploy } = newState();

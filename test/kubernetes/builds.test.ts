@@ -3,13 +3,14 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { runCli } from 'skep/testing';
+import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { etcdImage, redisImage } from '../aws/redis-image.ts';
 import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { expectEtcdToKeepItsKeys, expectToManageDisks, expectToProtectVolumes } from '../cli/kept-data.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
+import { expectSecretsAndAccess } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
 import { createNamespace, run } from './cluster.ts';
 
@@ -100,6 +101,57 @@ describe('a lasting cluster', { timeout: 1_200_000 }, () => {
     await expectToManageDisks({ ...cluster, image: BASE_IMAGE }, (_, slot) =>
       cluster.kubectl('delete', 'pods,pvc', `--selector=skep.slot=${slot}`),
     );
+  });
+
+  it('gives nodes their secrets, and lets their operator in', async () => {
+    const cluster = await openCluster(4);
+    const { name, kubectl, deploy } = cluster;
+    const spec = join(folder, 'other.yaml');
+    async function putSecret(source: string, value: Buffer) {
+      const [secret, key] = source.split('/') as [string, string];
+      await kubectl('create', 'secret', 'generic', secret).catch(() => undefined);
+      await kubectl(
+        'patch',
+        'secret',
+        secret,
+        '--patch',
+        JSON.stringify({ data: { [key]: value.toString('base64') } }),
+      );
+    }
+    async function saved() {
+      const { items } = JSON.parse(
+        await kubectl('get', 'secrets', '--selector=skep.cluster', '--output=json'),
+      );
+      const configs = items.flatMap(({ data = {} }) => Object.values<string>(data).map(atob));
+      const store = await kubectl(
+        'exec',
+        'deployment/skep',
+        '--',
+        'sh',
+        '-c',
+        'find /data -type f -exec cat {} + | tr -cd "[:print:]"',
+      );
+      return [
+        configs,
+        store,
+        await kubectl('get', 'pods', '--output=json'),
+        await kubectl('logs', 'deployment/skep'),
+      ].join();
+    }
+    const start = (...args: string[]) => startCli(args, join(folder, name));
+    await expectSecretsAndAccess({ ...cluster, start, putSecret, saved, image: BASE_IMAGE });
+
+    const refusals = {
+      'keys/$SKEP_SLOT': /db-1 of the cluster lab uses keys\/db-1/,
+      'skep/token': /belongs to Skep itself/,
+    };
+    for (const [key, message] of Object.entries(refusals)) {
+      writeFileSync(
+        spec,
+        JSON.stringify({ name: 'other', groups: { db: { command: 'sleep 1d', secrets: { key } } } }),
+      );
+      expect(await deploy(spec)).toMatchObject({ code: 5, stderr: expect.stringMatching(message) });
+    }
   });
 
   it('spares the data in a VOLUME', async () =>

@@ -51,13 +51,13 @@ export function shareApi(
   writePrivately(recordFile(stateDirectory, owner), JSON.stringify(record));
 }
 
-/** The start of the AWS CLI's command for a session, with the region and the profile of `skep aws connect`. */
-export function startSessionCommand(stateDirectory: string, instance: string): string[] {
+/** The AWS CLI's options for the region and the profile of `skep aws connect`. */
+export function connectedAwsOptions(stateDirectory: string): string[] {
   const record = readRecord(
     recordFile(stateDirectory, 'connect'),
     z.object({ awsOptions: z.array(z.string()) }),
   );
-  return ['aws', 'ssm', 'start-session', '--target', instance, ...(record?.awsOptions ?? [])];
+  return record?.awsOptions ?? [];
 }
 
 /** Removes the registration if it matches `url`. */

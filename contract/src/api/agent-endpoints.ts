@@ -1,14 +1,21 @@
 /** The endpoints that agents call. They have their own table so that an agent loads no other schemas. */
 import * as z from 'zod';
 import { JoinAnswer, JoinRequest, Report, ReportAnswer } from '../cluster/agent.ts';
+import { CopyId, CopyResult, TAR } from '../cluster/copies.ts';
 import { ClusterName, Sha256 } from '../cluster/identity.ts';
 import { NodeListParts, NodeListVersion } from '../cluster/node-list.ts';
 import { RedeploymentView } from '../cluster/redeployment.ts';
 import { LeaseAnswer, LeaseRequest, RedeploymentRequest } from '../cluster/ring.ts';
+import { SecretFiles } from '../cluster/secrets.ts';
 import type { ClientOf } from './client.ts';
 import { endpoint } from './endpoint.ts';
 
 const cluster = z.object({ cluster: ClusterName });
+const ofCopy = {
+  path: '/v1/clusters/{cluster}/node-copies/{copy}',
+  access: 'agent',
+  params: cluster.extend({ copy: CopyId }),
+} as const;
 
 export const agentEndpoints = {
   health: endpoint({
@@ -64,6 +71,39 @@ export const agentEndpoints = {
     params: cluster.extend({ pack: Sha256 }),
     status: 200,
     response: 'application/octet-stream',
+  }),
+  getSecrets: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/secrets',
+    access: 'agent',
+    summary: 'Returns the secrets of the caller’s own node. Only the current machine of a slot gets them.',
+    params: cluster,
+    status: 200,
+    response: SecretFiles,
+  }),
+  sendCopy: endpoint({
+    ...ofCopy,
+    method: 'PUT',
+    summary: 'Passes an archive on to the admin who has asked this node for it.',
+    query: z.object({ bytes: z.coerce.number().min(0).describe('The approximate size of the files.') }),
+    body: TAR,
+    status: 204,
+    response: 'none',
+  }),
+  receiveCopy: endpoint({
+    ...ofCopy,
+    method: 'GET',
+    summary: 'Returns the archive that an admin is sending to this node.',
+    status: 200,
+    response: TAR,
+  }),
+  endCopy: endpoint({
+    ...ofCopy,
+    method: 'POST',
+    summary: 'Accepts the result of a copy.',
+    body: CopyResult,
+    status: 204,
+    response: 'none',
   }),
   requestLease: endpoint({
     method: 'PUT',

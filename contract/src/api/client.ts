@@ -5,8 +5,12 @@ import { ApiError } from './api-error.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { Problem } from './problem.ts';
 
-/** A body with a media type instead of a schema is sent as bytes. */
-type Input<T> = T extends z.ZodType ? z.input<T> : Uint8Array<ArrayBuffer>;
+/** A body with a media type instead of a schema is sent as bytes. A tar archive may be too large for the memory. */
+type Input<T> = T extends z.ZodType
+  ? z.input<T>
+  : T extends 'application/x-tar'
+    ? AsyncIterable<Uint8Array>
+    : Uint8Array<ArrayBuffer>;
 
 type Part<E, K extends 'params' | 'query' | 'body'> = E extends { readonly [P in K]: infer S }
   ? Record<string, never> extends Input<S>
@@ -44,6 +48,7 @@ export type Fetch = (
     method: string;
     headers: Record<string, string>;
     body?: string | Uint8Array<ArrayBuffer>;
+    bodyStream?: AsyncIterable<Uint8Array>;
   },
 ) => Promise<Response>;
 
@@ -94,13 +99,12 @@ async function call(
 ): Promise<unknown> {
   const headers: Record<string, string> = {};
   if (options.token !== undefined) headers.authorization = `Bearer ${options.token}`;
-  const isPack = input.body instanceof Uint8Array;
-  const body = isPack ? (input.body as Uint8Array<ArrayBuffer>) : JSON.stringify(input.body);
-  if (input.body !== undefined) headers['content-type'] = isPack ? 'application/gzip' : 'application/json';
+  const { type, ...body } = encodeBody(input.body);
+  if (type !== undefined) headers['content-type'] = type;
   const response = await options.fetch(options.baseUrl + pathOf(endpoint.path, input), {
     method: endpoint.method,
     headers,
-    ...(input.body === undefined ? {} : { body }),
+    ...body,
     ...(input.timeoutMs === undefined ? {} : { timeoutMs: input.timeoutMs }),
     ...(input.signal === undefined ? {} : { signal: input.signal }),
     ...(input.onProgress && { onProgress: input.onProgress }),
@@ -117,6 +121,14 @@ async function call(
     response.status,
     await response.text(),
   );
+}
+
+function encodeBody(body: unknown): { type?: string } & Pick<Parameters<Fetch>[1], 'body' | 'bodyStream'> {
+  if (body === undefined) return {};
+  if (body instanceof Uint8Array) return { type: 'application/gzip', body: body as Uint8Array<ArrayBuffer> };
+  if (Symbol.asyncIterator in Object(body))
+    return { type: 'application/x-tar', bodyStream: body as AsyncIterable<Uint8Array> };
+  return { type: 'application/json', body: JSON.stringify(body) };
 }
 
 /** Returns the validated JSON of an answer. Throws `ApiError` if the answer is an error, or does not fit the endpoint. */

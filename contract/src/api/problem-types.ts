@@ -17,6 +17,8 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'role-vacant': [409, 'No node has this role now'],
   'torrent-exists': [409, 'The torrent exists'],
   'no-index': [409, 'The cluster has no index'],
+  'secret-unavailable': [409, 'A node cannot get its secret'],
+  'copy-failed': [409, 'The copy has failed'],
   'files-not-possible': [409, 'This file operation is not possible here'],
   'clusters-not-possible': [409, 'Clusters are not possible here'],
   'runs-not-possible': [409, 'Runs are not possible here'],

@@ -15,6 +15,8 @@ export const ProblemCode = z.enum([
   'torrent-exists',
   'bad-metainfo',
   'no-index',
+  'secret-unavailable',
+  'copy-failed',
   'index-unavailable',
   'fault-not-possible',
   'role-vacant',

@@ -358,7 +358,13 @@ export const DeclaredCluster = z.object({
   Groups: z
     .record(
       z.string(),
-      z.object({ image: z.string(), env: z.record(z.string(), z.coerce.string()) }).partial(),
+      z
+        .object({
+          image: z.string(),
+          env: z.record(z.string(), z.coerce.string()),
+          secrets: z.record(z.string(), z.string()),
+        })
+        .partial(),
     )
     .optional(),
   RollingUpdate: z.enum(['true', 'false']),

@@ -6,6 +6,7 @@ import { AppliedFaults, FaultAges, FaultId, MAX_FAULTS } from '../faults/fault-i
 import { AttackCommand, AttackConfig } from './attackers.ts';
 import { ClientName, KernelFacts, RunningClient } from './clients.ts';
 import { TorrentSettings } from './cluster.ts';
+import { CopyOrder } from './copies.ts';
 import { NatKind } from './groups.ts';
 import {
   Address,
@@ -60,6 +61,8 @@ export const AgentConfig = z
     dataDirectory: z.string().min(1),
     /** Set if the slot has a disk: the folder at which it is mounted. `SKEP_DATA` is then below this one. */
     diskDirectory: z.string().min(1).optional(),
+    /** Set if the program has secrets: a folder in memory, which becomes `SKEP_SECRETS`. */
+    secretsDirectory: z.string().min(1).optional(),
     /** The memory limit of the machine's container. The node derives its own limits from it. Default 512 MiB. */
     memoryBytes: z.int().min(1).optional(),
     /** A sentence that says how the user can raise that limit. */
@@ -366,6 +369,8 @@ export const ReportAnswer = z
     wantsDetail: z.array(InfoHash).max(MAX_DETAILED_TORRENTS).optional(),
     /** Asks the node to add its upload queue to each detail. */
     wantsQueues: z.literal(true).optional(),
+    /** The copies that wait for this node. Each answer repeats them until the node has begun them. */
+    copies: z.array(CopyOrder).optional(),
     /** Replaces the interval of the agent's configuration. Only the peers of a large cluster get it. */
     reportIntervalMs: z.int().min(50).optional(),
     /** The control API is overloaded, so its next answer may take this much longer. That time does not count as an outage. */

@@ -6,7 +6,7 @@ import { NetworkSpec } from '../faults/network.ts';
 import { Builds, ImageName } from './builds.ts';
 import { KernelFacts, RunningClient, Shaping } from './clients.ts';
 import { DiskView } from './disks.ts';
-import { Groups } from './groups.ts';
+import { Groups, PlacementNames } from './groups.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
@@ -19,17 +19,13 @@ import { Tags } from './tags.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 import { NodeTraffic } from './traffic.ts';
 
-const names = z.array(z.string().min(1).max(64)).min(1).max(8);
-
 export const Placement = z
   .strictObject({
-    instanceTypes: names.optional().describe('Instance types, in order of preference.'),
-    zones: names
-      .optional()
-      .describe(
-        'Zones that the slots are assigned to in turn. On AWS, only a peer can move to another zone ' +
-          'later, because other nodes keep their addresses.',
-      ),
+    instanceTypes: PlacementNames.optional().describe('Instance types, in order of preference.'),
+    zones: PlacementNames.optional().describe(
+      'Zones that the slots are assigned to in turn. On AWS, only a peer can move to another zone ' +
+        'later, because other nodes keep their addresses.',
+    ),
   })
   .meta({ id: 'Placement' });
 
@@ -91,8 +87,8 @@ export const ClusterSpec = z
       .max(4_096)
       .optional()
       .describe(
-        'The folder in which groups without `files` start, on machines that have it. The `skep` command fills ' +
-          'in the folder of this file.',
+        'The folder in which groups without `files` start, on machines that have it. The paths of local secrets start ' +
+          'there too. The `skep` command fills in the folder of this file.',
       ),
     seed: z.string().max(200).optional().describe('The random seed for programs. By default, a random one.'),
     watches: Watches.optional().describe(

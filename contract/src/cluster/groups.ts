@@ -17,6 +17,7 @@ import {
   programFields,
   READY_WITHIN_MS,
 } from './programs.ts';
+import { SecretSources } from './secrets.ts';
 import { numberOf, prefixOf } from './slot-names.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
 
@@ -44,6 +45,12 @@ const reserved = [
 /** How a NAT maps and filters packets. The names are those of RFC 3489, section 5. */
 export const NatKind = z.enum(['full-cone', 'restricted', 'port-restricted', 'symmetric']);
 export type NatKind = z.infer<typeof NatKind>;
+
+/** A list of instance types or zones. */
+export const PlacementNames = z
+  .array(z.string().min(1).max(64), { error: 'Write a list of names in brackets.' })
+  .min(1)
+  .max(8);
 
 const Group = z
   .strictObject(
@@ -77,8 +84,14 @@ const Group = z
       disk: DiskSetting.optional().describe(
         'The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.',
       ),
+      secrets: SecretSources.optional().describe(
+        'Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.',
+      ),
       maxUnavailable: MaxUnavailable.optional().describe(
         'Number or share of this program’s machines that a rolling update replaces at once. By default, 1.',
+      ),
+      instanceTypes: PlacementNames.optional().describe(
+        'On AWS, the instance types of these peers, in order of preference. They replace those of `placement`.',
       ),
       nat: NatKind.optional().describe('Puts each of these peers behind its own NAT of this kind.'),
       region: RegionName.optional().describe(
@@ -129,6 +142,7 @@ const Group = z
           'stopGracePeriodMs',
           'minReadyMs',
           'disk',
+          'secrets',
           'maxUnavailable',
         ] as const
       ).map((field) => [group[field] && !isOwnProgram, field, 'only a program has this: remove it'] as const),
@@ -385,7 +399,7 @@ export function countAttackers(spec: Grouping): number {
 /** Whether any group sets the field, even a group without peers. One `client` makes the cluster a mix of clients. */
 export function hasGroupWith(
   { groups = {} }: Pick<Grouping, 'groups'>,
-  field: 'client' | 'attack' | 'strategy' | 'command' | 'build' | 'nat' | 'region',
+  field: 'client' | 'attack' | 'strategy' | 'command' | 'build' | 'nat' | 'region' | 'secrets',
 ): boolean {
   return Object.values(groups).some((group) => group[field] !== undefined);
 }
@@ -516,4 +530,9 @@ export function programTimesOf(spec: Grouping): { readyMs: number; stopMs: numbe
     readyMs: Math.max(0, ...groups.map(({ ready }) => ready?.withinMs ?? READY_WITHIN_MS)),
     stopMs: Math.max(0, ...groups.map(({ stopGracePeriodMs = PROGRAM_STOP_MS }) => stopGracePeriodMs)),
   };
+}
+
+/** Whether a spec needs `directory`, because commands start there or local secrets lie there. */
+export function usesDirectory(spec: Pick<Grouping, 'groups'>): boolean {
+  return hasGroupWith(spec, 'command') || hasGroupWith(spec, 'secrets');
 }

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { defined } from '../unknown-values.ts';
 import { type Grouping, memberOf } from './groups.ts';
+import { placementOf } from './instance-types.ts';
 
 export const Revision = z
   .object({
@@ -24,7 +25,10 @@ export function wantedRevision(
   spec: Grouping & { readonly placement?: InstanceTypes },
   slot: string,
 ): Revision {
-  return launchedRevision(base, { config: { image: memberOf(spec, slot)?.image }, choices: spec.placement });
+  return launchedRevision(base, {
+    config: { image: memberOf(spec, slot)?.image },
+    choices: placementOf(spec, slot),
+  });
 }
 
 interface Launch {

@@ -3,6 +3,7 @@ import { initialGraphNodes, topologyOf } from '../faults/topology.ts';
 import { fileField } from '../scenario/file-form.ts';
 import type { ClusterSpec } from './cluster.ts';
 import { groupOf, type Member, memberOf, packsOf, sizedGroups, uploadLimitOf } from './groups.ts';
+import { placementOf } from './instance-types.ts';
 import { hasOwnCommand, isProgram, isTorrentPeer, runsProgram } from './kinds.ts';
 import { prefixOf } from './slot-names.ts';
 
@@ -44,6 +45,10 @@ const restartPrograms = { ...restart, nodes: 'programs' } as const;
 const replacePeers = { ...replace, nodes: 'BitTorrent peers' } as const;
 const newFiles: RollingChange = { ...restart, part: 'files', value: ({ spec, slot }) => packsOf(spec, slot) };
 const newImage: RollingChange = { ...replace, part: 'groupImage', value: ({ member }) => member.image };
+const newTypes: RollingChange = {
+  ...replace,
+  value: ({ spec, slot }) => placementOf(spec, slot)?.instanceTypes,
+};
 const refuse = (reason: string) => ({ effect: 'refuse', reason }) as const;
 const ofNetwork = refuse('Skep sets up the network when a cluster starts.');
 const ofRuns = refuse('It prepares a cluster for a run, from its start.');
@@ -94,7 +99,7 @@ const cluster: Rows<Omit<ClusterSpec, 'groups' | 'placement'>> = {
 };
 
 const placement: Rows<ClusterSpec['placement']> = {
-  instanceTypes: replace,
+  instanceTypes: newTypes,
   zones: refuse('The address of a node belongs to its zone.'),
 };
 
@@ -116,6 +121,9 @@ const group: Rows<NonNullable<ClusterSpec['groups']>[string]> = {
   region: restart,
   image: newImage,
   build: newImage,
+  instanceTypes: newTypes,
+  // A machine reads its secrets once. The source of a local one is a path that starts in `directory`.
+  secrets: { ...replace, value: ({ spec, member }) => member.secrets && [member.secrets, spec.directory] },
   user: replace,
   nat: replace,
   strategy: replace,

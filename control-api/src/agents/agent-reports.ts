@@ -32,6 +32,7 @@ import { changesAnything, decideReport, hasNewTags, isOver, journalCharacters } 
 import { type MachineRow, machineKey } from '../decisions/rows.ts';
 import { StoreError } from '../ports/store.ts';
 import { Allowance } from './allowance.ts';
+import { Copies } from './copies.ts';
 import type { Liveness } from './liveness.ts';
 import { NodeLists } from './node-lists.ts';
 import { reportIntervalOf } from './reachability.ts';
@@ -86,6 +87,7 @@ const PROGRAMS_AT_ONCE = 10;
 
 export class AgentReports {
   readonly reputation: ReputationQuestions;
+  readonly copies: Copies;
   readonly #components: AgentReportsComponents;
   /** The newest pending report of each machine. A new report releases the previous long poll. */
   readonly #newest = new Map<string, symbol>();
@@ -100,6 +102,7 @@ export class AgentReports {
   constructor(components: AgentReportsComponents) {
     this.#components = components;
     this.reputation = new ReputationQuestions(components.wakeups);
+    this.copies = new Copies(components);
     this.#commandAllowance = new Allowance(components.clock, commandAllowance);
     this.#tagBatches = new TagBatches(components.clock, components.wakeups);
     this.#nodeLists = new NodeLists(components.hash);
@@ -134,8 +137,10 @@ export class AgentReports {
     const answer = await this.#whenDue(record, report, eventsTaken, signal);
     const reportIntervalMs = reportIntervalOf(record, record.slots.get(report.machine.slot)?.role);
     const delayMs = liveness.delayOf(record, report.machine);
+    const copies = this.copies.ordersFor(record, report.machine);
     return {
       ...answer,
+      ...(copies.length > 0 && { copies }),
       ...(reportIntervalMs !== record.about.spec.reportIntervalMs && { reportIntervalMs }),
       // The details of torrents make a report much larger.
       ...(delayMs > 0 ? { delayMs } : swarmWatch.wanted(record)),
@@ -203,8 +208,8 @@ export class AgentReports {
         }
         const leftMs = dueMs - clock.now();
         const isReleased = signal.aborted || wakeups.closed || this.#newest.get(key) !== self;
-        if (isReleased || this.reputation.takeUnsent(key) || leftMs <= 0)
-          return { revision: report.revision, eventsTaken };
+        const hasQuestion = () => this.reputation.takeUnsent(key) || this.copies.takeUnsent(record, machine);
+        if (isReleased || hasQuestion() || leftMs <= 0) return { revision: report.revision, eventsTaken };
         const waitMs = isChanged ? Math.min(leftMs, POLL_MS) : leftMs;
         const isPaced = isPeerOfLargeCluster(record, machine);
         const topics = isPaced ? [peersTopic] : [rowsTopic, silenceTopic];

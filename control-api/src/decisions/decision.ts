@@ -221,3 +221,7 @@ export function inSlotOrder(state: ClusterState): (one: { slot: string }, other:
 export function isPeerOfLargeCluster({ about, slots }: ClusterState, { slot }: { slot: string }): boolean {
   return isLargeCluster(about.spec, slots.size) && slots.get(slot)?.role === 'peer';
 }
+
+/** The answer that a decision would give. Undefined for a refusal. */
+export const answerOf = <A>(decision: Decision<A>): A | undefined =>
+  'refusal' in decision ? undefined : decision.answer;

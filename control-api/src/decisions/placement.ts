@@ -3,10 +3,10 @@
  * gets the same one. All instance types are tried before the next zone, because a slot's network interface
  * and disk are tied to their zone.
  */
-import type { ClusterSpec, MachinePlacement } from '@skep/contract';
+import { type ClusterSpec, type MachinePlacement, placementOf } from '@skep/contract';
 import type { SlotRow } from './rows.ts';
 
-type PlacedSlot = Pick<SlotRow, 'role' | 'ordinal' | 'addresses'>;
+type PlacedSlot = Pick<SlotRow, 'slot' | 'role' | 'ordinal' | 'addresses'>;
 
 /** A peer with an address of its own has a disk. Its address decides its zone, so only its instance type can change. */
 function zonesFor(placement: ClusterSpec['placement'], { role, addresses }: PlacedSlot) {
@@ -14,12 +14,13 @@ function zonesFor(placement: ClusterSpec['placement'], { role, addresses }: Plac
   return hasFixedZone ? [undefined] : (placement?.zones ?? [undefined]);
 }
 
-/** Returns undefined if the spec leaves placement to the runner. */
+/** Returns undefined if the spec leaves placement to the runner. `spec` needs the roster (see `groupingOf`). */
 export function placementFor(
-  { placement }: ClusterSpec,
+  spec: ClusterSpec,
   slot: PlacedSlot,
   attempt: number,
 ): MachinePlacement | undefined {
+  const placement = placementOf(spec, slot.slot);
   if (placement === undefined) return undefined;
   const { instanceTypes = [undefined] } = placement;
   const zones = zonesFor(placement, slot);
@@ -33,7 +34,8 @@ export function placementFor(
 }
 
 /** The number of combinations of instance type and zone. */
-export function placementCount({ placement }: ClusterSpec, slot: PlacedSlot): number {
+export function placementCount(spec: ClusterSpec, slot: PlacedSlot): number {
+  const placement = placementOf(spec, slot.slot);
   return (placement?.instanceTypes?.length ?? 1) * zonesFor(placement, slot).length;
 }
 

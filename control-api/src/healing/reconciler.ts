@@ -3,7 +3,7 @@
  * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
  * slot's effects run in order; different slots run concurrently.
  */
-import { diskGiBOfSlot, launchedRevision, PROGRAM_STOP_MS, runsProgram } from '@skep/contract';
+import { diskGiBOfSlot, launchedRevision, PROGRAM_STOP_MS, placementOf, runsProgram } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
@@ -218,7 +218,7 @@ export class Reconciler {
           config: this.#options.configFor(record, machine),
           ephemeral: record.about.spec.ephemeral,
           ...(startsEmpty && { emptyDisk: true }),
-          ...defined({ disk, placement, choices: spec.placement }),
+          ...defined({ disk, placement, choices: placementOf(spec, slot.slot) }),
         }),
       );
       if (this.#stopped || record.ended) return;

@@ -10,15 +10,17 @@ import { allocate } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import { readMachineLog } from '../clusters/machine-log.ts';
+import type { Secrets } from '../clusters/secrets.ts';
 import { plannedSlot } from '../decisions/cluster-creation.ts';
-import { put } from '../decisions/decision.ts';
+import { answerOf, type ClusterState, put } from '../decisions/decision.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { UpdateRow } from '../decisions/rows.ts';
 import { type Applied, type ApplyRequest, decideApply } from '../decisions/updates/apply.ts';
-import { decideUpdateOutdated, decideUpdateSelected } from '../decisions/updates/requests.ts';
+import { decideUpdateOutdated, decideUpdateSelected, slotsOf } from '../decisions/updates/requests.ts';
 import { decideGrow } from '../decisions/updates/resize.ts';
 import type { Addition, StepInput } from '../decisions/updates/situation.ts';
 import { decideFailUpdate, decideUpdateStep } from '../decisions/updates/step.ts';
+import { slotOfMachine } from '../decisions/updates/update-row.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import type { Healing } from './healing.ts';
 
@@ -28,6 +30,7 @@ export interface UpdatesComponents {
   readonly liveness: Liveness;
   readonly launcher: Launcher;
   readonly healing: Healing;
+  readonly secrets: Secrets;
 }
 
 export interface UpdatesOptions {
@@ -76,21 +79,28 @@ export class Updates {
     request: NewUpdate,
     slots: readonly string[] | undefined,
   ): Promise<UpdateRow> {
-    const { clusters } = this.#components;
+    const { clusters, secrets } = this.#components;
     await this.#refreshRevision(record);
-    return clusters.transact(record, (state, now) =>
+    const decide = (state: ClusterState, now: number) =>
       slots === undefined
         ? decideUpdateOutdated(state, request, now)
-        : decideUpdateSelected(state, request, slots, now),
-    );
+        : decideUpdateSelected(state, request, slots, now);
+    const newMachines = () => answerOf(decide(record, clusters.now()))?.pending.map(slotOfMachine) ?? [];
+    return secrets.check(record.about.spec, newMachines, () => clusters.transact(record, decide));
   }
 
   /** Stores a spec, and starts the update that it needs. Rejects with ProblemError. */
   async apply(record: ClusterRecord, request: ApplyRequest): Promise<Applied> {
+    const { clusters, secrets } = this.#components;
     await this.#refreshRevision(record);
-    return this.#components.clusters.transact(record, (state, now) =>
-      decideApply(state, request, this.#input(record, now), now),
-    );
+    const apply = (asked: ApplyRequest) =>
+      clusters.transact(record, (state, now) => decideApply(state, asked, this.#input(record, now), now));
+    // Running machines have their secrets. A check of those could block a rollback that has nothing to do.
+    const newMachines = async () => {
+      const { plan } = await apply({ ...request, isDryRun: true });
+      return [...plan.add, ...slotsOf([...plan.replace, ...plan.stayOutdated])];
+    };
+    return secrets.check(request.spec, newMachines, () => apply(request));
   }
 
   #tick(): void {

@@ -9,6 +9,7 @@ import type { SelfTests } from '../agents/self-tests.ts';
 import type { SwarmWatch } from '../agents/swarm-watch.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { Faults } from '../clusters/faults.ts';
+import type { Secrets } from '../clusters/secrets.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import type { Healing } from '../healing/healing.ts';
 import type { RingChanges } from '../healing/ring-changes.ts';
@@ -17,6 +18,7 @@ import type { ImageBuilder } from '../ports/image-builder.ts';
 import type { Journal } from '../ports/journal.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import type { PackStore } from '../ports/packs.ts';
+import type { SecretStore } from '../ports/secret-store.ts';
 import type { Store } from '../ports/store.ts';
 import type { Studies } from '../ports/studies.ts';
 import type { Gateway } from '../seedbox/gateway.ts';
@@ -63,6 +65,7 @@ export interface HandlerComponents extends FileComponents, WatchComponents {
   readonly ringChanges: RingChanges;
   readonly updates: Updates;
   readonly faults: Faults;
+  readonly secrets: Secrets;
   readonly selfTests: SelfTests;
   readonly reports: AgentReports;
   readonly commitAllowances: Readonly<Record<'lease' | 'redeployment', Allowance>>;
@@ -79,6 +82,7 @@ export interface FileComponents {
   readonly gateway?: Gateway;
   readonly uploads?: Uploads;
   readonly packs?: PackStore;
+  readonly secretStore?: SecretStore | undefined;
   readonly imageBuilder?: ImageBuilder | undefined;
   /** The folder that `~` stands for at the start of a path. */
   readonly homeFolder?: string;

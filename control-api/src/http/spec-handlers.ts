@@ -1,13 +1,16 @@
 /** The handlers that take a spec, and create or change its cluster. */
 import {
+  architectureRefusal,
   buildsRefusal,
   type ClusterSpec,
   clusterRefusal,
   describeMissingImage,
   groupsWithDisks,
   imagesOf,
+  instanceTypesOf,
   missingFiles,
   type Owner,
+  peerNames,
   planCreation,
   withRunnerDefaults,
 } from '@skep/contract';
@@ -26,7 +29,7 @@ import { clusterView } from './views.ts';
 export function createSpecHandlers(
   components: HandlerComponents,
 ): Pick<Handlers, 'createCluster' | 'applySpec'> {
-  const { host, launcher, clusters, liveness, updates, packs } = components;
+  const { host, launcher, clusters, liveness, updates, packs, secrets } = components;
   const viewOf = (record: ClusterRecord) => clusterView(record, liveness, clusters.now());
 
   /** Rejects with ProblemError if this control API cannot run the spec. */
@@ -37,6 +40,9 @@ export function createSpecHandlers(
     }
     const refusal = clusterRefusal(spec, launcher.abilities);
     if (refusal !== undefined) throw badRequest(refusal);
+    const base = instanceTypesOf(spec).length > 0 ? await launcher.baseRevision?.() : undefined;
+    const mixed = architectureRefusal(spec, base?.instanceTypes?.[0]);
+    if (mixed !== undefined) throw badRequest(mixed);
     for (const image of imagesOf(spec)) {
       if ((await launcher.hasImage?.(image)) === false) throw badRequest(describeMissingImage(image));
     }
@@ -55,12 +61,15 @@ export function createSpecHandlers(
     return clusters.create(spec.name, uid, decideCreateCluster(spec, uid, addresses, clusters.now(), owner));
   }
 
+  const withSecrets = <T>(spec: ClusterSpec, commit: () => Promise<T>) =>
+    secrets.check(spec, () => peerNames(spec), commit);
+
   return {
     async createCluster({ body, query }) {
       await check(body, query.owner);
       await requirePacks(packs, body.packs);
       const known = clusters.byName(body.name);
-      if (known === undefined) return viewOf(await create(body, query.owner));
+      if (known === undefined) return viewOf(await withSecrets(body, () => create(body, query.owner)));
       const deleting = known.about.state === 'deleting' ? ' and is being deleted. Wait' : '. Delete it';
       throw new ProblemError({
         code: 'cluster-exists',
@@ -80,9 +89,9 @@ export function createSpecHandlers(
       if (!isDryRun) await requirePacks(packs, spec.packs);
       if (clusters.byName(name) === undefined && !query.ifVersion) {
         const plan = planCreation(spec);
-        if (isDryRun) return { plan };
+        if (isDryRun) return withSecrets(spec, async () => ({ plan }));
         try {
-          return { plan, cluster: viewOf(await create(spec, query.owner)) };
+          return { plan, cluster: viewOf(await withSecrets(spec, () => create(spec, query.owner))) };
         } catch (error) {
           // If another request has just created the cluster, this one becomes a change.
           if (!(error instanceof ProblemError) || clusters.byName(name) === undefined) throw error;

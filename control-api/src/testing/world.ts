@@ -65,12 +65,13 @@ export async function createWorld(
       return createApiClient({
         baseUrl: 'http://10.9.9.9',
         token,
-        fetch: async (url, { method, headers, body, signal }) =>
+        fetch: async (url, { method, headers, body, bodyStream, signal }) =>
           world.api.handler(
             new Request(url, {
               method,
               headers,
               ...(body === undefined ? {} : { body }),
+              ...(bodyStream && { body: bodyStream as unknown as BodyInit, duplex: 'half' }),
               ...(signal === undefined ? {} : { signal }),
             }),
             remote,

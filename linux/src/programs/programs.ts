@@ -107,3 +107,33 @@ export class ProgramNotFound extends Error {
     );
   }
 }
+
+/** A path as the program sees it. A relative one starts in `directory`. */
+export interface ArchivePlace extends Pick<ProgramSpec, 'directory' | 'container'> {
+  readonly path: string;
+}
+
+export interface ArchiveTarget extends ArchivePlace {
+  /** Tells apart the temporary files of several copies. */
+  readonly id: string;
+  /** The file or folder at the top of the archive, or `.` for all of them. */
+  readonly name: string;
+  /** Whether the copy may replace a folder that has files. */
+  readonly replaces: boolean;
+}
+
+/** Runs `tar` with the user and the files of `programs`. Both methods reject with a reason that the user can read. */
+export interface Archives {
+  /** Calls `send` with an archive of one file or folder, and with its approximate size. The archive throws if it is incomplete. */
+  pack(
+    programs: Programs,
+    source: ArchivePlace,
+    send: (archive: AsyncIterable<Uint8Array>, bytes: number) => Promise<unknown>,
+  ): Promise<void>;
+  /** Calls `receive` if the target is fit for the copy. Changes the target only when the whole archive is on the disk. */
+  unpack(
+    programs: Programs,
+    target: ArchiveTarget,
+    receive: () => Promise<AsyncIterable<Uint8Array>>,
+  ): Promise<void>;
+}

@@ -278,7 +278,9 @@ class Machine implements Agent {
     };
   }
 
-  onResponse({ eventsTaken, lamport, wantsReputation, wantsDetail = [], wantsQueues }: ReportAnswer): void {
+  onResponse(answer: ReportAnswer): void {
+    const { eventsTaken, lamport, wantsReputation, wantsDetail = [], wantsQueues } = answer;
+    for (const service of this.#services.all) service.onResponse?.(answer);
     this.#detailed = wantsDetail;
     this.#wantsQueues = wantsQueues === true;
     this.#isReputationWanted = wantsReputation === true;

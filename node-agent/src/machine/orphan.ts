@@ -13,11 +13,13 @@ const identityFiles = new Set(['machine.json', 'owner.json']);
 
 /** Does nothing unless the cluster is ephemeral. */
 export function removeEphemeralData(
-  config: Pick<AgentConfig, 'dataDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'>,
+  config: Pick<AgentConfig, 'dataDirectory' | 'secretsDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'>,
 ): void {
   const { ephemeralDirectory: own, ephemeralRoot: root } = config;
   // The data directory of a program is a link to a place inside its own directory.
-  for (const path of own === undefined ? [] : [config.dataDirectory, own])
+  for (const path of own === undefined
+    ? []
+    : [config.secretsDirectory ?? [], config.dataDirectory, own].flat())
     rmSync(path, { recursive: true, force: true });
   if (root === undefined) return;
   if (!isInUse(root)) rmSync(root, { recursive: true, force: true });

@@ -1,7 +1,7 @@
 /** Prepares an agent on a real machine. The agent may have its own process, or share one. */
 
 import { readFileSync, writeFileSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
+import { mkdir, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { FREEZER_PORT } from '@skep/contract/aws/instance';
 import { AgentConfig } from '@skep/contract/cluster/agent';
@@ -11,7 +11,7 @@ import type { ProcessIdentity } from '@skep/host/process-identity';
 import type { KernelTarget, Nat } from '@skep/linux';
 import { computerUse, countMemoryKills } from '@skep/linux/computer';
 import { giveTo, loopDisk, separateWriters } from '@skep/linux/files';
-import { imagePrograms, localPrograms, type NodeAccess } from '@skep/linux/programs';
+import { imagePrograms, localPrograms, type NodeAccess, tarArchives } from '@skep/linux/programs';
 import type { MachineParts } from '../ports/service.ts';
 import { unpack } from './unpack.ts';
 
@@ -110,6 +110,17 @@ async function measureDisk(folder: string) {
   };
 }
 
+/** An image may run as any user, and may change its user. So all users of its container can read the files, as with Docker's secrets. */
+async function writeSecrets(
+  { secretsDirectory, image, user }: AgentConfig,
+  files: ReadonlyMap<string, Uint8Array>,
+) {
+  await mkdir(secretsDirectory!, { recursive: true, mode: 0o700 });
+  for (const [name, value] of files)
+    await writeFile(join(secretsDirectory!, name), value, { mode: image ? 0o444 : 0o400 });
+  if (user !== undefined && image === undefined) await giveTo(user, secretsDirectory!, '--recursive');
+}
+
 /** The parts that run the user's commands and hold their files. An agent outside its node needs `access`. */
 export async function programParts(config: AgentConfig, access?: NodeAccess): Promise<MachineParts> {
   const { image, user, powerCuts, dataDirectory, diskDirectory, hostsFile } = config;
@@ -122,6 +133,8 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
     countMemoryKills,
     measureDisk: diskDirectory === undefined ? undefined : () => measureDisk(diskDirectory),
     unpack,
+    writeSecrets: (files: ReadonlyMap<string, Uint8Array>) => writeSecrets(config, files),
+    archives: tarArchives(dataDirectory, image !== undefined),
     setHosts: hostsFile === undefined ? undefined : hostsWriter(hostsFile),
   };
   // The container of an image already runs as the group's user.

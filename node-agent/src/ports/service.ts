@@ -1,9 +1,9 @@
 /** The interface between the agent and its services. ../services/index.ts lists the services. */
-import type { AgentConfig, Command, DiskUsage, NodeEvent, Report } from '@skep/contract';
+import type { AgentConfig, Command, DiskUsage, NodeEvent, Report, ReportAnswer } from '@skep/contract';
 import type { AgentClient } from '@skep/contract/api/agent-endpoints';
 import type { Address, Host } from '@skep/host';
 import type { ShapedHost } from '@skep/host/shaped';
-import type { Disk, KernelTarget, Programs, SeparateWriters, ShareFiles } from '@skep/linux';
+import type { Archives, Disk, KernelTarget, Programs, SeparateWriters, ShareFiles } from '@skep/linux';
 import type { ComputerUse } from '@skep/linux/computer';
 import type { Node, NodeOptions } from '@skep/p2p-core';
 import type { LamportClock } from '@skep/p2p-core/ring';
@@ -20,6 +20,8 @@ export interface Service {
   report?(): Partial<ServiceReport>;
   /** The node starts serving when all services are ready. A service without this method is always ready. */
   isReady?(): boolean;
+  /** Called with each answer to a report. */
+  onResponse?(answer: ReportAnswer): void;
   /** Called after each successful or failed report to the control API. */
   controlReachable?(reachable: boolean): void;
   close(options: Closing): void | Promise<void>;
@@ -49,6 +51,10 @@ export interface MachineParts {
   readonly unpack?:
     | ((pack: AsyncIterable<Uint8Array>, id: string, folder: string) => Promise<void>)
     | undefined;
+  /** Creates these files in `secretsDirectory`, for the program's user. */
+  readonly writeSecrets?: (files: ReadonlyMap<string, Uint8Array>) => Promise<void>;
+  /** Moves files to and from the place where the program runs. */
+  readonly archives?: Archives;
   /** Set if many nodes can use one copy of their files. */
   readonly shareFiles?: ShareFiles;
   /**

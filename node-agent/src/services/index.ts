@@ -6,6 +6,7 @@ import { listedIn } from '../programs/load.ts';
 import type { NodeLists } from '../programs/node-lists.ts';
 import { createAnnouncerService } from './announcer.ts';
 import { ClientService } from './client.ts';
+import { CopyService } from './copies.ts';
 import { DhtBootstrapService } from './dht-bootstrap.ts';
 import { HeartbeatService } from './heartbeats.ts';
 import { createIndexNodeService } from './index-node.ts';
@@ -41,6 +42,7 @@ export function createProgramServices(machine: MachineContext, lists: NodeLists)
   };
   const list = new NodeListService(context, lists);
   const program = new ProgramService(context, list, running);
+  const copies = new CopyService(context, program);
   // The list comes first, because the conditions may cut the node off from the control API.
   const all = [
     list,
@@ -48,10 +50,12 @@ export function createProgramServices(machine: MachineContext, lists: NodeLists)
     ...(context.kernel ? [createPortFaultService(context, context.kernel)] : []),
     program,
     new ScriptService(context, program),
+    copies,
     // Only the traffic with nodes counts, because an EC2 instance has traffic of its own at the same address.
     ...trafficOf(context, (host) => lists.hasListed(host)),
   ];
-  return { all, closeOrder: all };
+  // A copy may have files open on the program's disk.
+  return { all, closeOrder: [...new Set([copies, ...all])] };
 }
 
 /** `attack` is the service of an attacking node, which reaches nobody until that has applied its command. */

@@ -8,6 +8,7 @@ import type { Program, ProgramSpec } from '@skep/linux';
 import { tryWithin } from '../basics/trial.ts';
 import type { Service, ServiceContext, ServiceReport } from '../ports/service.ts';
 import { ScriptOutput } from '../programs/script-output.ts';
+import { userCommand } from '../programs/user-command.ts';
 import type { ProgramService } from './program.ts';
 import { MAX_DETAIL_LENGTH } from './self-test.ts';
 
@@ -17,7 +18,7 @@ export interface ScriptContext
   extends Pick<ServiceContext, 'host' | 'programs' | 'groupPrograms' | 'reportNow' | 'emit'> {
   readonly config: Pick<
     AgentConfig,
-    'cluster' | 'slot' | 'role' | 'generation' | 'dataDirectory' | 'healthPort'
+    'cluster' | 'slot' | 'role' | 'generation' | 'dataDirectory' | 'healthPort' | 'image'
   >;
 }
 
@@ -29,11 +30,28 @@ interface Run {
   check?: SelfTestCheck;
 }
 
-const interpreters: Record<ScriptLanguage, { command: string; flags: string[]; file: string }> = {
-  shell: { command: 'bash', flags: [], file: 'script.sh' },
+interface Interpreter {
+  /** The command and its options. */
+  readonly words: readonly [string, ...string[]];
+  /** Arguments with which it exits with 0 at once, if it can run such scripts. */
+  readonly probe: readonly string[];
+}
+
+/** The first interpreter that a node has runs the script. Many images have no bash. */
+const languages: Record<ScriptLanguage, { file: string; interpreters: readonly Interpreter[] }> = {
+  shell: {
+    file: 'script.sh',
+    interpreters: [
+      { words: ['bash'], probe: ['-c', ':'] },
+      { words: ['sh'], probe: ['-c', ':'] },
+    ],
+  },
   // Without -u, a script that is killed at its time limit loses its buffered output.
-  python: { command: 'python3', flags: ['-u'], file: 'script.py' },
-  typescript: { command: 'node', flags: [], file: 'script.mts' },
+  python: { file: 'script.py', interpreters: [{ words: ['python3', '-u'], probe: ['-c', 'pass'] }] },
+  typescript: {
+    file: 'script.mts',
+    interpreters: [{ words: ['node'], probe: ['-e', 'process.exit(process.features.typescript ? 0 : 1)'] }],
+  },
 };
 
 export class ScriptService implements Service {
@@ -129,14 +147,25 @@ export class ScriptService implements Service {
       SKEP_HEALTH_URL: `http://127.0.0.1:${config.healthPort}`,
       ...this.#program?.variables(),
     };
-    if (script.file === undefined) {
-      const beside = this.#program?.specOf(script.source, env);
-      if (beside !== undefined) return groupPrograms!.start({ ...beside, onOutput });
-      return programs.start({ command: 'sh', args: ['-c', script.source], directory, env, onOutput });
+    const start = (command: string | string[], listener?: typeof onOutput) => {
+      if (this.#program)
+        return groupPrograms!.start({ ...this.#program.specOf(command, env), onOutput: listener });
+      return programs.start({ ...userCommand({ command }, env), directory, onOutput: listener });
+    };
+    if (script.file === undefined) return start(script.source, onOutput);
+    const { file, interpreters } = languages[scriptLanguage(script.file)!];
+    const path = `${directory}/${file}`;
+    await host.files.writeAtomic(path, new TextEncoder().encode(script.source));
+    for (const { words, probe } of interpreters) {
+      // In an image, a missing command only exits with 127, which would look like a failure of the script.
+      const isUsable =
+        config.image === undefined || (await (await start([words[0], ...probe])).exited).code === 0;
+      if (isUsable) return start([...words, path], onOutput);
     }
-    const { command, flags, file } = interpreters[scriptLanguage(script.file)!];
-    await host.files.writeAtomic(`${directory}/${file}`, new TextEncoder().encode(script.source));
-    return programs.start({ command, args: [...flags, file], directory, env, onOutput });
+    const [command] = interpreters[0]!.words;
+    throw new Error(
+      `The image of this node has no ${command} that can run ${script.file}. Install it there, or write a .sh script.`,
+    );
   }
 
   async #awaitExit(program: Program, limitMs: number, cancelled: AbortSignal): Promise<Ending> {

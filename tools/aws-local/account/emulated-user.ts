@@ -1,6 +1,6 @@
 /**
  * The environment of a CLI user with an emulated account. Instances are containers, and fake-tunnel.js
- * connects to the control API's instance.
+ * connects to them.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -15,7 +15,7 @@ import { runBuildspec } from './buildspec-runner.ts';
 import type { Instance } from './front/instances.ts';
 import { GROUP_TAG } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
-import { openSession } from './session.ts';
+import { openSession, serveSessions } from './session.ts';
 import { buildSkepImage } from './skep-build.ts';
 import { installFakeTunnel } from './tunnel-programs.ts';
 
@@ -66,11 +66,16 @@ export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUs
   const tagged = (key: string) =>
     living().filter(({ launch }) => launch.instanceTags.some(({ Key }) => Key === key));
   const controlInstance = () => tagged(GROUP_TAG)[0];
+  const bytesPerSecond = () => account.front.instances.limits.tunnelBytesPerSecond;
   const session = await openSession({
     address: () => controlInstance()?.address,
     port: CONTROL_PORT,
-    bytesPerSecond: () => account.front.instances.limits.tunnelBytesPerSecond,
+    bytesPerSecond,
   });
+  const sessions = await serveSessions(
+    (id) => living().find(({ instanceId }) => instanceId === id)?.address,
+    bytesPerSecond,
+  );
   const state = join(directory, 'state');
   const environment = {
     ...account.environment,
@@ -79,7 +84,7 @@ export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUs
     HOME: directory,
     CDK_DOCKER: join(import.meta.dirname, '../bin/docker'),
     PATH: `${installFakeTunnel(join(directory, 'bin'))}:${process.env.PATH}`,
-    TUNNEL_TARGET: `127.0.0.1:${session.port}`,
+    TUNNEL_SESSIONS: `http://127.0.0.1:${sessions.port}`,
     TUNNEL_LOG: join(directory, 'tunnels'),
   };
   return {
@@ -105,7 +110,7 @@ export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUs
     controlInstance,
     async stop() {
       stopping.abort();
-      await session.close();
+      await Promise.all([session.close(), sessions.close()]);
       rmSync(directory, { recursive: true, force: true });
       return account.stop();
     },

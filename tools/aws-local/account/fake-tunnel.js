@@ -1,7 +1,9 @@
 #!/usr/bin/env node
-// Fake `aws ssm start-session`. Forwards connections to TUNNEL_TARGET (HOST:PORT) instead of an instance, and
-// appends its pid and arguments to the file TUNNEL_LOG.
+import { once } from 'node:events';
+// Fake `aws ssm start-session`. Asks TUNNEL_SESSIONS (see session.ts) for the way to the instance, and appends its pid and
+// arguments to the file TUNNEL_LOG. A test without instances sets TUNNEL_TARGET (HOST:PORT) instead.
 import { appendFileSync } from 'node:fs';
+import { get } from 'node:http';
 import { connect, createServer } from 'node:net';
 
 const args = process.argv.slice(2);
@@ -18,8 +20,11 @@ if (option('--document-name') !== 'AWS-StartPortForwardingSession') {
 // A test that kills the command must not leave this process behind.
 const parent = process.ppid;
 setInterval(() => process.ppid === parent || process.exit(), 5_000);
-const { localPortNumber = [0] } = parseParameters(option('--parameters'));
-const [host, port] = process.env.TUNNEL_TARGET.split(':');
+const { localPortNumber = [0], portNumber } = parseParameters(option('--parameters'));
+const [host, port] = process.env.TUNNEL_TARGET?.split(':') ?? [
+  '127.0.0.1',
+  await openSession(option('--target')),
+];
 const server = createServer((near) => {
   const far = connect(Number(port), host);
   near.on('error', () => far.destroy());
@@ -28,6 +33,26 @@ const server = createServer((near) => {
 }).listen(Number(localPortNumber[0]), '127.0.0.1', () => {
   console.log(`Port ${server.address().port} opened for sessionId stand-in.\nWaiting for connections...`);
 });
+
+/** Returns the local port that leads to the instance. Ends this process when the instance ends. */
+async function openSession(instance) {
+  const [response] = await once(
+    get(`${process.env.TUNNEL_SESSIONS}/${instance}/${portNumber[0]}`),
+    'response',
+  );
+  if (response.statusCode === 404) {
+    console.error(
+      `An error occurred (TargetNotConnected) when calling the StartSession operation: ${instance} is not connected.`,
+    );
+    process.exit(254);
+  }
+  response.once('close', () => {
+    console.log('Exiting session with sessionId: stand-in.');
+    process.exit();
+  });
+  const [port] = await once(response, 'data');
+  return String(port);
+}
 
 /** The AWS CLI accepts JSON, or the shorthand `name=value,name=value`. */
 function parseParameters(text) {

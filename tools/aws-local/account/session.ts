@@ -3,6 +3,7 @@
  * connection looks up the address again, so the session survives replacing the instance.
  */
 import { once } from 'node:events';
+import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer, type Socket } from 'node:net';
 import { Transform } from 'node:stream';
 import { SESSION_AGENT_PORT } from './instance/session-agent.ts';
@@ -79,6 +80,39 @@ export async function openSession({
       server.close();
       for (const socket of sockets) socket.destroy();
       await closed;
+    },
+  };
+}
+
+/**
+ * Serves the calls of fake-tunnel.js. `GET /INSTANCE/PORT` opens a session to that instance, and answers with its local port. The
+ * status is 404 if the instance does not run.
+ */
+export async function serveSessions(
+  addressOf: (instanceId: string) => string | undefined,
+  bytesPerSecond: () => number,
+): Promise<Session> {
+  const sessions: Session[] = [];
+  const server = createHttpServer(async ({ url = '' }, response) => {
+    const [, instanceId = '', port] = url.split('/');
+    const address = () => addressOf(instanceId);
+    if (address() === undefined) {
+      response.writeHead(404).end();
+      return;
+    }
+    const session = await openSession({ address, port: Number(port), bytesPerSecond });
+    sessions.push(session);
+    // The response lasts as long as the instance, so that the tunnel ends with it.
+    response.write(`${session.port}`);
+    const timer = setInterval(() => address() ?? response.end(), 500);
+    response.once('close', () => clearInterval(timer));
+  });
+  await once(server.listen(0, LOOPBACK), 'listening');
+  return {
+    port: (server.address() as { port: number }).port,
+    async close() {
+      server.close().closeAllConnections();
+      await Promise.all(sessions.map((session) => session.close()));
     },
   };
 }

@@ -229,6 +229,9 @@ class ClusterSpecGroupsReady(TypedDict):
     """
 
 
+ClusterSpecGroupsInstanceType: TypeAlias = str
+
+
 class ClusterSpecPacks(TypedDict):
     id: str
     """
@@ -1292,9 +1295,17 @@ class ClusterFileGroups(TypedDict):
     """
     The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
     """
+    secrets: NotRequired[dict[str, str]]
+    """
+    Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.
+    """
     maxUnavailable: NotRequired[int | str]
     """
     Number or share of this program’s machines that a rolling update replaces at once. By default, 1.
+    """
+    instanceTypes: NotRequired[list[str]]
+    """
+    On AWS, the instance types of these peers, in order of preference. They replace those of `placement`.
     """
     nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
     """
@@ -1444,7 +1455,7 @@ class ClusterFile(TypedDict):
     """
     directory: NotRequired[str]
     """
-    The folder in which groups without `files` start, on machines that have it. The `skep` command fills in the folder of this file.
+    The folder in which groups without `files` start, on machines that have it. The paths of local secrets start there too. The `skep` command fills in the folder of this file.
     """
     seed: NotRequired[str]
     """
@@ -1617,9 +1628,17 @@ class ClusterSpecGroups(TypedDict):
     """
     The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
     """
+    secrets: NotRequired[dict[str, str]]
+    """
+    Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.
+    """
     maxUnavailable: NotRequired[int | str]
     """
     Number or share of this program’s machines that a rolling update replaces at once. By default, 1.
+    """
+    instanceTypes: NotRequired[list[ClusterSpecGroupsInstanceType]]
+    """
+    On AWS, the instance types of these peers, in order of preference. They replace those of `placement`.
     """
     nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
     """
@@ -2512,7 +2531,7 @@ class ClusterSpec(TypedDict):
     """
     directory: NotRequired[str]
     """
-    The folder in which groups without `files` start, on machines that have it. The `skep` command fills in the folder of this file.
+    The folder in which groups without `files` start, on machines that have it. The paths of local secrets start there too. The `skep` command fills in the folder of this file.
     """
     seed: NotRequired[str]
     """

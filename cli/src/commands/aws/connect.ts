@@ -12,7 +12,7 @@ import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts
 import { resolveDeployment } from '../../runners/aws/deployment.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
 import { RemoteApi } from '../../runners/aws/remote-api.ts';
-import { requireSessionManager } from '../../runners/aws/session-manager.ts';
+import { awsOptionsOf, requireSessionManager } from '../../runners/aws/session-manager.ts';
 import type { StackFlags } from '../../runners/interface/flags.ts';
 
 interface ConnectFlags extends StackFlags {
@@ -37,7 +37,7 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
   const { env, output, interrupts } = context;
   requireSessionManager(env.PATH ?? '');
   const deployment = await resolveDeployment(context, flags);
-  const { account, stack, region, profile } = deployment;
+  const { account, stack, region } = deployment;
   const outputs = await account.outputs(stack);
   const directory = stateDirectory(env);
   const remote = await RemoteApi.prepare(
@@ -47,11 +47,7 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
   try {
     const instanceId = await remote.open(flags.timeout);
     const { url, api, token } = remote;
-    shareApi(directory, 'connect', { url, token }, [
-      '--region',
-      region,
-      ...(profile ? ['--profile', profile] : []),
-    ]);
+    shareApi(directory, 'connect', { url, token }, awsOptionsOf(deployment));
     const [first] = await api.listClusters({});
     const page = await pageAddress({ api, url }, first?.name);
     output.result({

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { Command } from 'commander';
-import { startSessionCommand } from '../../api/shared-apis.ts';
+import { connectedAwsOptions } from '../../api/shared-apis.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -40,7 +40,8 @@ async function exec(context: Context, slot: string, words: string[], name: strin
   const instance = instanceOf(cluster, slot);
   if (instance !== undefined) {
     context.output.note(`${slot} runs on AWS. Open a shell on its instance with this command:`);
-    context.output.line(startSessionCommand(stateDirectory(context.env), instance).join(' '));
+    const options = connectedAwsOptions(stateDirectory(context.env));
+    context.output.line(['aws ssm start-session --target', instance, ...options].join(' '));
     // A script must not take this for the success of its command.
     return words.length === 0 ? exitCodes.ok : exitCodes.refused;
   }

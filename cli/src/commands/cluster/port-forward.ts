@@ -1,26 +1,29 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { pipeline } from 'node:stream/promises';
+import { RELAY_PORT } from '@skep/contract/cluster/port-relay';
 import { messageOf } from '@skep/contract/unknown-values';
-import { shellCommand } from '@skep/experiments/shell-command';
 import { sleep } from '@skep/host/timing';
 import { Command, InvalidArgumentError } from 'commander';
-import { startSessionCommand } from '../../api/shared-apis.ts';
+import { connectedAwsOptions } from '../../api/shared-apis.ts';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import { NodeTunnel } from '../../operations/cluster/node-tunnel.ts';
 import { type FoundCluster, findCluster, stillExists } from '../../operations/daemon/find-cluster.ts';
-import type { ForwardedPorts } from '../../runners/interface/runner.ts';
+import { requireSessionManager, sessionCommand } from '../../runners/aws/session-manager.ts';
+import type { ForwardedPorts, WayToPort } from '../../runners/interface/runner.ts';
 import { chosenRunner } from '../../runners/registry.ts';
 import { instanceOf, notAProgram, programTarget } from './program-node.ts';
 
 const HELP = `
 It listens only on 127.0.0.1, and runs until Ctrl-C or until the cluster ends. It also reaches a program that listens
 only on its own 127.0.0.1. Faults of the network do not apply to these connections.
-On Kubernetes and AWS, it prints the command of that platform instead.
+On AWS, it opens a tunnel with Session Manager, which carries about 0.7 MB/s. Keep \`skep aws connect\` running meanwhile.
 
   skep port-forward web-1 8080:80    # http://127.0.0.1:8080 is port 80 of web-1
   skep port-forward web-1 :80        # the same, with a free port`;
@@ -75,23 +78,22 @@ async function forward(context: Context, found: FoundCluster, slot: string, port
   const { output, host, interrupts } = context;
   const { api, runner } = found;
   const params = { cluster: found.cluster.name };
-  const printCommand = (words: readonly string[]) => {
-    output.note(`Skep does not forward ports on this platform. Run this command for ${slot}:`);
-    output.line(shellCommand(words));
-    // A script must not take this for an open port.
-    return exitCodes.refused;
-  };
-  const instance = instanceOf(found.cluster, slot);
-  if (instance !== undefined) return printCommand(sessionManagerCommand(context, instance, ports));
-  if (runner === undefined) throw notAProgram(slot);
-  const { clusters } = chosenRunner('up', { runner: runner.name });
-  const first = await clusters.forward(programTarget(found.cluster, slot), runner, ports);
-  if ('command' in first) return printCommand(first.command);
+  const tunnel = new NodeTunnel(context);
 
   /** Looks the node up for each client, because its machine may have been replaced. */
   async function relay(client: Socket): Promise<void> {
-    const way = await clusters.forward(programTarget(await api.getCluster({ params }), slot), runner!, ports);
-    if ('command' in way || client.destroyed) return;
+    const { machine, way } = await wayTo(
+      context,
+      { cluster: await api.getCluster({ params }), runner },
+      slot,
+      ports,
+    );
+    if ('tunnel' in way) {
+      const node = await tunnel.connect(machine, way.tunnel, ports.remote);
+      await Promise.allSettled([pipeline(client, node), pipeline(node, client)]);
+      return;
+    }
+    if (client.destroyed) return;
     const [command, ...args] = [...way.node, '-e', RELAY, String(ports.remote), ...(way.hosts ?? [])];
     const child = spawn(command!, args);
     child.stdin.on('error', () => undefined);
@@ -102,6 +104,7 @@ async function forward(context: Context, found: FoundCluster, slot: string, port
     if (code) throw new Error(Buffer.concat(problem).toString().trim());
   }
 
+  const first = await wayTo(context, found, slot, ports);
   const clients = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true }, (client) => {
     clients.add(client);
@@ -122,6 +125,7 @@ async function forward(context: Context, found: FoundCluster, slot: string, port
     );
   });
   try {
+    if ('tunnel' in first.way) await tunnel.open(first.machine, first.way.tunnel);
     const { port } = server.address() as AddressInfo;
     output.line(
       `Forwarding from ${LOOPBACK}:${port} to port ${ports.remote} of ${slot}. Press Ctrl-C to stop.`,
@@ -134,15 +138,32 @@ async function forward(context: Context, found: FoundCluster, slot: string, port
   } finally {
     server.close();
     for (const client of clients) client.destroy();
+    await tunnel.close();
   }
 }
 
-function sessionManagerCommand(
+/** Throws `CliError` unless the node has started a user's program, and this computer can reach it. */
+async function wayTo(
   { env }: Context,
-  instance: string,
-  { local, remote }: ForwardedPorts,
-): string[] {
-  const parameters = `portNumber=${remote},localPortNumber=${local}`;
-  const document = ['--document-name', 'AWS-StartPortForwardingSession'];
-  return [...startSessionCommand(stateDirectory(env), instance), ...document, '--parameters', parameters];
+  { cluster, runner }: Pick<FoundCluster, 'cluster' | 'runner'>,
+  slot: string,
+  ports: ForwardedPorts,
+): Promise<{ machine: string; way: WayToPort }> {
+  const instanceId = instanceOf(cluster, slot);
+  const target = programTarget(cluster, slot);
+  const { machine } = target;
+  if (instanceId !== undefined) {
+    requireSessionManager(env.PATH ?? '');
+    const session = {
+      instanceId,
+      remotePort: RELAY_PORT,
+      awsOptions: connectedAwsOptions(stateDirectory(env)),
+    };
+    return { machine, way: { tunnel: (localPort) => sessionCommand({ ...session, localPort }) } };
+  }
+  if (runner === undefined) throw notAProgram(slot);
+  return {
+    machine,
+    way: await chosenRunner('up', { runner: runner.name }).clusters.forward(target, runner, ports),
+  };
 }

@@ -1,4 +1,4 @@
-/** Finds the node that `skep exec` or `skep port-forward` enters. */
+/** Finds the node that `skep exec`, `skep cp` or `skep port-forward` enters. */
 import { type ClusterView, programContainer, runsProgram } from '@skep/contract';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';

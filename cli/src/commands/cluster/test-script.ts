@@ -7,8 +7,9 @@ import { formatDuration, formatTable, printable } from '../../basics/terminal/fo
 
 export const SCRIPT_HELP = `
 A script passes if it exits with 0 within its time limit. The test is inconclusive if a node does not report
-or lacks the interpreter (bash or python3). Scripts can read SKEP_CLUSTER, SKEP_SLOT, SKEP_ROLE,
-SKEP_GENERATION, SKEP_DATA, SKEP_ADDRESS, SKEP_PORT and SKEP_HEALTH_URL.
+or lacks the interpreter (python3 or Node). Scripts can read SKEP_CLUSTER, SKEP_SLOT, SKEP_ROLE,
+SKEP_GENERATION, SKEP_DATA, SKEP_ADDRESS, SKEP_PORT and SKEP_HEALTH_URL. On the node of a program, a script
+runs in the program's image, with its user and its variables.
 `;
 
 /** Rejects with `HostError` if the file is unreadable, or with `CliError` if it is not a valid script. */

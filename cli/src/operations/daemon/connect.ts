@@ -85,7 +85,7 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
   if (only === undefined) {
     const message =
       readLiveRuns(directory).length > 0
-        ? 'This command cannot reach the run that is in progress. Use `skep nodes`, `logs`, `exec` or `port-forward`. A run in a terminal also prints a link to its dashboard.'
+        ? 'This command cannot reach the run that is in progress. Use `skep nodes`, `logs`, `exec`, `cp` or `port-forward`. A run in a terminal also prints a link to its dashboard.'
         : 'No control API is running. Start one with `skep up`, connect to AWS with `skep aws connect`, or use --api URL.';
     throw new CliError('unreachable', exitCodes.unreachable, message);
   }

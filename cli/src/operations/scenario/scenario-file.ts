@@ -19,6 +19,7 @@ import {
   type ScenarioPlan,
   scriptLimits,
   timelineCommands,
+  usesDirectory,
   withPlannedPeers,
   workloadCommands,
 } from '@skep/contract';
@@ -64,7 +65,7 @@ export async function planFile(host: Host, path: string, options: FileOptions): 
     ],
   });
   for (const { plan } of study.variants)
-    if (hasGroupWith(plan.cluster, 'command')) plan.directory = resolve(dirname(path));
+    if (usesDirectory(plan.cluster)) plan.directory = resolve(dirname(path));
   return study;
 }
 

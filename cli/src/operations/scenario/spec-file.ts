@@ -3,9 +3,9 @@ import {
   ClusterFile,
   ClusterSpec,
   fileField,
-  hasGroupWith,
   scenarioIssues,
   scriptLimits,
+  usesDirectory,
   withProgramDefaults,
 } from '@skep/contract';
 import { fieldName, MAX_SCENARIO_BYTES, ScenarioError, ScenarioSource } from '@skep/experiments';
@@ -70,6 +70,6 @@ async function withSources(host: Host, path: string, spec: ClusterSpec): Promise
     const bytes = await readInputFile(host, resolve(dirname(path), strategy), scriptLimits.sourceBytes);
     spec.sources = { ...spec.sources, [strategy]: new TextDecoder().decode(bytes) };
   }
-  if (hasGroupWith(spec, 'command')) spec.directory = resolve(dirname(path), spec.directory ?? '');
+  if (usesDirectory(spec)) spec.directory = resolve(dirname(path), spec.directory ?? '');
   return spec;
 }

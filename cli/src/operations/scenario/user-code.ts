@@ -17,11 +17,13 @@ import { type BuildSource, packBuildFolder } from '../../api/build-folder.ts';
 import { describeItems } from '../../api/packs.ts';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { localArchitecture, type Platform } from '../../runners/interface/platform.ts';
 import { requireFittingBinaries } from './binaries.ts';
 import { type CodePlan, packFiles } from './program-files.ts';
 import { Project } from './project.ts';
+import { SecretFiles } from './secret-files.ts';
 import { runSetup } from './setup.ts';
 
 export interface CodeRequest {
@@ -66,6 +68,9 @@ export async function prepareCode(context: Context, request: CodeRequest): Promi
   await runSetup(context, file, setup, architecture);
   const project = new Project(dirname(file));
   const items = await packFiles(project, file, plans, runner);
+  const secrets = new SecretFiles(dirname(file), plans);
+  secrets.requireOutside(stateDirectory(context.env));
+  secrets.requireAbsent(dirname(file), items, 'files');
   const leavesFolder = files.some((path) => path !== nodePathOf(path));
   if (leavesFolder || (files.length > 0 && !runnerAbilities[runner]?.isLocal)) {
     const places = files.map((path) => (path === nodePathOf(path) ? path : `${path} as ${nodePathOf(path)}`));
@@ -89,6 +94,7 @@ export async function prepareCode(context: Context, request: CodeRequest): Promi
     );
     const source = { title, ...(await packContext(project, request, build)) };
     const folder = join(dirname(file), buildFields(build).context);
+    secrets.requireAbsent(folder, source.items, 'build');
     context.output.note(`The context of ${title} is ${printable(folder)} (${describeItems(source.items)}).`);
     sources.set(name, source);
   }

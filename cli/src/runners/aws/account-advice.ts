@@ -2,6 +2,7 @@
  * Stops a deployment or a run that an account cannot hold, and finds one that it can. The limits depend on each other: a local
  * build decides the architecture, and that decides the instance types. So the advised options must pass the same checks.
  */
+import { architectureOfType } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -16,13 +17,7 @@ import {
 } from './account-checks.ts';
 import { costSettings } from './app-context.ts';
 import { deploymentDefaults } from './cost/deployment-size.ts';
-import {
-  architectureOf,
-  type DeployOptions,
-  deployCommandOf,
-  nativeArchitecture,
-  smallestTypes,
-} from './deploy-options.ts';
+import { type DeployOptions, deployCommandOf, nativeArchitecture, smallestTypes } from './deploy-options.ts';
 import type { TargetDeployment } from './deployment.ts';
 
 const CHECK_MS = 20_000;
@@ -113,20 +108,20 @@ function alternatives({ options, placement, size }: AccountNeeds, lacksCodeBuild
   if (isRun && options.context?.cluster !== 'false') return [];
 
   const localBuild = options.localBuild || lacksCodeBuild;
-  const specTypes = placement?.instanceTypes ?? [];
+  const specTypes = [placement, ...size.nodes].flatMap((each) => each?.instanceTypes ?? []);
   const givenTypes = [options.instanceType ?? [], options.controlInstanceType ?? []].flat();
   // Earlier advice may have named the smallest type. That is no reason to build with emulation.
-  const chosenTypes = givenTypes.filter((type) => !smallestTypes[architectureOf(type)].includes(type));
-  const [ofTypes] = [...specTypes, ...chosenTypes].map(architectureOf);
+  const chosenTypes = givenTypes.filter((type) => !smallestTypes[architectureOfType(type)].includes(type));
+  const [ofTypes] = [...specTypes, ...chosenTypes].map(architectureOfType);
   const usual = localBuild ? nativeArchitecture : 'arm64';
   const { architecture = usual } = costSettings({ architecture: ofTypes ?? usual, ...options.context });
   const base = { ...options, localBuild, context: { ...options.context, architecture } };
 
-  const hasArchitecture = (type: string) => architectureOf(type) === architecture;
+  const hasArchitecture = (type: string) => architectureOfType(type) === architecture;
   if (!specTypes.every(hasArchitecture)) return [];
   const withOtherTypes = [deploymentDefaults.instanceTypes[architecture], ...smallestTypes[architecture]].map(
     (type) =>
-      specTypes.length > 0
+      placement?.instanceTypes
         ? { ...base, controlInstanceType: type }
         : { ...base, instanceType: type, controlInstanceType: undefined },
   );
@@ -139,7 +134,10 @@ function withOptions(needs: AccountNeeds, options: DeployOptions): AccountNeeds 
   const usual = deploymentDefaults.instanceTypes[costSettings(context).architecture!];
   const { instanceType = usual, controlInstanceType = instanceType } = options;
   const nodeType = needs.placement?.instanceTypes?.[0] ?? instanceType;
-  const nodes = needs.size.nodes.map((each) => ({ ...each, instanceType: nodeType }));
+  const nodes = needs.size.nodes.map((each) => ({
+    ...each,
+    instanceType: each.instanceTypes?.[0] ?? nodeType,
+  }));
   return { ...needs, context, options, size: { ...needs.size, nodes, controlInstanceType } };
 }
 

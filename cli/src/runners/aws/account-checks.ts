@@ -185,9 +185,11 @@ async function checkVcpus(account: AwsAccount, needs: AccountNeeds, market: Mark
   return { state: 'ok', note: `${note} There is room for ${Math.floor(free / sum([last]))} more ${last}.` };
 }
 
-/** A node may get any type of its placement. */
+/** A node may get any type of its group or its placement. */
 function typesOf({ size, placement }: AccountNeeds) {
-  const nodeTypes = size.nodes.flatMap(({ instanceType }) => placement?.instanceTypes ?? instanceType);
+  const nodeTypes = size.nodes.flatMap(
+    ({ instanceType, instanceTypes }) => instanceTypes ?? placement?.instanceTypes ?? instanceType,
+  );
   const controlTypes = [size.controlInstanceType ?? []].flat();
   return { nodeTypes, controlTypes, types: [...new Set([...controlTypes, ...nodeTypes])] };
 }

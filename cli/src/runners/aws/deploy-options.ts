@@ -25,10 +25,6 @@ export const smallestTypes = {
   x86_64: ['c7a.medium', 't2.small', 'm7a.medium'],
 };
 
-/** The name of a Graviton type has a `g` after its generation, except for the first one. */
-export const architectureOf = (instanceType: string) =>
-  /^(a1\.|[a-z]+\d+g)/.test(instanceType) ? 'arm64' : 'x86_64';
-
 /** The value of the context key `architecture` for which this computer builds without emulation. */
 export const nativeArchitecture = localArchitecture === 'arm64' ? 'arm64' : 'x86_64';
 

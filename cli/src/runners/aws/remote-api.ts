@@ -13,8 +13,9 @@ import { CliError } from '../../basics/failure.ts';
 import { freePort } from '../../basics/free-port.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { aborted, until } from '../../basics/timing.ts';
+import { startTunnel, type Tunnel } from '../../basics/tunnel.ts';
 import type { TargetDeployment } from './deployment.ts';
-import { openTunnel, requireSessionManager, type Tunnel } from './session-manager.ts';
+import { awsOptionsOf, requireSessionManager, sessionCommand } from './session-manager.ts';
 import type { StackOutputs } from './stack-outputs.ts';
 
 /** The control API's loopback port on its instance. */
@@ -76,7 +77,8 @@ export class RemoteApi {
   /** Resolves with the instance id once the control API responds. Rejects with `CliError`. */
   async open(timeoutMs: number): Promise<string> {
     const { host, interrupts } = this.#context;
-    const { account, region, profile } = this.#deployment;
+    const { account } = this.#deployment;
+    const awsOptions = awsOptionsOf(this.#deployment);
     const { outputs, port } = this.#options;
     const group = outputs.ControlGroup;
     const [instanceId] = await account.instancesOf(group);
@@ -90,13 +92,9 @@ export class RemoteApi {
     let closeReason: string | undefined;
     const begin = () => {
       closeReason = undefined;
-      const tunnel = openTunnel({
-        instanceId,
-        remotePort: CONTROL_API_PORT,
-        localPort: port,
-        region,
-        profile,
-      });
+      const tunnel = startTunnel(
+        sessionCommand({ instanceId, remotePort: CONTROL_API_PORT, localPort: port, awsOptions }),
+      );
       this.#tunnel = tunnel;
       void tunnel.ended.then((lastLine) => {
         closeReason = lastLine;

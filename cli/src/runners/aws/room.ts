@@ -1,10 +1,11 @@
 /** Checks whether an account has room for runs, beside its deployment. */
-import { peersAdded, type ScenarioPlan } from '@skep/contract';
+import { instanceTypesOf, peersAdded, type ScenarioPlan, withPlannedPeers } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { requireAccount } from './account-advice.ts';
 import { instanceChecks } from './account-checks.ts';
 import { deploymentSize } from './cost/deployment-size.ts';
+import { countVcpus } from './cost/run-price.ts';
 import { optionsOfStack } from './deploy-options.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { type Deployment, recallDeployment } from './deployments.ts';
@@ -20,15 +21,16 @@ export async function requireRoom(
 ): Promise<void> {
   const outputs = await deployment.account.outputs(deployment.stack);
   const sizing = { region: deployment.region, nodeInstanceType: outputs.NodeInstanceType };
-  const runs = plans.map(({ name, cluster, timeline }) => {
+  const runs = plans.map(({ cluster, timeline }) => {
     // The peers of a churn also leave, so their total says little about the largest size.
-    const peers = cluster.peers + peersAdded(timeline.filter(({ churn }) => churn === undefined));
-    const { nodes, zones } = deploymentSize({ ...cluster, name, ephemeral: false, peers }, sizing);
-    const count = cluster.bootstrap + cluster.index + peers;
-    return { size: { nodes, zones }, placement: cluster.placement, count };
+    const joins = timeline.filter(({ churn }) => churn === undefined);
+    const spec = { ...withPlannedPeers(cluster, joins), peers: cluster.peers + peersAdded(joins) };
+    const { nodes, zones } = deploymentSize(spec, sizing);
+    const types = instanceTypesOf(cluster).join();
+    return { size: { nodes, zones }, placement: cluster.placement, types, vcpus: countVcpus(nodes) };
   });
   // Only the largest runs of each list of instance types matter.
-  runs.sort((a, b) => b.count - a.count);
+  runs.sort((a, b) => b.vcpus - a.vcpus);
   const known = recallDeployment(stateDirectory(context.env), deployment.stack);
   const options = {
     ...optionsOfStack(deployment, outputs, known?.context),
@@ -41,7 +43,7 @@ export async function requireRoom(
     context: { ...options.context, spot: outputs.Spot, onDemandFallback: outputs.OnDemandFallback },
   };
   if (jobs > 1) context.output.note(`Checking the quota for ${jobs} runs at a time. Fewer --jobs need less.`);
-  for (const alike of Map.groupBy(runs, ({ placement }) => placement?.instanceTypes?.join()).values()) {
+  for (const alike of Map.groupBy(runs, ({ types }) => types).values()) {
     const { size, placement } = alike[0]!;
     const nodes = alike.slice(0, jobs).flatMap((run) => run.size.nodes);
     await requireAccount(

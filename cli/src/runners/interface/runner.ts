@@ -3,6 +3,7 @@ import type { PlannedRun, RunSize } from '@skep/experiments';
 import type { SimRequest, StudyFolder } from '@skep/experiments/study';
 import type { RunnerChoice } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
+import type { TunnelCommand } from '../../basics/tunnel.ts';
 import type { DemoStage, StageOptions } from './demo-stage.ts';
 import type { AwsFlags, RegionFlags, RunnerFlags, StackFlags } from './flags.ts';
 import type { Platform } from './platform.ts';
@@ -71,8 +72,8 @@ export interface ForwardedPorts {
 export type WayToPort =
   // A command line that starts Node in the node's network. `hosts` replaces the addresses that it finds there.
   | { readonly node: readonly string[]; readonly hosts?: readonly string[] | undefined }
-  // The platform's own command, which the user must run.
-  | { readonly command: readonly string[] };
+  // The command that leads a local port to the node's relay. See contract/src/cluster/port-relay.ts.
+  | { readonly tunnel: (localPort: number) => TunnelCommand };
 
 /** Inspects the software of the nodes before a run. */
 export interface NodeSoftware {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { launchLimits, runnerAbilities } from '@skep/contract';
+import { RELAY_PORT } from '@skep/contract/cluster/port-relay';
 import { execInContainer } from '@skep/control-api/containers';
 import { shellCommand } from '@skep/experiments/shell-command';
 import type { Context } from '../../basics/context.ts';
@@ -55,9 +56,10 @@ export const kubernetesRunner: Runner = {
       const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', container ?? 'agent', '--'];
       return { line: ['kubectl', ...args, ...exec, ...execInContainer(container !== undefined)], env };
     },
-    async forward({ machine }, { kubernetes }, { local, remote }) {
-      const { args } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
-      return { command: ['kubectl', ...args, 'port-forward', machine, `${local || ''}:${remote}`] };
+    async forward({ machine }, { kubernetes }) {
+      const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
+      const line = ['kubectl', ...args, 'port-forward', '--address=127.0.0.1', machine];
+      return { tunnel: (localPort) => ({ line: [...line, `${localPort}:${RELAY_PORT}`], env }) };
     },
   },
   runs: remoteRuns(

@@ -65,10 +65,12 @@ export type RedeployNodeInput = Pick<RedeploymentInput, 'slot' | 'heard' | 'drai
   readonly deletesDisk?: boolean;
 };
 
-/**
- * Replaces a slot's machine. A living node gets the current spec, and a dead one keeps its settings, as in healing. This does
- * not count against the redeployment budget.
- */
+/** A living node gets the current spec, and a dead one keeps its settings, as in healing. */
+export function slotForRedeployment(state: ClusterState, slot: SlotRow): SlotRow {
+  return currentMachine(state, slot).state === 'dead' ? slot : withCurrentSpec(state, slot);
+}
+
+/** Replaces a slot's machine. This does not count against the redeployment budget. */
 export function decideRedeployNode(
   state: ClusterState,
   input: RedeployNodeInput,
@@ -103,8 +105,7 @@ export function decideRedeployNode(
     // `skep up` asks for dead machines too, and must not force anything.
     ...(machine.state !== 'dead' && { isForced: true as const }),
   } as const;
-  const next = machine.state === 'dead' ? slot : withCurrentSpec(state, slot);
-  const replaced = replace(state, next, machine, { ...input, ...by }, now);
+  const replaced = replace(state, slotForRedeployment(state, slot), machine, { ...input, ...by }, now);
   const changes = [...replaced.changes];
   if (input.deletesDisk) changes.push(diskDeletion(slot, now), put.disk({ slot: slot.slot }));
   const { update } = state;

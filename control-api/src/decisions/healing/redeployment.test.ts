@@ -281,13 +281,24 @@ describe('a redeployment', () => {
 
 describe('placement', () => {
   const placement = { instanceTypes: ['large', 'small'], zones: ['a', 'b', 'c'] };
-  const peer = (ordinal: number) => ({ role: 'peer', ordinal, addresses: slotPorts }) as const;
+  const peer = (ordinal: number) =>
+    ({ slot: `peer-${ordinal}`, role: 'peer', ordinal, addresses: slotPorts }) as const;
 
   it('changes only the instance type of a peer that keeps its address', () => {
     const spec = serving({ placement }).about.spec;
     const slot = { ...peer(1), addresses: { ...slotPorts, listen: { host: '10.0.0.4', port: 1 } } };
     const tried = [1, 2, 3].map((attempt) => describePlacement(placementFor(spec, slot, attempt)!));
     expect(tried).toEqual(['large', 'small', 'large']);
+  });
+
+  it('gives a group its own types, in the zones of the cluster', () => {
+    const groups = { big: { count: 1, instanceTypes: ['huge'] } };
+    const spec = { ...serving({ placement }).about.spec, peers: 2, groups };
+    expect([1, 2].map((ordinal) => describePlacement(placementFor(spec, peer(ordinal), 1)!))).toEqual([
+      'large in a',
+      'huge in b',
+    ]);
+    expect(placementCount(spec, peer(2))).toBe(3);
   });
 
   it('tries all instance types in each zone, starting with the slot’s zone, then repeats', () => {

@@ -20,6 +20,7 @@ import {
   edgesForLeave,
   formatMachineId,
   graphJoinRefusal,
+  groupingOf,
   initialRoster,
   isProgram,
   isTorrentPeer,
@@ -141,9 +142,10 @@ export function decideAddSlot(
   const generation = (state.removedSlots.get(name)?.generation ?? 0) + 1;
   const slot: SlotRow = { ...fields, role, ordinal, generation, specVersion: about.specVersion };
   const rewired = rewire(state, name, edgesForJoin);
+  const grown = withSlot(about, slot, group);
   const changes = [
-    put.about({ ...withSlot(about, slot, group), ...(rewired && { addedEdges: rewired.addedEdges }) }),
-    ...firstMachine(about.spec, slot, now),
+    put.about({ ...grown, ...(rewired && { addedEdges: rewired.addedEdges }) }),
+    ...firstMachine(groupingOf(grown), slot, now),
   ];
   if (getsDisk(about, name)) changes.push(put.disk(state.disks.get(name) ?? { slot: name }));
   const events: DecidedEvent[] = [

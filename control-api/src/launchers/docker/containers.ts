@@ -145,15 +145,18 @@ export async function companionsOf(
 function sharedMounts({ owner, content }: ContainerParts, request: LaunchRequest, disk: string) {
   const { machine, config } = request;
   const Labels = { [labels.owner]: owner, [labels.cluster]: machine.clusterUid };
-  const VolumeOptions = { Labels, NoCopy: false, DriverConfig: { Name: 'local', Options: {} } };
-  const volume = (Source: string, Target: string): MountSettings => ({
+  const volume = (Source: string, Target: string, Options = {}): MountSettings => ({
     Type: 'volume',
     Source,
     Target,
-    VolumeOptions,
+    VolumeOptions: { Labels, NoCopy: false, DriverConfig: { Name: 'local', Options } },
   });
+  // Unlike a mount of the type tmpfs, this one is the same in all containers. It is empty again when the last one has ended.
+  const inMemory = { type: 'tmpfs', device: 'tmpfs', o: `uid=${USER_ID},mode=755` };
+  const { secretsDirectory } = config;
   return [
     ...content.map((path): MountSettings => ({ Type: 'bind', Source: path, Target: path, ReadOnly: true })),
+    ...(secretsDirectory ? [volume(`${containerName(machine)}-secrets`, secretsDirectory, inMemory)] : []),
     ...(request.disk ? [volume(diskName(machine), DISK_MOUNT)] : []),
     ...(config.image === undefined
       ? []

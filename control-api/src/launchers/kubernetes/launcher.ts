@@ -23,6 +23,7 @@ import {
   type MachineExit,
   type MachineRef,
 } from '../../ports/launcher.ts';
+import type { SecretStore } from '../../ports/secret-store.ts';
 import { containerName, labels, machineOf } from '../docker/naming.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
@@ -30,6 +31,7 @@ import { Claims } from './claims.ts';
 import { BUSYBOX, memoryBytesOf, metadataOf, type PodParts, podOf, secretDataOf } from './manifests.ts';
 import { BLOCKED, NETWORK_TEST, NETWORK_TEST_MS, networkTestPod } from './network-test.ts';
 import { PodWatch } from './pod-watch.ts';
+import { kubernetesSecretStore } from './secret-store.ts';
 import {
   agentOf,
   containersOf,
@@ -82,6 +84,7 @@ const SHORT_LINE_BYTES = 16;
 export class KubernetesLauncher implements Launcher {
   readonly abilities = runnerAbilities.kubernetes;
   readonly maxConcurrency = launchLimits.podsAtOnce;
+  readonly secretStore: SecretStore;
   readonly #host: Host;
   readonly #options: KubernetesLauncherOptions;
   readonly #fenceMs: number;
@@ -101,6 +104,7 @@ export class KubernetesLauncher implements Launcher {
     this.#options = options;
     this.#fenceMs = options.fenceMs ?? DEFAULT_FENCE_MS;
     this.#api = new KubernetesApi(components.host.clock, options);
+    this.secretStore = kubernetesSecretStore(this.#api);
     this.#claims = new Claims({ api: this.#api, clock: components.host.clock }, options);
     this.#pods = new PodWatch(
       { clock: components.host.clock, api: this.#api },

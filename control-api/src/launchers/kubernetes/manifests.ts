@@ -131,6 +131,7 @@ export function podOf(
   const field = (name: string, fieldPath: string) => ({ name, valueFrom: { fieldRef: { fieldPath } } });
   const shared = config.image ? [mount('slot', DATA_DIRECTORY), mount('tools', TOOLS_DIRECTORY)] : [];
   if (disk) shared.push(mount('claim', DISK_MOUNT));
+  if (config.secretsDirectory) shared.push(mount('memory', config.secretsDirectory));
   const hosts = config.programGroup ? [hostsMount] : [];
   const agent = {
     ...common,
@@ -209,6 +210,7 @@ export function podOf(
   };
   const sources: Record<string, object> = {
     secret: { secret: { secretName: metadata.name } },
+    memory: { emptyDir: { medium: 'Memory' } },
     claim: { persistentVolumeClaim: { claimName: diskName(machine) } },
   };
   const role = { [labels.cluster]: machine.clusterUid, 'skep.role': config.role };

@@ -51,9 +51,14 @@ export class ProcessDirectories {
     return isDisk ? path.replace('/tmp/', '/var/lib/') : path;
   }
 
-  /** All places in which a slot's data can be. */
+  /** The folder in memory for the secrets of a program. */
+  secrets(machine: Pick<MachineName, 'clusterUid' | 'slot'>): string {
+    return this.shortData(machine).replace('/tmp/', '/dev/shm/');
+  }
+
+  /** All places in which a slot's files can be. */
   allData(machine: Pick<MachineName, 'clusterUid' | 'slot'>): string[] {
-    return [this.shortData(machine), this.userData(machine, true), this.data(machine)];
+    return [this.shortData(machine), this.userData(machine, true), this.data(machine), this.secrets(machine)];
   }
 
   machine(machine: MachineName): string {

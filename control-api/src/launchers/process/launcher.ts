@@ -217,6 +217,8 @@ export class ProcessLauncher implements Launcher {
     // Keep the data if an earlier call has spawned a process. That call has already emptied the disk, and the
     // process may be using it.
     if (emptyDisk && !this.#hasProcess(machine)) await this.deleteDisk(machine);
+    const oldSecrets = this.#directories.secrets(machine);
+    if (existsSync(oldSecrets) && !this.#hasProcess(machine)) await rm(oldSecrets, { recursive: true });
     const ownData = this.#directories.data(machine);
     const userData = this.#directories.userData(machine, disk !== undefined);
     if (disk?.isUsed && !existsSync(ownData) && !existsSync(userData)) {
@@ -241,6 +243,7 @@ export class ProcessLauncher implements Launcher {
         fullConfig.dataDirectory = this.#directories.shortData(machine);
         if (!existsSync(fullConfig.dataDirectory)) await symlink(dataDirectory, fullConfig.dataDirectory);
       }
+      if (config.secretsDirectory) fullConfig.secretsDirectory = this.#directories.secrets(machine);
       if (disk) fullConfig.diskDirectory = fullConfig.dataDirectory;
       if (config.shapesInKernel) fullConfig.hostsFile = join(this.#directories.machine(machine), 'hosts');
     }

@@ -89,7 +89,8 @@ export async function fetchPlain(
 
   try {
     request = send(url, init, options).on('response', head.resolve).on('error', head.reject);
-    writeBody(request, init, count('sent'));
+    if (init.bodyStream) writeStream(request, init.bodyStream, count('sent')).catch(fail);
+    else writeBody(request, init, count('sent'));
     // After status 101, Node closes the connection without an error.
     request.on('close', () => head.reject(new HostError('reset', `${url.origin} sent no usable response`)));
     const incoming = await head.promise;
@@ -143,6 +144,36 @@ function send(url: URL, init: HttpInit, { isOffline, outgoingHostFor, socketFile
   // If an upload fails just after the response has ended, Node has no listener for the socket's error, and would exit.
   request.on('socket', (socket) => request.reusedSocket || socket.on('error', () => {}));
   return request;
+}
+
+/** Stops without an error if the request has ended, or if the server has already answered. */
+async function writeStream(
+  request: ClientRequest,
+  chunks: AsyncIterable<Uint8Array>,
+  onSent: (bytes: number) => void,
+): Promise<void> {
+  let isOver = false;
+  let resume = () => {};
+  const stop = () => {
+    isOver = true;
+    resume();
+  };
+  request.on('drain', () => resume()).once('close', stop);
+  // The body stays incomplete, so the connection must end with the answer.
+  request.once('response', (response) => {
+    stop();
+    if (!request.writableEnded) response.once('close', () => request.destroy());
+  });
+  request.flushHeaders();
+  for await (const chunk of chunks) {
+    if (isOver) return;
+    if (!request.write(chunk))
+      await new Promise<void>((resolve) => {
+        resume = resolve;
+      });
+    onSent(chunk.length);
+  }
+  if (!isOver) request.end();
 }
 
 /** To report its progress, this writes a large body in parts. */

@@ -16,8 +16,8 @@ const MAX_CONNECTIONS = 4_096;
 const MAX_HEADERS = 64;
 /** Time for the TLS handshake, and again for the headers of a request. */
 const HEADERS_TIMEOUT_MS = 20_000;
-/** Time for a whole request. The largest upload needs 13 minutes through a tunnel of AWS's Session Manager. */
-const REQUEST_TIMEOUT_MS = 3_600_000;
+/** Time for a whole request. A backup of 50 GB needs 20 hours through a tunnel of AWS's Session Manager. */
+const REQUEST_TIMEOUT_MS = 48 * 3_600_000;
 /** Longer than the idle timeout of Skep's load balancer, which must be the one that closes a connection. */
 const TLS_KEEP_ALIVE_MS = 310_000;
 const TIMEOUT_CHECK_MS = 5_000;

@@ -74,6 +74,11 @@ export class Actions {
     return `arn:aws:${service}:${this.#region}:${this.#account}:${resource}`;
   }
 
+  /** The ARN of a secret ends with a dash and six random characters. A grant by name must allow for those. */
+  secretArn(id: string): string {
+    return id.startsWith('arn:') ? id : this.arn('secretsmanager', `secret:${id}-AbCdEf`);
+  }
+
   #ofJson(service: string, operation: string, input: Json): Request[] {
     const action = `${service}:${operation}`;
     const on = (resource: string) => ({ action, resource: this.arn(service, resource) });
@@ -83,7 +88,7 @@ export class Actions {
       case 'sqs':
         return [{ ...on(input.QueueUrl.split('/').at(-1)), action: action.replace(/Batch$/, '') }];
       case 'secretsmanager':
-        return [on(`secret:${input.SecretId}`)];
+        return [{ action, resource: this.secretArn(input.SecretId) }];
       case 'codebuild':
         return (input.ids ?? [input.id ?? input.projectName]).map((id: string) =>
           on(`project/${id.split(':')[0]}`),

@@ -120,8 +120,7 @@ export class Permissions {
 
   /** A secret's `Ref` is its ARN on AWS, but its name in MiniStack. */
   #withSecretArn(resource: string): string {
-    const isName = resource !== '*' && !resource.startsWith('arn:');
-    return isName ? this.#actions.arn('secretsmanager', `secret:${resource}`) : resource;
+    return resource === '*' ? resource : this.#actions.secretArn(resource);
   }
 
   async #roleOfProfile(InstanceProfileName: string): Promise<string> {

@@ -233,3 +233,17 @@ it('counts the disks of programs, also after the expiry', () => {
   expect(cost.perHour - costOf(plain, size).perHour).toBeCloseTo(0.16);
   expect(costLines(cost, plain).join()).toContain('They cost $16.00 per month until you destroy the stack.');
 });
+
+it('prices a group with its own instance type, also the nodes that join it later', () => {
+  const groups = { big: { count: 1, instanceTypes: ['c7g.xlarge', 't4g.large'] }, small: { count: 2 } };
+  const spec = ClusterSpec.parse({ name: 'lab', bootstrap: 1, peers: 4, groups });
+  const { items } = costOf(
+    plain,
+    deploymentSize({ ...spec, roster: ['big', 'small', 'small', 'big'] }, size),
+  );
+  expect(items.filter(({ what }) => what.endsWith(' nodes'))).toMatchObject([
+    { what: 'bootstrap nodes', quantity: '1 × t4g.small' },
+    { what: 'peer nodes', quantity: '2 × t4g.small' },
+    { what: 'big nodes', quantity: '2 × c7g.xlarge', perHour: 4 },
+  ]);
+});

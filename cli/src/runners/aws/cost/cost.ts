@@ -30,6 +30,9 @@ export interface NodeGroup {
   readonly role: string;
   readonly count: number;
   readonly instanceType: string;
+  /** The name and the types of a group that has its own. */
+  readonly name?: string;
+  readonly instanceTypes?: readonly string[];
 }
 
 export interface CostItem {
@@ -113,7 +116,9 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
   const disks = size.disks.map(({ name, count, diskGiB }) => volumes(`disks of ${name}`, count, diskGiB));
   const items: CostItem[] = [
     instance('control API', 1, size.controlInstanceType),
-    ...groups.map(({ role, count, instanceType }) => instance(`${role} nodes`, count, instanceType)),
+    ...groups.map(({ role, name = role, count, instanceType }) =>
+      instance(`${name} nodes`, count, instanceType),
+    ),
     item('control API disk', 1, `${defaultVolume.gib} GiB gp3`, defaultVolume.gib * perGiB),
     ...(instances > 1 ? [volumes('node disks', instances - 1, size.volumeGiB)] : []),
     ...disks,
@@ -184,7 +189,8 @@ function functionCalls(everywhere: PriceTable['everywhere']): CostItem {
 
 /** Peers ignore zones when they connect, so only 1 / `zones` of the traffic stays within a zone. */
 function trafficBetweenZones(size: DeploymentSize, perGB: number): OneOffCost[] {
-  const leeches = Math.max(0, (size.nodes.find(({ role }) => role === 'peer')?.count ?? 0) - 1);
+  const peers = sum(size.nodes.filter(({ role }) => role === 'peer').map(({ count }) => count));
+  const leeches = Math.max(0, peers - 1);
   const crossingGB = (size.contentBytes / BYTES_PER_GB) * leeches * (1 - 1 / size.zones);
   if (crossingGB === 0) return [];
   return [

@@ -1,5 +1,5 @@
 /** Derives the inputs of a cost estimate from a cluster spec and flags. */
-import { type ClusterSpec, groupsWithDisks } from '@skep/contract';
+import { type ClusterSpec, type Grouping, groupsWithDisks, initialRoster } from '@skep/contract';
 import { type DeploymentSize, defaultVolume } from './cost.ts';
 
 /** These must match the defaults in infra/. */
@@ -28,11 +28,20 @@ export interface SizeOptions {
   readonly isRun?: boolean;
 }
 
-/** Assumes the spec's first instance type for all nodes, because the other types are only fallbacks. */
-export function deploymentSize(spec: ClusterSpec, options: SizeOptions): DeploymentSize {
+/** Assumes the first instance type of each list, because the other types are only fallbacks. */
+export function deploymentSize(
+  spec: Omit<ClusterSpec, 'name' | 'ephemeral'> & Grouping,
+  options: SizeOptions,
+): DeploymentSize {
   const { placement, leaseMs } = spec;
   const usualType = deploymentDefaults.instanceTypes[options.architecture ?? 'arm64'];
   const instanceType = placement?.instanceTypes?.[0] ?? options.nodeInstanceType ?? usualType;
+  const roster = spec.roster ?? initialRoster(spec);
+  const withOwnTypes = Object.entries(spec.groups ?? {}).flatMap(([name, { instanceTypes }]) => {
+    const count = roster.filter((group) => group === name).length;
+    return instanceTypes ? { role: 'peer', name, count, instanceType: instanceTypes[0]!, instanceTypes } : [];
+  });
+  const otherPeers = withOwnTypes.reduce((left, { count }) => left - count, spec.peers);
   return {
     region: options.region,
     hours: options.hours ?? deploymentDefaults.hours,
@@ -40,7 +49,8 @@ export function deploymentSize(spec: ClusterSpec, options: SizeOptions): Deploym
     nodes: [
       { role: 'bootstrap', count: spec.bootstrap, instanceType },
       { role: 'index', count: spec.index, instanceType },
-      { role: 'peer', count: spec.peers, instanceType },
+      { role: 'peer', count: otherPeers, instanceType },
+      ...withOwnTypes,
     ],
     disks: options.isRun ? [] : groupsWithDisks(spec),
     volumeGiB: options.volumeGiB ?? defaultVolume.gib,

@@ -1,10 +1,11 @@
+import { withPlannedPeers } from '@skep/contract';
 import type { RunSize } from '@skep/experiments';
 import type { Context } from '../../../basics/context.ts';
 import { usageError } from '../../../basics/failure.ts';
 import type { RegionFlags } from '../../interface/flags.ts';
 import { priceRegion } from '../flags.ts';
-import { costOf } from './cost.ts';
-import { deploymentDefaults, deploymentSize } from './deployment-size.ts';
+import { costOf, type NodeGroup } from './cost.ts';
+import { deploymentSize } from './deployment-size.ts';
 import { priceTable } from './price-table.ts';
 
 /** US dollars for a run's nodes, their traffic and their share of the deployment. Throws `CliError` without a price. */
@@ -14,7 +15,7 @@ export function priceOfRun(
   timeMs: number,
   { jobs = 1, ...flags }: RegionFlags & { jobs?: number },
 ): number {
-  const spec = { ...plan.cluster, name: plan.name, ephemeral: false, peers };
+  const spec = { ...withPlannedPeers(plan.cluster, plan.timeline), peers };
   const region = priceRegion(context, flags);
   const stray = flags.region && spec.placement?.zones?.find((zone) => !zone.startsWith(region));
   if (stray) throw usageError(`The zone ${stray} is not in ${region}. Change placement.zones or --region.`);
@@ -26,9 +27,17 @@ export function priceOfRun(
   return costOf(priceTable, size).untilEnd - paid.untilEnd - deployment * (1 - 1 / jobs);
 }
 
-/** The vCPUs of a run's nodes. A `large` instance has two, and so do all smaller ones of the burstable families. */
-export function vcpusOfRun({ plan, nodes }: RunSize): number {
-  const type = plan.cluster.placement?.instanceTypes?.[0] ?? deploymentDefaults.instanceTypes.arm64;
-  const [family = '', size = ''] = type.split('.');
-  return nodes * Math.max(family.startsWith('t') ? 2 : 1, 2 * (priceTable.sizes[size] ?? 0));
+/** A `large` instance has two vCPUs, and so do all smaller ones of the burstable families. */
+export function countVcpus(nodes: readonly NodeGroup[]): number {
+  const counts = nodes.map(({ count, instanceType }) => {
+    const [family = '', size = ''] = instanceType.split('.');
+    return count * Math.max(family.startsWith('t') ? 2 : 1, 2 * (priceTable.sizes[size] ?? 0));
+  });
+  return counts.reduce((sum, count) => sum + count, 0);
+}
+
+/** The vCPUs of a run's nodes. */
+export function vcpusOfRun({ plan, peers }: RunSize): number {
+  const spec = { ...withPlannedPeers(plan.cluster, plan.timeline), peers };
+  return countVcpus(deploymentSize(spec, { region: '' }).nodes);
 }

@@ -1,0 +1,210 @@
+/** Copies files between this computer and the node of a program, as a tar archive that the control API passes on. */
+import fs from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { type ApiClient, COPY_STALL_MS, copyHeaders } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
+import { HostError } from '@skep/host';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
+import { createBoard } from '../../basics/terminal/board.ts';
+import { formatBytes, formatDuration, formatRate, printable } from '../../basics/terminal/format.ts';
+
+export interface NodeFile {
+  readonly api: ApiClient;
+  readonly cluster: string;
+  readonly slot: string;
+  readonly path: string;
+  /** Whether the data may pass through Session Manager. */
+  readonly mayUseTunnel: boolean;
+}
+
+export interface Copied {
+  readonly dest: string;
+  readonly files: number;
+  readonly bytes: number;
+}
+
+/** The speed of Session Manager's tunnel. */
+const TUNNEL_BYTES_PER_MS = 700;
+const LONG_MS = 30_000;
+/** A quick copy shows no progress. */
+const QUIET_MS = 1_000;
+
+/** The name that a copy gets inside a folder. `.` stands for the content of the source. */
+const nameOf = (path: string) => (basename(path) === '..' ? '.' : basename(path));
+const statOf = (path: string) => fs.statSync(path, { throwIfNoEntry: false });
+
+function showProgress({ host, output }: Context, { slot, mayUseTunnel }: NodeFile, totalBytes: number) {
+  const tunnelMs = totalBytes / TUNNEL_BYTES_PER_MS;
+  if (mayUseTunnel && tunnelMs > LONG_MS)
+    output.note(
+      `Session Manager's tunnel carries about 0.7 MB/s, so ${formatBytes(totalBytes)} may take ${formatDuration(tunnelMs)}.`,
+    );
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const startMs = host.clock.now();
+  return {
+    settle: () => board.settle(),
+    /** An archive is a little larger than its files. */
+    show(archiveBytes: number): void {
+      const tookMs = host.clock.now() - startMs;
+      if (tookMs < QUIET_MS) return;
+      const bytes = Math.min(archiveBytes, totalBytes);
+      const detail = `${formatBytes(bytes)} of ${formatBytes(totalBytes)}, ${formatRate((1_000 * archiveBytes) / tookMs)}`;
+      board.show([{ label: slot, fraction: totalBytes > 0 ? bytes / totalBytes : undefined, detail }]);
+    },
+  };
+}
+
+/** Nothing appears at `dest` until the whole copy has arrived. Rejects with `CliError` or `ApiError`. */
+export async function copyFromNode(context: Context, node: NodeFile, dest: string): Promise<Copied> {
+  const { api, cluster, slot, path } = node;
+  const target = targetOf(nameOf(path), dest);
+  // On the target's own file system, a rename can complete the copy.
+  const staging = fs.mkdtempSync(
+    join(statOf(target)?.isDirectory() ? target : dirname(target), '.skep-copy-'),
+  );
+  let progress: ReturnType<typeof showProgress> | undefined;
+  try {
+    const { body, headers } = await api.copyFromNode({
+      params: { cluster, slot },
+      query: { path },
+      timeoutMs: COPY_STALL_MS,
+      onProgress: ({ received }) => progress?.show(received),
+    });
+    progress = showProgress(context, node, Number(headers.get(copyHeaders.bytes)));
+    const size = await unpack(body!, staging).catch(async (error) => {
+      context.interrupts.signal.throwIfAborted();
+      const params = { cluster, copy: headers.get(copyHeaders.id)! };
+      const result =
+        error instanceof HostError ? await api.getCopy({ params }).catch(() => undefined) : undefined;
+      const reason = printable(result?.problem ?? messageOf(error));
+      throw new CliError(
+        'copy-failed',
+        exitCodes.failed,
+        `The copy has failed, and ${dest} is unchanged. ${reason}`,
+      );
+    });
+    moveInto(staging, target);
+    return { dest: target, ...size };
+  } finally {
+    progress?.settle();
+    fs.rmSync(staging, { recursive: true, force: true });
+  }
+}
+
+/** Throws `CliError` if the copy has no place, or would mix with the files of a folder. */
+function targetOf(name: string, dest: string): string {
+  const isFolder = statOf(dest)?.isDirectory() ?? false;
+  const target = isFolder ? join(dest, name) : dest;
+  const parent = name !== '.' && dest.endsWith('/') ? dest : dirname(target);
+  if (!statOf(parent)?.isDirectory())
+    throw usageError(printable(`The folder ${parent} does not exist. Create it.`));
+  if (target !== dest && fs.lstatSync(target, { throwIfNoEntry: false })?.isSymbolicLink())
+    throw usageError(printable(`${target} is a link. Delete it, or choose another place.`));
+  if (statOf(target)?.isDirectory() && fs.readdirSync(target).length > 0)
+    throw usageError(
+      printable(`The folder ${target} has files, which would mix with the copy. Name a new folder.`),
+    );
+  return target;
+}
+
+/** A node may send anything, so this writes only inside `folder`. The links come last, so that no file is written through one. */
+async function unpack(archive: AsyncIterable<Uint8Array>, folder: string): Promise<Omit<Copied, 'dest'>> {
+  const { unpackTar } = await import('modern-tar/fs');
+  const size = { files: 0, bytes: 0 };
+  const links: { name: string; linkname: string }[] = [];
+  const files = unpackTar(folder, {
+    strict: true,
+    filter({ type, name, linkname = '', size: bytes }) {
+      if (type === 'symlink') links.push({ name, linkname });
+      if (type !== 'directory') size.files += 1;
+      size.bytes += bytes;
+      return type !== 'symlink';
+    },
+    // The user must be able to fill and to delete a folder. A node must not plant a program that runs as this user.
+    map: (header) => ({
+      ...header,
+      mode: (header.mode! & 0o777) | (header.type === 'directory' ? 0o700 : 0),
+    }),
+  });
+  await pipeline(archive, files);
+  const root = fs.realpathSync(folder);
+  for (const { name, linkname } of links) {
+    const path = resolve(root, name);
+    if (!path.startsWith(`${root}/`) || fs.realpathSync(dirname(path)) !== dirname(path))
+      throw new Error(`The link ${name} would lie outside the copy.`);
+    fs.symlinkSync(linkname, path);
+  }
+  return size;
+}
+
+/** Gives the only entry of `staging` the path `target`. An existing folder stays, because it may be a mount point. */
+function moveInto(staging: string, target: string): void {
+  const [name, ...more] = fs.readdirSync(staging);
+  const copy = join(staging, name ?? '');
+  const stats = fs.lstatSync(copy);
+  if (name === undefined || more.length > 0 || stats.isSymbolicLink())
+    throw new CliError(
+      'copy-failed',
+      exitCodes.failed,
+      'The node has sent something other than one file or folder.',
+    );
+  const old = statOf(target);
+  if (old !== undefined && old.isDirectory() !== stats.isDirectory())
+    throw usageError(
+      printable(
+        `${target} is ${old.isDirectory() ? 'a folder, but the copy is a file' : 'a file, but the copy is a folder'}. Choose another name.`,
+      ),
+    );
+  if (!old?.isDirectory()) fs.renameSync(copy, target);
+  else for (const entry of fs.readdirSync(copy)) fs.renameSync(join(copy, entry), join(target, entry));
+}
+
+/** Rejects with `CliError` or `ApiError`. */
+export async function copyToNode(
+  context: Context,
+  source: string,
+  node: NodeFile,
+  replaces: boolean,
+): Promise<Copied> {
+  const { api, cluster, slot, path } = node;
+  const stats = statOf(source);
+  if (!stats?.isFile() && !stats?.isDirectory())
+    throw usageError(printable(`There is no file or folder ${source}.`));
+  const root = fs.realpathSync(source);
+  const name = nameOf(source);
+  const size = sizeOf(root);
+  const { packTar } = await import('modern-tar/fs');
+  const archive = packTar([{ type: stats.isFile() ? 'file' : 'directory', source: root, target: name }]);
+  // The request reports an error of the archive only as a broken connection.
+  let readError: unknown;
+  archive.on('error', (error) => {
+    if (error.name !== 'AbortError') readError = error;
+  });
+  const progress = showProgress(context, node, size.bytes);
+  try {
+    await api.copyToNode({
+      params: { cluster, slot },
+      query: { path, name, replace: `${replaces}` },
+      body: archive,
+      timeoutMs: COPY_STALL_MS,
+      onProgress: ({ sent }) => progress.show(sent),
+    });
+    return { dest: `${slot}:${path}`, ...size };
+  } catch (error) {
+    throw readError ? usageError(printable(`${source} cannot be read (${messageOf(readError)}).`)) : error;
+  } finally {
+    progress.settle();
+    archive.destroy();
+  }
+}
+
+function sizeOf(path: string, size = { files: 0, bytes: 0 }): Omit<Copied, 'dest'> {
+  const stats = fs.lstatSync(path);
+  if (stats.isDirectory()) for (const name of fs.readdirSync(path)) sizeOf(join(path, name), size);
+  else size.files += 1;
+  if (stats.isFile()) size.bytes += stats.size;
+  return size;
+}

@@ -1,0 +1,38 @@
+/** The EC2 instance types of a cluster and of its groups. */
+import { type Grouping, memberOf } from './groups.ts';
+
+interface Choices {
+  instanceTypes?: string[] | undefined;
+  zones?: string[] | undefined;
+}
+interface TypedParts {
+  readonly placement?: Choices | undefined;
+  readonly groups?: Readonly<Record<string, Choices>> | undefined;
+}
+
+/** The name of a Graviton type has a `g` after its generation, except for the first one. */
+export const architectureOfType = (instanceType: string) =>
+  /^(a1\.|[a-z]+\d+g)/.test(instanceType) ? 'arm64' : 'x86_64';
+
+/** The instance types and zones from which a slot's machines can choose. The types of a group replace those of the cluster. */
+export function placementOf(spec: Grouping & TypedParts, slot: string): Choices | undefined {
+  const instanceTypes = memberOf(spec, slot)?.instanceTypes;
+  return instanceTypes === undefined ? spec.placement : { ...spec.placement, instanceTypes };
+}
+
+/** All types that a spec names. */
+export function instanceTypesOf({ placement, groups = {} }: TypedParts): string[] {
+  return [placement, ...Object.values(groups)].flatMap((each) => each?.instanceTypes ?? []);
+}
+
+/** Explains why a spec's types cannot run in one deployment. `usual` is the type of that deployment's nodes, if it is known. */
+export function architectureRefusal(spec: TypedParts, usual?: string): string | undefined {
+  const types = instanceTypesOf(spec);
+  const [first = ''] = usual === undefined ? types : [usual];
+  const other = types.find((type) => architectureOfType(type) !== architectureOfType(first));
+  if (other === undefined) return undefined;
+  return (
+    `${first} and ${other} mix arm64 and x86_64, but a deployment has one image. ` +
+    'Use types of its architecture.'
+  );
+}

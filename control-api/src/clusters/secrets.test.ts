@@ -1,0 +1,71 @@
+import { expect, it } from 'vitest';
+import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN } from '../testing/world.ts';
+
+async function openWorld() {
+  const values = new Map(['keys/db-1', 'keys/db-2', 'token'].map((name) => [name, `value of ${name}`]));
+  const secretStore = {
+    identify: (source: string) => source.replace('alias:', ''),
+    async read(source: string) {
+      if (!values.has(source)) throw new Error(`${source} is missing.`);
+      return new TextEncoder().encode(values.get(source));
+    },
+  };
+  const world = await createWorld(1, {}, { secretStore });
+  Object.assign(world.launcher, { abilities: { runsPrograms: true } });
+  const admin = world.client(ADMIN_TOKEN);
+  const apply = (cluster: string, secrets: Record<string, string>, count = 2) =>
+    admin.applySpec({ params: { cluster }, body: { groups: { db: { command: 'db', count, secrets } } } });
+  return { world, values, admin, apply };
+}
+
+const params = { cluster: 'bees' };
+const perNode = { key: 'keys/$SKEP_SLOT' };
+
+it('gives a secret only to the current machine of its own node', async () => {
+  const { world, admin, apply } = await openWorld();
+  await apply('bees', perNode);
+  await apply('wasps', { key: 'token' }, 0);
+  const [first, second] = [await world.agent('db-1'), await world.agent('db-2')];
+  await Promise.all([first.serve(), second.serve()]);
+  expect(await first.client.getSecrets({ params })).toEqual({ key: btoa('value of keys/db-1') });
+  const asked = await world.request('GET', '/v1/clusters/bees/secrets?slot=db-1', { token: second.token });
+  expect(await asked.json()).toEqual({ key: btoa('value of keys/db-2') });
+  await expect(first.client.getSecrets({ params: { cluster: 'wasps' } })).rejects.toMatchObject({
+    status: 401,
+  });
+  for (const token of [ADMIN_TOKEN, VIEWER_TOKEN])
+    await expect(world.client(token).getSecrets({ params })).rejects.toMatchObject({ status: 403 });
+  await admin.redeployNode({ params: { ...params, slot: 'db-1' } });
+  await expect(first.client.getSecrets({ params })).rejects.toMatchObject({ status: 410 });
+});
+
+it('refuses each way to a new machine while its secret is missing, but not a spec that needs none', async () => {
+  const { world, values, admin, apply } = await openWorld();
+  await apply('bees', perNode);
+  for (const slot of ['db-1', 'db-2']) await (await world.agent(slot)).serve();
+  const before = await world.kinds('bees');
+  values.delete('keys/db-2');
+  await expect(apply('bees', { ...perNode, more: 'token' })).rejects.toThrow(
+    'db-2 cannot get its secret `key`. keys/db-2 is missing.',
+  );
+  await expect(apply('bees', perNode, 3)).rejects.toThrow('keys/db-3 is missing');
+  await expect(admin.addNode({ params, body: { group: 'db' } })).rejects.toThrow('keys/db-3 is missing');
+  await expect(admin.redeployNode({ params: { ...params, slot: 'db-2' } })).rejects.toThrow('keys/db-2');
+  await expect(admin.startUpdate({ params, body: { nodes: 'db' } })).rejects.toThrow('keys/db-2');
+  expect((await apply('bees', perNode)).update).toBeUndefined();
+  expect(await world.kinds('bees')).toEqual(before);
+});
+
+it('lets two clusters share a secret, unless it is one node’s own', async () => {
+  const { apply } = await openWorld();
+  const results = await Promise.allSettled([
+    apply('bees', { ...perNode, token: 'token' }),
+    apply('wasps', perNode),
+  ]);
+  expect(results).toMatchObject([
+    { status: 'fulfilled' },
+    { reason: { message: expect.stringContaining('db-1 of the cluster bees uses keys/db-1') } },
+  ]);
+  await expect(apply('ants', { key: 'alias:keys/db-2' })).rejects.toThrow('db-2 of the cluster bees');
+  await apply('ants', { key: 'token' });
+});

@@ -1,0 +1,122 @@
+/** Gives each node its secrets, and checks them before a machine starts or stops. */
+import {
+  type ClusterSpec,
+  groupingOf,
+  hasGroupWith,
+  isPerNode,
+  memberOf,
+  peerNames,
+  secretLimits,
+  sourceFor,
+} from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
+import { toBase64 } from '@skep/host/bytes';
+import { KeyedQueue } from '@skep/host/timing';
+import { type ClusterState, specOf } from '../decisions/decision.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
+import type { SecretStore } from '../ports/secret-store.ts';
+import type { Clusters } from './clusters.ts';
+
+/** One file of one node. */
+interface SecretUse {
+  readonly slot: string;
+  readonly file: string;
+  readonly source: string;
+  readonly isOwn: boolean;
+  readonly directory: string | undefined;
+}
+
+const READS_AT_ONCE = 16;
+
+function usesOf(spec: ClusterSpec, slot: string): SecretUse[] {
+  return Object.entries(memberOf(spec, slot)?.secrets ?? {}).map(([file, source]) => ({
+    slot,
+    file,
+    source: sourceFor(source, slot),
+    isOwn: isPerNode(source),
+    directory: spec.directory,
+  }));
+}
+
+/** The secrets that a cluster's nodes have now, and those that they get in an update. */
+function usesInCluster(state: ClusterState): SecretUse[] {
+  const { spec } = state.about;
+  const future = new Set([...peerNames(spec), ...state.slots.keys()]);
+  return [
+    ...[...state.slots.values()].flatMap((row) => usesOf(specOf(state, row), row.slot)),
+    ...[...future].flatMap((slot) => usesOf(groupingOf(state.about), slot)),
+  ];
+}
+
+const unavailable = ({ slot, file }: SecretUse, reason: string) =>
+  new ProblemError({
+    code: 'secret-unavailable',
+    detail: `${slot} cannot get its secret \`${file}\`. ${reason}`,
+  });
+
+/** All methods reject with ProblemError `secret-unavailable`. */
+export class Secrets {
+  readonly #store: SecretStore | undefined;
+  readonly #clusters: Clusters;
+  /** Without this queue, two new clusters could both find the same secret unused. */
+  readonly #queue = new KeyedQueue();
+
+  constructor(store: SecretStore | undefined, clusters: Clusters) {
+    this.#store = store;
+    this.#clusters = clusters;
+  }
+
+  /** The values in base64, by the names of their files. */
+  async filesOf(spec: ClusterSpec, slot: string): Promise<Record<string, string>> {
+    const files = usesOf(spec, slot).map(async (use) => [use.file, toBase64(await this.#read(use))]);
+    return Object.fromEntries(await Promise.all(files));
+  }
+
+  /** Calls `commit` if new machines with this spec can get their secrets. `slots` returns their names. */
+  check<T>(
+    spec: ClusterSpec,
+    slots: () => readonly string[] | Promise<readonly string[]>,
+    commit: () => Promise<T>,
+  ): Promise<T> {
+    if (!hasGroupWith(spec, 'secrets')) return commit();
+    return this.#queue.run('', async () => {
+      const uses = (await slots()).flatMap((slot) => usesOf(spec, slot));
+      this.#requireUnused(spec.name, uses);
+      const distinct = [...Map.groupBy(uses, ({ source }) => source).values()].map(([first]) => first!);
+      for (let at = 0; at < distinct.length; at += READS_AT_ONCE) {
+        const reads = distinct.slice(at, at + READS_AT_ONCE).map((use) => this.#read(use));
+        const failure = (await Promise.allSettled(reads)).find((read) => read.status === 'rejected');
+        if (failure) throw failure.reason;
+      }
+      return commit();
+    });
+  }
+
+  /** Two nodes with one key would act as one member of their network. A validator could then sign twice. */
+  #requireUnused(cluster: string, uses: readonly SecretUse[]): void {
+    const store = this.#store;
+    if (store?.identify === undefined) return;
+    const wanted = Map.groupBy(uses, ({ source }) => store.identify!(source));
+    for (const record of this.#clusters.all()) {
+      const { name, state } = record.about;
+      for (const other of name === cluster ? [] : usesInCluster(record)) {
+        const use = wanted.get(store.identify(other.source))?.find(({ isOwn }) => isOwn || other.isOwn);
+        if (use === undefined) continue;
+        const advice =
+          state === 'deleting'
+            ? 'Wait until that is deleted.'
+            : 'Name other secrets, or delete that cluster first.';
+        throw unavailable(use, `${other.slot} of the cluster ${name} uses ${use.source}. ${advice}`);
+      }
+    }
+  }
+
+  async #read(use: SecretUse): Promise<Uint8Array> {
+    if (this.#store === undefined) throw unavailable(use, 'This runner has no secrets.');
+    const value = await this.#store.read(use.source, use.directory).catch((error) => {
+      throw unavailable(use, messageOf(error));
+    });
+    if (value.length > secretLimits.bytes) throw unavailable(use, `${use.source} is larger than 1 MiB.`);
+    return value;
+  }
+}

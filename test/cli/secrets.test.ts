@@ -1,0 +1,130 @@
+/** Secrets and copies on processes. secrets-and-access.ts has the test that all runners share. */
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { studyBench } from '../../cli/src/testing/study-bench.ts';
+import { expectSecretsAndAccess, textBelow } from './secrets-and-access.ts';
+
+vi.setConfig({ testTimeout: 300_000 });
+
+function openBench() {
+  const bench = studyBench();
+  onTestFinished(() => bench.skep('down').then(() => undefined));
+  function write(path: string, content: string | object): string {
+    fs.mkdirSync(join(bench.at(path), '..'), { recursive: true });
+    fs.writeFileSync(bench.at(path), typeof content === 'string' ? content : JSON.stringify(content));
+    return bench.at(path);
+  }
+  const run = (...args: string[]) =>
+    bench.skep(...args).then(({ code, stdout, stderr }) => `${stdout}${stderr}exit ${code}`);
+  const up = (app: object) =>
+    run('up', write('lab.yaml', { groups: { app: { command: 'exec sleep 1d', ...app } } }));
+  return { ...bench, write, run, up };
+}
+
+it('nodes get their secrets, and their operator gets in', () => {
+  const { skep, start, at } = openBench();
+  return expectSecretsAndAccess({
+    skep,
+    start,
+    deploy: (...args) => skep('up', ...args),
+    saved: () => textBelow(at('state')),
+  });
+});
+
+it('refuses a secret that is missing, in `files`, or Skep’s own', async () => {
+  const { write, up, at } = openBench();
+  write('app/keys/app-7', 'of a later node');
+  write('state/admin-token', 'a'.repeat(64));
+  fs.symlinkSync(at('state/admin-token'), at('link'));
+  const secrets = { key: 'app/keys/$SKEP_SLOT' };
+  expect(await up({ secrets, files: ['app'] })).toMatch(/secret .*app-7 is also in `files`.*exit 2$/s);
+  expect(await up({ secrets: { key: 'link' } })).toMatch(/admin-token belongs to Skep itself.*exit 2$/s);
+  expect(await up({ secrets: { key: 'keys/$SKEP_INDEX' } })).toMatch(
+    /only variable is \$SKEP_SLOT.*exit 2$/s,
+  );
+  expect(await up({ secrets })).toMatch(
+    /app-1 cannot get its secret `key`. The file .*keys\/app-1 does not exist.*exit 5$/s,
+  );
+});
+
+it('a program restarts without the control API, and a new machine waits for its secret', async () => {
+  const { write, up, run, skep, at, read } = openBench();
+  write('key', 'first');
+  const command = `cat $SKEP_SECRETS/key >>${at('out/seen')}; echo $$ >$SKEP_DATA/pid; echo $SKEP_SECRETS >$SKEP_DATA/folder; exec sleep 1d`;
+  write('out/seen', '');
+  expect(await up({ command, secrets: { key: 'key' } })).toMatch(/exit 0$/);
+  const folder = (await skep('exec', 'app-1', 'cat $SKEP_DATA/folder')).stdout.trim();
+  const killer = `sleep 3; kill -9 $(cat $SKEP_DATA/pid)`;
+  await skep('exec', 'app-1', `(${killer}) >/dev/null 2>&1 &`);
+  const { pid } = JSON.parse(read('state/control-api.json'));
+  process.kill(pid, 'SIGSTOP');
+  await expect
+    .poll(() => read('out/seen'))
+    .toBe('firstfirst')
+    .finally(() => process.kill(pid, 'SIGCONT'));
+
+  fs.rmSync(at('key'));
+  expect(await run('nodes', 'redeploy', 'app-1')).toMatch(/key does not exist.*exit 5$/s);
+  await run('kill', 'app-1');
+  await expect.poll(() => run('status'), { timeout: 60_000 }).toMatch(/app-1 cannot get its secret `key`/);
+  write('key', 'second');
+  await expect.poll(() => read('out/seen'), { timeout: 60_000 }).toBe('firstfirstsecond');
+  await skep('down');
+  expect(fs.existsSync(folder)).toBe(false);
+});
+
+it('a run gets secrets, and its results do not have them', async () => {
+  const { write, run, at } = openBench();
+  write('keys/app-1', 'planted-value');
+  const app = {
+    command: 'test $(wc -c <$SKEP_SECRETS/key) = 13 && exec sleep 1d',
+    secrets: { key: 'keys/$SKEP_SLOT' },
+  };
+  const file = write('run.yaml', { name: 'keys', cluster: { groups: { app } }, for: '1s' });
+  expect(await run('run', file, '--runner', 'process', '--out', at('results'))).toMatch(/exit 0$/);
+  expect(textBelow(at('results'))).not.toContain('planted-value');
+});
+
+it('a copy uses the program’s user, keeps links, and changes nothing if it fails', async () => {
+  const { write, up, run, skep, start, at, read } = openBench();
+  expect(await up({ user: 'nobody' })).toMatch(/exit 0$/);
+  const onNode = async (command: string) => (await skep('exec', 'app-1', `cd $SKEP_DATA; ${command}`)).stdout;
+  expect(await run('cp', 'app-1:/etc/shadow', at('shadow'))).toMatch(
+    /user cannot read \/etc\/shadow.*exit 5$/s,
+  );
+  expect(await run('cp', write('note', 'new'), 'app-1:/etc')).toMatch(/user cannot write to \/etc.*exit 5$/s);
+  expect(await run('cp', at('note'), 'app-1:renamed')).toMatch(/exit 0$/);
+  expect(await onNode('stat -c %U renamed')).toBe('nobody\n');
+
+  await onNode('mkdir -m 700 db; echo a >db/a; ln db/a db/b; ln -s /etc db/link; chmod 4755 db/a');
+  expect(await run('cp', 'app-1:db', at('.'))).toMatch(/3 files.*exit 0$/s);
+  const modes = ['db', 'db/b'].map((path) => fs.statSync(at(path)).mode & 0o7777);
+  expect([read('db/b'), fs.readlinkSync(at('db/link')), modes]).toEqual(['a\n', '/etc', [0o700, 0o755]]);
+  expect(await run('cp', 'app-1:db', at('.'))).toMatch(/has files.*exit 2$/s);
+  expect(await run('cp', '--replace', at('db'), 'app-1:.')).toMatch(/is running.*exit 2$/s);
+
+  await onNode('head -c 5000000 /dev/zero >db/large; touch db/private; chmod 0 db/private');
+  expect(await run('cp', 'app-1:db', at('second'))).toMatch(/private.*Permission denied.*exit [15]$/s);
+
+  execFileSync('truncate', ['--size=20G', at('huge')]);
+  const upload = start('cp', at('huge'), 'app-1:renamed');
+  await expect.poll(() => onNode('find .skep-copy-* -size +1M')).not.toBe('');
+  upload.child.kill('SIGINT');
+  await expect.poll(() => onNode('cat renamed; ls -A')).toBe('newdb\nrenamed\n');
+  await onNode('truncate --size=20G huge');
+  const download = start('cp', 'app-1:huge', at('note'));
+  await expect
+    .poll(() => execFileSync('find', [at('.'), '-path', '*/.skep-copy-*/huge']).length)
+    .toBeGreaterThan(0);
+  await skep('kill', 'app-1');
+  expect(await download.finished).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('note is unchanged'),
+  });
+  expect([
+    read('note'),
+    fs.readdirSync(at('.')).filter((name) => /^(\.skep|second|shadow)/.test(name)),
+  ]).toEqual(['new', []]);
+});
