@@ -8,6 +8,7 @@ export const builtFiles = [
   'namespaces.sh',
   'proxy.sh',
   'scenarios',
+  'skep-archive.sh',
   'skep-assertion-files.py',
   'skep-disk.py',
   'skep-exec.py',

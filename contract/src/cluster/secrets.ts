@@ -6,7 +6,7 @@ export const secretLimits = { perGroup: 20, bytes: 2 ** 20 } as const;
 /** The folder in memory that is `SKEP_SECRETS` in a container. */
 export const SECRETS_DIRECTORY = '/run/skep-secrets';
 
-const SLOT = /\$SKEP_SLOT\b|\$\{SKEP_SLOT\}/g;
+const slotVariable = /\$SKEP_SLOT\b|\$\{SKEP_SLOT\}/g;
 const SECRETS_HINT = 'Give each file a source, as in secrets: { key: validators/$SKEP_SLOT }.';
 
 const FileName = z
@@ -36,7 +36,7 @@ export const SecretSources = z
 export const SecretFiles = z.record(FileName, z.base64());
 
 /** The secret that a source means for one node. */
-export const sourceFor = (source: string, slot: string): string => source.replace(SLOT, slot);
+export const sourceFor = (source: string, slot: string): string => source.replace(slotVariable, slot);
 
 /** Whether each node has its own secret. */
 export const isPerNode = (source: string): boolean => sourceFor(source, '') !== source;

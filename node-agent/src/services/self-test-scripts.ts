@@ -50,7 +50,7 @@ const languages: Record<ScriptLanguage, { file: string; interpreters: readonly I
   python: { file: 'script.py', interpreters: [{ words: ['python3', '-u'], probe: ['-c', 'pass'] }] },
   typescript: {
     file: 'script.mts',
-    interpreters: [{ words: ['node'], probe: ['-e', 'process.exit(process.features.typescript ? 0 : 1)'] }],
+    interpreters: [{ words: ['node'], probe: ['--input-type=module-typescript', '-e', 'let typed: number'] }],
   },
 };
 

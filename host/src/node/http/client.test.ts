@@ -110,3 +110,12 @@ test('survives a server that responds and resets the connection during an upload
   const outcome = await upload.then((response) => response.text()).catch((error) => error);
   expect(outcome === 'no' || outcome instanceof HostError).toBe(true);
 });
+
+test('leaves a stream unread if the socket file refuses, so that the caller can send it another way', async () => {
+  const chunks = vi.fn(async function* () {
+    yield Uint8Array.of(1);
+  });
+  const init = { method: 'PUT', socketFile: '/missing.sock', bodyStream: { [Symbol.asyncIterator]: chunks } };
+  await expect(http.fetch('http://127.0.0.1:1/', init)).rejects.toMatchObject({ code: 'refused' });
+  expect(chunks).not.toHaveBeenCalled();
+});

@@ -2,6 +2,7 @@
  * Sends one HTTP request with node:http. Node's `fetch` cannot choose the source address, check the server's
  * address or use a socket file, and it rejects the ports and malformed headers of some trackers and routers.
  */
+import { once } from 'node:events';
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import { pipeline, type Readable } from 'node:stream';
@@ -165,6 +166,8 @@ async function writeStream(
     if (!request.writableEnded) response.once('close', () => request.destroy());
   });
   request.flushHeaders();
+  // If a socket file refuses, the caller may send the same stream another way.
+  await once(request, 'socket');
   for await (const chunk of chunks) {
     if (isOver) return;
     if (!request.write(chunk))
