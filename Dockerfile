@@ -39,7 +39,7 @@ RUN mkdir -m 700 /data && mkdir -m 777 compiled \
   && programs="agent.cjs health-check.mjs control-api.mjs" \
   && chmod +x $programs \
   && for program in $programs; do \
-    NODE_COMPILE_CACHE=/skep/compiled setpriv --reuid 10001 --regid 10001 --clear-groups node $program >/dev/null 2>&1 || true; \
+    NODE_COMPILE_CACHE=/skep/compiled setpriv --reuid 10001 --regid 10001 --clear-groups ./$program >/dev/null 2>&1 || true; \
   done \
   && chmod -R u=rwX,go=rX compiled
 

@@ -1,4 +1,5 @@
-#!/usr/bin/env node
+#!/usr/bin/env -S node --max-semi-space-size=1
+// Without that flag, V8 frees buffers so late that a long transfer takes over 100 MB more.
 /**
  * Runs an agent as a process. With `--holders`, it runs many instead: see machine/many-agents.ts.
  *

@@ -80,7 +80,7 @@ const LOG_CHECK_EVERY_POLLS = 40;
 const REASON_BYTES = 300;
 const OWNER_ONLY = 0o600;
 /** V8 would let its space for new objects grow to dozens of MB in each agent. */
-const agentFlags = ['--max-semi-space-size=2'];
+const agentFlags = ['--max-semi-space-size=1'];
 
 /** A helper that cannot start would fail in the same way at each retry. */
 const networkRefusal = (output: string) =>
