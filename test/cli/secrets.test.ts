@@ -128,3 +128,17 @@ it('a copy uses the program’s user, keeps links, and changes nothing if it fai
     fs.readdirSync(at('.')).filter((name) => /^(\.skep|second|shadow)/.test(name)),
   ]).toEqual(['new', []]);
 });
+
+it('the commands of a restore can follow each other at once', async () => {
+  const { write, up, run, at } = openBench();
+  const command = "trap 'sleep 3; echo saved >$SKEP_DATA/state; exit' TERM; sleep 1d & wait";
+  expect(await up({ command })).toMatch(/exit 0$/);
+  write('backup/state', 'restored');
+  for (const emptiesDisk of [false, true]) {
+    if (emptiesDisk) await run('nodes', 'redeploy', 'app-1', '--empty-disk', '--yes');
+    await run('fault', '{kind: stop, nodes: app-1}');
+    expect(await run('cp', '--replace', `${at('backup')}/.`, 'app-1:.')).toMatch(/exit 0$/);
+    await run('fault', '{kind: restart, nodes: app-1, disk: keep}');
+    expect(await run('exec', 'app-1', 'sleep 4; cat $SKEP_DATA/state')).toBe('restoredexit 0');
+  }
+});

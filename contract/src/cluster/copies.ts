@@ -13,13 +13,16 @@ export const NodePath = z
   .string()
   .min(1)
   .max(4_096)
-  .regex(/^\P{Cc}*$/u, 'Remove the control characters from the path.')
+  .refine((path) => !/\p{Cc}/u.test(path), 'Remove the control characters from the path.')
   .describe('A path on the node. A relative one starts in `SKEP_DATA`.');
 
 export const ArchiveEntry = z
   .string()
   .max(255)
-  .regex(/^(?!\.\.$)[^/\p{Cc}]+$/u, 'Write the name of a file or a folder, without a path.')
+  .refine(
+    (name) => /^(?!\.\.$)[^/\p{Cc}]+$/u.test(name),
+    'Write the name of a file or a folder, without a path.',
+  )
   .describe(
     'The file or folder at the top of the archive. With `.`, the whole archive is the content of a folder.',
   );

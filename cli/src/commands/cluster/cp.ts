@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { formatBytes, formatDuration, printable } from '../../basics/terminal/format.ts';
-import { copyFromNode, copyToNode } from '../../operations/cluster/copy.ts';
+import { awaitNode, copyFromNode, copyToNode } from '../../operations/cluster/copy.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { instanceOf, notAProgram } from './program-node.ts';
@@ -61,7 +61,7 @@ async function copy(context: Context, source: string, dest: string, flags: CopyF
   const { api, cluster } = await findCluster(context, flags);
   const isOnAws = instanceOf(cluster, slot) !== undefined;
   if (!runsProgram(slot)) throw notAProgram(slot);
-  const { program } = cluster.nodes.find((node) => node.slot === slot)!;
+  const { program } = await awaitNode(context, { api, cluster: cluster.name, slot });
   const isRunning = program !== undefined && hasProcesses(program);
   const stop = `skep fault '{kind: stop, nodes: ${slot}}'`;
   // A running program would go on with its old files, and could write them over the backup.
