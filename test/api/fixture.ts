@@ -115,10 +115,19 @@ async function populate(
 
   const idle = Object.assign(new MemoryLauncher(), { abilities: { runsPrograms: true } });
   const programApi = await start(world.createHost({ address: '10.0.0.3' }), { launcher: idle });
-  const groups = { app: { count: 1, command: 'app' } };
+  const groups = { app: { count: 2, command: 'app' } };
   await clientOf(programApi).createCluster({
-    body: { name: the.cluster.name, bootstrap: 0, peers: 1, groups },
+    body: { name: the.cluster.name, bootstrap: 0, peers: 2, groups },
   });
+  // The disk of a node that has joined outlives it, so that the fuzzer can delete one.
+  await sleep(host.clock, 1_000);
+  const { joinSecret } = idle.living('app-2')!.config;
+  await clientOf(programApi).join({
+    params: { cluster: the.cluster.name },
+    body: { ...examples.join.body, machine: { slot: 'app-2', generation: 1 }, attempt: 1, joinSecret },
+  });
+  await clientOf(programApi).removeNode({ params: { cluster: the.cluster.name, slot: 'app-2' } });
+  await sleep(host.clock, 30_000);
 
   const agent = { authorization: '', join: {} };
   await host.http.serve({ host: host.address, port: PORT }, async (request, from) => {

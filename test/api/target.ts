@@ -33,6 +33,7 @@ const harmful: readonly EndpointName[] = [
   'importTorrent',
   'report',
 ];
+const needsPrograms: readonly EndpointName[] = ['changeProgram', 'setWorkload', 'deleteDisk'];
 /** The fuzzer removes this study instead of the example, whose results all fixtures share. */
 const SPARE_STUDY = 'spare';
 const seedboxPaths = /^\/v1\/(downloads|seedbox|files)/;
@@ -122,7 +123,7 @@ export class Target {
     const { world, clusterApi, seedboxApi, programApi } = this.#fixture;
     const handler = seedboxPaths.test(pathname)
       ? seedboxApi
-      : route?.name === 'changeProgram' || route?.name === 'setWorkload'
+      : route !== undefined && needsPrograms.includes(route.name)
         ? programApi
         : clusterApi;
     const translated = await withRealValues(request, route, this.#fixture);
@@ -159,7 +160,8 @@ async function withRealValues(
     .replace(`/${the.study.id}/results`, `/${SPARE_STUDY}/results`)
     .replace(the.INFO_HASH, infoHash)
     .replace(parameterExamples.version, EMPTY_LIST_VERSION)
-    .replace(`/${the.node.slot}/program`, '/app-1/program');
+    .replace(`/${the.node.slot}/program`, '/app-1/program')
+    .replace(`/disks/${the.node.slot}`, '/disks/app-2');
   const headers = new Headers(request.headers);
   if (route?.access === 'agent' && headers.get('authorization') === `Bearer ${ADMIN_TOKEN}`)
     headers.set('authorization', agent.authorization);
