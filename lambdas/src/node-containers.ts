@@ -99,7 +99,7 @@ signal=$(setting "image.get('StopSignal') or ''")
 volumes=$(setting "':'.join(image.get('Volumes') or [])")
 install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
 ${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --security-opt no-new-privileges \\
-  ${LIMIT_MEMORY} --env SKEP_STOP_SIGNAL="$signal" --env SKEP_VOLUMES="$volumes" \\
+  ${LIMIT_MEMORY} ${boot.SHARED_MEMORY} --env SKEP_STOP_SIGNAL="$signal" --env SKEP_VOLUMES="$volumes" \\
   ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${disk}${secrets}${nameOptions(config, ',readonly')} \\
   --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
 `;

@@ -93,7 +93,7 @@ set -e
 ${config.diskDirectory ? REQUIRE_DISK : ''}${config.listen.host === undefined ? READ_ADDRESS : `address=${config.listen.host}`}
 device=$(awk '$2 == "00000000" { print $1; exit }' /proc/net/route)
 ${startCompanions(image, config)}exec docker run --pull never --name skep-agent --network host \\
-  ${boot.CONTAINER_OPTIONS} \\
+  ${config.programGroup && !config.image ? boot.PROGRAM_OPTIONS : boot.CONTAINER_OPTIONS} \\
   ${boot.logOptions(log)} \\
   --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
   ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)}${config.diskDirectory ? DISK_OPTION : ''} \\

@@ -45,6 +45,11 @@ def has_link_local_ipv6() -> None:
     assert "eth0" in Path("/proc/net/if_inet6").read_text()
 
 
+def has_temporary_space() -> None:
+    for space in map(os.statvfs, ("/tmp", "/dev/shm")):
+        assert space.f_blocks * space.f_frsize > 2**27
+
+
 def result_of(probe: Callable[[], None]) -> str:
     try:
         probe()
@@ -60,6 +65,7 @@ probes = [
     sees_own_devices,
     sees_cgroups,
     pings,
+    has_temporary_space,
     has_raw_sockets,
     has_local_ipv6,
     has_link_local_ipv6,

@@ -40,6 +40,14 @@ describe('a reset', () => {
   });
 });
 
+it('a slow stop is over only when the program has been down for its time', async () => {
+  const app = { command: "trap 'sleep 3; exit' TERM; echo up; sleep 999 & wait", ready: { log: 'up' } };
+  const timeline = [{ at: '0s', fault: { kind: 'stop', nodes: 'app', for: '1s' } }];
+  const { read } = await perform('run', { app }, { timeline });
+  const steps = read('runs/*/events.ndjson').match(/program-stopped|fault-ended|fault-finished/g);
+  expect(steps).toEqual(['program-stopped', 'fault-finished']);
+});
+
 it('a fault on a port that no packet uses prevents a pass', async () => {
   const fault = { kind: 'partition', nodes: 'app-1', ports: [7000], for: '1s' };
   const { code, said } = await perform('run', idle, { timeline: [{ at: '100ms', fault }] });
@@ -111,6 +119,13 @@ describe('a custom fault', () => {
     expect(code, said).toBe(0);
   });
 
+  it('lets a process of its end command live on', async () => {
+    const fault = custom({ start: 'true', end: 'flock $SKEP_DATA/lock sleep 999 &', for: '1s' });
+    const script = { nodes: 'app-1', command: '! flock --nonblock $SKEP_DATA/lock true' };
+    const { code, said } = await perform('run', idle, { timeline: [fault, { at: 'end', script }] });
+    expect(code, said).toBe(0);
+  });
+
   it('excuses one exit, and restarts the program only after its start command', async () => {
     const start = `${arm}; sleep 2; touch $SKEP_DATA/prepared`;
     const app = { ...fragile().app };
@@ -162,6 +177,21 @@ describe('a check at the end', () => {
       1,
       expect.stringMatching(/failed on 1 of 2 nodes\. app-2.*\b90\n.*\b99\n/s),
     ]);
+  });
+
+  it('finds the process that an earlier script has left behind', async () => {
+    const timeline = [
+      { at: '0s', script: 'flock $SKEP_DATA/lock sleep 999 &' },
+      { at: 'end', script: '! flock --nonblock $SKEP_DATA/lock true' },
+    ];
+    const { code, said } = await perform('run', idle, { timeline });
+    expect(code, said).toBe(0);
+  });
+
+  it('does not blame the program for a missing tool in a pipe', async () => {
+    const timeline = [{ at: 'end', script: 'no-such-tool | grep -q ok' }];
+    const { code, said } = await perform('run', idle, { timeline });
+    expect([code, said]).toEqual([9, expect.stringMatching(/no-such-tool\s+does\s+not\s+exist/)]);
   });
 
   it('is no pass if it never ran', async () => {

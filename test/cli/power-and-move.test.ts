@@ -86,12 +86,17 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
       'nobody\nnobody',
     );
     await inNode('server-1', 'cd $SKEP_DATA; echo kept >synced; sync synced .; echo lost >unsynced');
+    const temporary = '/tmp/on-disk /dev/shm/in-memory /run/lock/in-memory';
+    await inNode('server-1', `touch ${temporary}`);
     await inject({ kind: 'crash', nodes: 'server-1', power: true });
     await expectLog('server-1', 'power-cut');
     expect(await inNode('waiter-1', tryConnection('server-1'))).toContain('timed out');
     await inject({ kind: 'restart', nodes: 'server-1', disk: 'keep' });
     await expect.poll(() => inNode('waiter-1', tryConnection('server-1')), PATIENCE).toBe('');
     expect(await inNode('server-1', 'cat $SKEP_DATA/*')).toBe('kept');
+    expect(await inNode('server-1', `ls -d /run/lock ${temporary} 2>/dev/null; true`)).toBe(
+      '/run/lock\n/tmp/on-disk',
+    );
     expect(await succeed('logs', 'waiter-1')).not.toContain('closed');
     await succeed('down');
     await expect.poll(loopDevices, PATIENCE).toEqual([]);
@@ -122,6 +127,15 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
     };
     const result = await runWith({ command, ready: { tcp: 6379 } }, { workload, recovery: '3s' });
     expect(result).toMatchObject({ code, said: expect.stringMatching(message) });
+  });
+
+  it('does not blame the program for a script that it has killed', async () => {
+    const timeline = [
+      { at: '0s', script: 'sleep 20 >$SKEP_DATA/log' },
+      { at: '2s', fault: { kind: 'crash', nodes: 'store', power: true, for: '1s' } },
+    ];
+    const result = await runWith({ command: 'sleep 999' }, { timeline, recovery: '1s' });
+    expect(result).toMatchObject({ code: 9, said: expect.stringContaining('The power cut has also killed') });
   });
 
   it('is inconclusive for a program that keeps its data elsewhere', async () => {

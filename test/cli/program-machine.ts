@@ -67,6 +67,7 @@ export function describeMachine(title: string, runner: MachineRunner): void {
         sees_own_devices: 'yes',
         sees_cgroups: 'yes',
         pings: 'yes',
+        has_temporary_space: 'yes',
         has_raw_sockets: 'no',
         has_local_ipv6: runner.lacksLocalIpv6?.() ? 'no' : 'yes',
         has_link_local_ipv6: 'no',

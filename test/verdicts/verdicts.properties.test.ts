@@ -112,6 +112,12 @@ function model(given: Case): boolean | undefined {
   const ticks = historyOf(given).slice(window[0]! / TICK_MS, window[1]! / TICK_MS + 1);
   const samples = ticks.filter((_, at) => at % 10 === 0);
   const isHere = ({ life }: Node) => life === 'running' || life === 'finished';
+  const firstValueAt = historyOf(given).findIndex((nodes) =>
+    nodes.some((node) => isHere(node) && node.value !== undefined),
+  );
+  const beforeFirstValue = new Set(
+    ticks.slice(0, firstValueAt < 0 ? Infinity : Math.max(0, firstValueAt - window[0]! / TICK_MS)),
+  );
   const fits = (nodes: Node[]) => {
     const values = nodes.flatMap(({ value }) => value ?? []);
     const sum = values.reduce((all, value) => all + value, 0);
@@ -122,7 +128,8 @@ function model(given: Case): boolean | undefined {
       sum,
       distinct: new Set(values).size,
     }[combination];
-    const judged = combined === undefined || values.length === 0 ? values : [combined];
+    const judged =
+      combined === undefined || (values.length === 0 && combination !== 'sum') ? values : [combined];
     return judged.every((value) => (value >= bounds[0]! && value <= bounds[1]!) !== (holds === 'never'));
   };
   const areEnough = (nodes: Node[], has: (node: Node) => boolean) =>
@@ -134,14 +141,19 @@ function model(given: Case): boolean | undefined {
   if (lateActions(given).some((action) => typeof action !== 'number' && action !== 'null')) return undefined;
   const end = ticks.at(-1)!;
   if (holds === 'atEnd') return passesAt(end);
-  if (holds === 'within') return [...samples, end].some(passesAt);
+  // A node that is back at a later sample owes its value. The sample at the deadline itself comes too late.
+  const timely = samples.filter((_, at) => window[0]! + 1_000 * at < window[1]!);
+  const hasNoReturn = (nodes: Node[], at: number) =>
+    timely.slice(at).every((later) => later.every((node, index) => !isHere(node) || isHere(nodes[index]!)));
+  if (holds === 'within')
+    return passesAt(end) || samples.some((nodes, at) => passesAt(nodes) && hasNoReturn(nodes, at));
   const firstNonFlag = historyOf(given).findIndex((nodes) =>
     nodes.some((node) => isHere(node) && node.value! > 1),
   );
   const flagTicks =
     firstNonFlag < 0 ? ticks : ticks.slice(0, Math.max(0, firstNonFlag - window[0]! / TICK_MS));
   const seen = combination === 'sum' ? [...flagTicks, ...samples] : ticks;
-  if (!seen.every((nodes) => fits(nodes.filter(isHere)))) return false;
+  if (!seen.every((nodes) => beforeFirstValue.has(nodes) || fits(nodes.filter(isHere)))) return false;
   if (!areEnough(ticks.at(-1)!.filter(isHere), ({ hadValue }) => hadValue)) return false;
   const gapsMs = given.first.flatMap((_, at) => {
     const lacks = ticks.map((nodes) =>

@@ -66,3 +66,6 @@ export function scriptTitle({ file, source }: Pick<Script, 'file' | 'source'>): 
   const command = source.trim().replace(/[\s\p{C}]+/gu, ' ');
   return file ?? (command.length > MAX_TITLE_LENGTH ? `${command.slice(0, MAX_TITLE_LENGTH)}…` : command);
 }
+
+/** A shell exits with this code if it cannot find a command. */
+export const NOT_FOUND_CODE = 127;

@@ -1,5 +1,5 @@
 /**
- * The one definition of each kind of fault: its target, its end, its effect on a node and its words.
+ * The one definition of each kind of fault: its target, its end, its proof, its effect on a node and its words.
  * It imports no schemas, which keeps zod out of the dashboard.
  */
 import type { Fault } from './fault.ts';
@@ -27,8 +27,17 @@ interface Definition {
   readonly actsOn: 'processes' | 'address' | 'connections' | 'commands' | 'paths' | 'host';
   /** Whether it ends the processes of a node. */
   readonly kills: boolean;
-  /** Whether it has no effect on a node that is down. */
-  readonly needsRunningNode: boolean;
+  /**
+   * How a run sees its effect. Without that proof, the run cannot pass.
+   * - `interruption`: one of its nodes was running, and is then down or frozen.
+   * - `new-start`: each of its nodes has started again.
+   * - `path`: both of its sides had a node, and its nodes have applied it. With `ports`, it has also met a packet.
+   * - `setting`: one of its nodes was in use, and its nodes have applied it.
+   * - `result`: its nodes report that it has succeeded.
+   */
+  readonly proof: 'interruption' | 'new-start' | 'path' | 'setting' | 'result';
+  /** A warning about the part of its effect on a program that the proof does not show. */
+  readonly unseen?: string;
   /** Whether other nodes stop hearing from a node that is still alive. */
   readonly silences: 'always' | 'possibly' | 'never';
   /** A fault ends after its `forMs`, if it has one. A later fault of these kinds ends it earlier. */
@@ -38,18 +47,30 @@ interface Definition {
   readonly words: (fault: FaultFields) => string;
 }
 
-const killing = { actsOn: 'processes', kills: true, needsRunningNode: true, silences: 'never' } as const;
-const sparing = { kills: false, needsRunningNode: false, silences: 'never', endedBy: [] } as const;
+const killing = { actsOn: 'processes', kills: true, silences: 'never' } as const;
+const sparing = { kills: false, silences: 'never', endedBy: [] } as const;
 const ways = { both: '', in: ' (incoming only)', out: ' (outgoing only)' };
 
 const definitions = {
-  crash: { ...killing, endedBy: ['restart'], state: () => 'down', words: withLosses('killed') },
-  stop: { ...killing, endedBy: ['restart'], state: () => 'down', words: withLosses('stopped') },
-  restart: { ...killing, needsRunningNode: false, endedBy: [], words: withLosses('restarted') },
+  crash: {
+    ...killing,
+    proof: 'interruption',
+    endedBy: ['restart'],
+    state: () => 'down',
+    words: withLosses('killed'),
+  },
+  stop: {
+    ...killing,
+    proof: 'interruption',
+    endedBy: ['restart'],
+    state: () => 'down',
+    words: withLosses('stopped'),
+  },
+  restart: { ...killing, proof: 'new-start', endedBy: [], words: withLosses('restarted') },
   pause: {
     actsOn: 'processes',
     kills: false,
-    needsRunningNode: true,
+    proof: 'interruption',
     silences: 'always',
     endedBy: ['crash', 'stop', 'restart'],
     state: () => 'paused',
@@ -58,6 +79,7 @@ const definitions = {
   partition: {
     ...sparing,
     actsOn: 'paths',
+    proof: 'path',
     silences: 'always',
     state: () => 'cut off',
     words: withPorts(({ way = 'both' }) => `cut off${ways[way]}`),
@@ -65,15 +87,28 @@ const definitions = {
   degrade: {
     ...sparing,
     actsOn: 'paths',
+    proof: 'path',
     silences: 'possibly',
     state: ({ lossRate }) => (lossRate === 1 ? 'cut off' : 'slowed down'),
     words: withPorts(degradeWords),
   },
-  clock: { ...sparing, actsOn: 'host', words: () => 'given a wrong clock' },
-  disk: { ...sparing, actsOn: 'host', words: ({ full }) => `given a ${full ? 'full' : 'bad'} disk` },
-  move: { ...sparing, actsOn: 'address', words: () => 'given a new address' },
-  reset: { ...sparing, actsOn: 'connections', words: () => 'disconnected by a TCP reset' },
-  custom: { ...sparing, actsOn: 'commands', words: ({ name }) => `hit by ${name ?? 'a custom fault'}` },
+  clock: { ...sparing, actsOn: 'host', proof: 'setting', words: () => 'given a wrong clock' },
+  disk: {
+    ...sparing,
+    actsOn: 'host',
+    proof: 'setting',
+    unseen:
+      'Skep has filled the disk, but cannot see whether a write of the program has failed. A full disk still takes small appends and overwrites.',
+    words: ({ full }) => `given a ${full ? 'full' : 'bad'} disk`,
+  },
+  move: { ...sparing, actsOn: 'address', proof: 'setting', words: () => 'given a new address' },
+  reset: { ...sparing, actsOn: 'connections', proof: 'result', words: () => 'disconnected by a TCP reset' },
+  custom: {
+    ...sparing,
+    actsOn: 'commands',
+    proof: 'result',
+    words: ({ name }) => `hit by ${name ?? 'a custom fault'}`,
+  },
 } satisfies Record<FaultKind, Definition>;
 
 export const faultKinds: Readonly<Record<FaultKind, Definition>> = definitions;
@@ -116,6 +151,8 @@ function actingOn<Target extends Definition['actsOn']>(...targets: Target[]) {
 export const isProcessFault = actingOn('processes');
 /** Whether the agent of a program applies a fault once, instead of keeping conditions up for some time. */
 export const isProgramFault = actingOn('processes', 'address', 'connections', 'commands');
+/** Whether a fault has no effect on a node that is down. */
+export const needsRunningNode = ({ kind }: FaultFields) => faultKinds[kind].proof === 'interruption';
 /** Whether a fault can fail to happen, so that its nodes report its result. */
 export const isFallible = actingOn('connections', 'commands');
 /** Whether a fault ends or freezes a program, or makes it exit. */

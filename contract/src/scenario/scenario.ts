@@ -243,7 +243,9 @@ export const ScenarioForm = z.strictObject({
     ),
   limitMs: TimeMs.min(1_000)
     .default(600_000)
-    .describe('Max duration of the run. Expectations that are not met by then fail.'),
+    .describe(
+      'Max duration of the run. If it ends a fault, the recovery or an expectation’s time, the run is inconclusive.',
+    ),
   sampleIntervalMs: z
     .number()
     .min(50)

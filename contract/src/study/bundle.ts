@@ -225,6 +225,8 @@ export const ExpectationOutcome = z.strictObject({
   ...reasonFields,
   /** Set for a failure that no slowness can cause, such as wrong data or a crash. */
   holdsUnderLoad: z.literal(true).optional(),
+  /** Set if the check saw a failure: who has caused it. Only the program's failures have the outcome `failed`. */
+  causedBy: z.enum(['program', 'scenario', 'skep']).optional(),
   /** Set if the check saw a failure that does not count: the nodes were starved, or Skep was overloaded or late. */
   excuse: z.enum(['starved', 'overloaded', 'late']).optional(),
   /** When the expectation was first broken, and on which node, if that is known. */

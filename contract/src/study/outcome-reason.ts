@@ -48,7 +48,13 @@ const Reason = z
     }),
     reason('no-growth', { slot: SlotName.optional(), atMs }),
     reason('growth', { tookMs: z.number().optional() }),
-    reason('recovery', { tookMs: z.number(), spike: WrongValue.optional(), range: ValueRange.optional() }),
+    reason('recovery', {
+      tookMs: z.number(),
+      /** Whether Skep has seen a value outside the bounds since the first fault. */
+      wasOutside: z.boolean().optional(),
+      spike: WrongValue.optional(),
+      range: ValueRange.optional(),
+    }),
     reason('unknown', {
       why: z.enum([
         'silent-nodes',

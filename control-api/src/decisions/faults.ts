@@ -16,6 +16,7 @@ import {
   isProgramFault,
   MAX_FAULTS,
   namesControlApi,
+  needsRunningNode,
   nodeHint,
   nodesHitIn,
   otherSideOf,
@@ -97,7 +98,7 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
 function targetsOf(state: ClusterState, fault: Fault): readonly Attempt[] {
   if (!isProcessFault(fault)) return [];
   const slots = [...new Set(nodesHitIn('machine', fault.nodes))].filter((node) => state.slots.has(node));
-  if (faultKinds[fault.kind].needsRunningNode) return runningMachines(state, slots).map(attemptOf);
+  if (needsRunningNode(fault)) return runningMachines(state, slots).map(attemptOf);
   return slots.map((slot) => attemptOf(currentMachine(state, state.slots.get(slot)!)));
 }
 
@@ -227,6 +228,9 @@ function finishFault(
     (machine) => !stillPaused.has(keyOf(machine)) && isPresent(state, machine),
   );
   batch.applyFault(left.length === 0 ? row : { ...row, left });
+  // A program's time counts from when it is down, and a stop can take long. So only its agent knows the end.
+  const endsOnNodes = isProcessFault(row.fault) && nodesHitIn('machine', row.fault.nodes).length === 0;
+  if (endsOnNodes && row.state !== 'cancelled') return [];
   return [
     {
       kind: 'fault-ended',

@@ -1,7 +1,7 @@
 /** Puts events into words. */
 
 import { type FaultSpan, machineOf, type Story, type StoryEvent } from '@skep/contract/events/story';
-import { faultWords } from '@skep/contract/faults/kinds';
+import { faultWords, isProcessFault } from '@skep/contract/faults/kinds';
 import { verdictWords } from '@skep/contract/study/command-state';
 import { countOf, formatDuration } from './format.ts';
 
@@ -150,10 +150,13 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
     case 'program-exited-by-fault':
       return ['dead', `The program of ${slot} has exited, as its fault had declared.`];
     case 'fault-started':
-    case 'fault-finished':
-      return data.problem
-        ? ['doubt', `Fault ${data.fault} had a problem on ${slot}. ${data.problem}`]
+    case 'fault-finished': {
+      if (data.problem) return ['doubt', `Fault ${data.fault} had a problem on ${slot}. ${data.problem}`];
+      const fault = kind === 'fault-finished' ? context.faults.get(data.fault) : undefined;
+      return fault && isProcessFault(fault)
+        ? ['ok', `A fault is over on ${slot}: ${faultLabel(fault)}.`]
         : undefined;
+    }
     case 'program-failed':
       return ['dead', `The program of ${slot} failed: ${data.message}`];
     case 'events-lost':

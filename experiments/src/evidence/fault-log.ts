@@ -236,6 +236,7 @@ export class FaultLog {
       this.#faults.find((each) => each.id === undefined && each.hits(slot) && isFallible(each.fault));
     if (logged === undefined) return;
     if (kind === 'fault-matched') logged.hasMatched = true;
+    else if (!isFallible(logged.fault)) return;
     else if (kind === 'fault-finished') logged.finish(slot, atMs, data.problem);
     else {
       logged.started.set(slot, data.problem);

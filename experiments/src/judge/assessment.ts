@@ -2,7 +2,7 @@ import type { ExpectationOutcome } from '@skep/contract';
 
 /** The outcome that one check would have if the run were complete now. */
 export interface Assessment extends Omit<ExpectationOutcome, 'outcome'> {
-  /** `undecided` keeps the run going. It becomes a failure if the run reaches its limit first. */
+  /** `undecided` keeps the run going. If the run reaches its limit first, only a certain failure counts. */
   readonly outcome: ExpectationOutcome['outcome'] | 'undecided';
   /** True if nothing later could change the outcome. Only then does it count in a run that ends early. */
   readonly isCertain?: boolean;

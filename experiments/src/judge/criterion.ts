@@ -30,6 +30,13 @@ export function isMet(
   return value !== undefined && value >= atLeast && value <= atMost;
 }
 
+/** True if any one node can meet the bounds for all, as with `isLeader.max` and `atLeast: 1`. */
+export function needsOneNode({ metric: { statistic }, atLeast, atMost, holds }: Criterion): boolean {
+  const [lower, upper] = holds === 'never' ? [atMost, atLeast] : [atLeast, atMost];
+  if (statistic === 'min') return lower === undefined;
+  return (statistic === 'max' || statistic === 'sum') && upper === undefined;
+}
+
 export const mustAlwaysHold = ({ holds }: Pick<Criterion, 'holds'>) =>
   holds === 'always' || holds === 'never';
 

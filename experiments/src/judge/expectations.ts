@@ -42,17 +42,21 @@ export const judgeExpectations: Judge = (evidence) =>
     // A node may still print in time, so the age of its values is no violation until the judge says so.
     const isViolated = isConstant && soFar.violation !== undefined && soFar.reason?.kind !== 'old-value';
     const isCertain = soFar.outcome === 'failed' || isViolated;
-    const endsRun = isCertain && isConstant && evidence.plan.failFast === true && !soFar.miss?.isOfLateAction;
+    const isOfProgram = soFar.causedBy === undefined && !soFar.miss?.isOfLateAction;
+    const endsRun = isCertain && isConstant && evidence.plan.failFast === true && isOfProgram;
     return { ...assessment, isCertain, endsRun };
   });
 
+/** The outcome of an open expectation whose only deadline is the run's limit. */
+const openUntilLimit = (ending: RunEvidence['ending']) => (ending === 'complete' ? 'failed' : 'undecided');
+
 const groupsFinish: Expectation = {
   name: 'waitFor',
-  evaluate: ({ unfinished }) =>
+  evaluate: ({ unfinished, ending }) =>
     unfinished.length === 0
       ? { outcome: 'passed', detail: 'the programs have finished' }
       : {
-          outcome: 'undecided',
+          outcome: openUntilLimit(ending),
           detail: `${unfinished.join(', ')} did not finish (read the log, or increase limit)`,
           miss: { mayNeedFault: true },
         },
@@ -61,24 +65,26 @@ const groupsFinish: Expectation = {
 function downloadsComplete({ withinMs, share }: { withinMs: number; share: number }): Expectation {
   return {
     name: 'downloads',
-    evaluate({ nowMs, timelineDone, downloads }) {
+    evaluate({ nowMs, timelineDone, downloads, ending }) {
       const all = downloads.flatMap((tracker) => tracker.leeches);
       const isInTime = ({ finished }: (typeof all)[number]) =>
         finished !== undefined && finished.tookMs <= withinMs;
-      const isPending = all.some(
-        ({ finished, isCorrupt, sinceMs }) =>
-          finished === undefined && !isCorrupt && nowMs <= sinceMs + withinMs,
-      );
+      const hasTime = ({ finished, isCorrupt, sinceMs }: (typeof all)[number]) =>
+        finished === undefined && !isCorrupt && nowMs <= sinceMs + withinMs;
       const wrong = all.filter(({ isCorrupt }) => isCorrupt).map(({ slot }) => slot);
-      const failed = downloads.some(
-        ({ leeches }) => leeches.filter(isInTime).length < Math.ceil(share * leeches.length - 1e-9),
-      );
+      const lacks = (counts: typeof isInTime) =>
+        downloads.some(
+          ({ leeches }) => leeches.filter(counts).length < Math.ceil(share * leeches.length - 1e-9),
+        );
+      const failed = lacks(isInTime);
+      const isHopeless = wrong.length > 0 || lacks((leech) => isInTime(leech) || hasTime(leech));
       let detail = `${all.filter(isInTime).length} of ${all.length} downloads complete within ${formatTime(withinMs)}`;
       if (wrong.length > 0) detail += `; ${wrong.length} have the wrong SHA-256, such as ${wrong[0]}`;
       if (share < 1) detail += `; ${Math.round(share * 100)} % required`;
       // Do not pass before the timeline is done, because it may still add leeches.
       const facts = { detail, ...(wrong.length > 0 && { holdsUnderLoad: true as const }) };
-      if (!timelineDone || downloads.length === 0 || isPending) return { outcome: 'undecided', ...facts };
+      if (!timelineDone || downloads.length === 0 || all.some(hasTime))
+        return { outcome: isHopeless ? openUntilLimit(ending) : 'undecided', ...facts };
       return { outcome: all.length > 0 && !failed && wrong.length === 0 ? 'passed' : 'failed', ...facts };
     },
   };
@@ -87,7 +93,7 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
 function clusterHealed({ withinMs }: { withinMs: number }): Expectation {
   return {
     name: 'healed',
-    evaluate({ nowMs, timelineDone, isSettled, healing, unhealthyReason }) {
+    evaluate({ nowMs, timelineDone, healing, unhealthyReason }) {
       const within = `within ${formatTime(withinMs)} of the last fault's end`;
       if (!timelineDone || healing.lastEndMs === undefined) {
         return { outcome: 'undecided', detail: 'the timeline has not finished' };
@@ -101,8 +107,10 @@ function clusterHealed({ withinMs }: { withinMs: number }): Expectation {
       }
       const reason = unhealthyReason ?? 'the cluster did not stay healthy';
       const isLate = nowMs > healing.lastEndMs + withinMs + healing.settleMs;
-      const when = isSettled && !isLate ? 'when the run reached its limit (increase limit)' : within;
-      return { outcome: isLate ? 'failed' : 'undecided', detail: `not healed ${when}: ${reason}` };
+      return {
+        outcome: isLate ? 'failed' : 'undecided',
+        detail: `not healed ${isLate ? within : 'yet'}: ${reason}`,
+      };
     },
   };
 }
@@ -110,10 +118,10 @@ function clusterHealed({ withinMs }: { withinMs: number }): Expectation {
 function lastFinisherNearBound({ timesBound }: { timesBound: number }): Expectation {
   return {
     name: 'lastFinisher',
-    evaluate({ timelineDone, downloads }) {
+    evaluate({ timelineDone, downloads, ending }) {
       const open = downloads.filter((tracker) => !tracker.isComplete);
       if (!timelineDone || downloads.length === 0 || open.length > 0) {
-        return { outcome: 'undecided', detail: 'not all downloads are complete' };
+        return { outcome: openUntilLimit(ending), detail: 'not all downloads are complete' };
       }
       const ratios = downloads.map((tracker) => {
         const { lastMs = 0, boundMs } = tracker.summary();
@@ -145,10 +153,7 @@ function invariantsHold(): Expectation {
       const judgedAtMs = healing.lastEndMs === undefined ? 0 : healing.lastEndMs + healing.settleMs;
       return timelineDone && nowMs >= judgedAtMs
         ? { outcome: 'passed', detail: 'no invariant was violated' }
-        : {
-            outcome: 'undecided',
-            detail: 'the run ended before the faults took full effect: increase limit',
-          };
+        : { outcome: 'undecided', detail: 'the faults have not taken full effect' };
     },
   };
 }

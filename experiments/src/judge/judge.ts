@@ -48,8 +48,6 @@ export interface TimelineEvidence {
   readonly openChecks: readonly string[];
   /** The conditions that have not held yet. */
   readonly awaited: readonly Condition[];
-  /** Whether an action has yet to begin or to end. */
-  readonly isBusy: boolean;
 }
 
 /** The state of a run at its latest sample. */
@@ -73,6 +71,8 @@ export interface RunEvidence extends MetricEvidence, Slowdowns, Pick<Sample, 're
   readonly shortage?: string | undefined;
   /** The assessments of the expectations, once their evidence has closed. */
   readonly closed?: readonly Assessment[] | undefined;
+  /** The names that the nodes have first observed since then, such as `web.getMs`. */
+  readonly observedByChecks?: ReadonlySet<string> | undefined;
   readonly violations: Readonly<RunRecord['violations']>;
 }
 

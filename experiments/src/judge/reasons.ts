@@ -7,6 +7,7 @@ import {
   type Reason,
   type ValueRange,
 } from '@skep/contract';
+import { NOT_FOUND_CODE } from '@skep/contract/cluster/script';
 import { named } from '../basics/node-names.ts';
 
 /** An outcome before it has a name and a sentence. `undecided` keeps the run going. */
@@ -22,7 +23,7 @@ export function doubt(why: Unknown['why'], where?: Pick<Unknown, 'slots' | 'atMs
   return { outcome: 'not-judged', reason: { kind: 'unknown', why, ...where } };
 }
 
-/** The evidence is still to come. If the run reaches its limit first, the expectation fails. */
+/** The evidence is still to come. If the run reaches its limit first, it is inconclusive. */
 export function undecided(why: Unknown['why']): Judgement {
   return { ...doubt(why), outcome: 'undecided' };
 }
@@ -82,11 +83,11 @@ function describeReason(name: string, reason: Reason): string {
     case 'no-growth':
       return `no recent rise${reason.slot ? ` on ${reason.slot}` : ''}${at(reason.atMs)}`;
     case 'growth':
-      return reason.tookMs === undefined ? 'it rises' : `it rose again after ${time(reason.tookMs)}`;
+      return reason.tookMs ? `it rose again after ${time(reason.tookMs)}` : 'it rises';
     case 'recovery': {
       const spike = reason.spike ? `${describeReason(name, reason.spike)}, so it ` : '';
       const values = reason.range ? `, with ${showRange(reason.range)}` : '';
-      return `${spike}recovered after ${time(reason.tookMs)}${values}`;
+      return spike + describeRecovery(reason) + values;
     }
     case 'unknown':
       return describeUnknown(reason);
@@ -100,6 +101,12 @@ function describeReason(name: string, reason: Reason): string {
     case 'invariant':
       return `${reason.invariant}: ${reason.detail}`;
   }
+}
+
+/** A time of 0 would suggest a quick recovery, although the fault may have changed nothing. */
+function describeRecovery({ tookMs, wasOutside }: Extract<Reason, { kind: 'recovery' }>): string {
+  if (tookMs > 0) return `recovered after ${time(tookMs)}`;
+  return wasOutside ? 'back in its bounds when the last fault ended' : 'never seen outside its bounds';
 }
 
 /** For `.distinct`, for example ` (41 on store-1, store-2; 40 on store-3)`. */
@@ -134,7 +141,7 @@ function describeUnknown({ why, slots, atMs }: Unknown): string {
     'too-many-crossings': 'the value crossed a bound too often to see each time',
     'window-open': 'the time window is still open',
     'timeline-open': 'the timeline has not finished',
-    'recovery-unconfirmed': 'the run ended too soon to confirm the recovery (increase limit)',
+    'recovery-unconfirmed': 'the run ended too soon to confirm the recovery',
   }[why];
 }
 
@@ -146,9 +153,13 @@ export function failedOutcome(
   const expectation = `${reason.kind}s`;
   const detail = describeReason(expectation, reason);
   const isSlowStart = reason.kind === 'program' && reason.cause === 'not-ready';
+  const isMissing =
+    reason.kind === 'program' &&
+    (reason.cause === 'start' || reason.ending === `exit code ${NOT_FOUND_CODE}`);
   return {
     expectation,
     outcome: 'failed',
+    ...(isMissing && { causedBy: 'scenario' }),
     detail,
     reason,
     violation,

@@ -5,7 +5,7 @@
 import { isOwnMetric, type Reason } from '@skep/contract';
 import type { Figure } from '../figures/figure.ts';
 import type { Value } from '../figures/measurement.ts';
-import { type Criterion, isMet } from './criterion.ts';
+import { type Criterion, isMet, needsOneNode } from './criterion.ts';
 import { doubt, type Judgement } from './reasons.ts';
 
 /**
@@ -23,13 +23,16 @@ export function judgeFigure(criterion: Criterion, figure: Figure, ofValues?: Jud
 }
 
 /** Missing data is Skep's problem, and missing values are the program's. With `missing: ignore`, one node's value is enough. */
-function findLack({ missing }: Criterion, figure: Figure): Judgement | undefined {
+function findLack(criterion: Criterion, figure: Figure): Judgement | undefined {
+  const { missing } = criterion;
   const { metric, atMs, values, gap, withValue, lacking, silent } = figure;
   if (silent.length > 0) return doubt('silent-nodes', { slots: [...silent], atMs });
   if (gap !== undefined && values.length === 0) return missingData(gap);
   if (!isOwnMetric(metric))
     return values.length === 0 || values[0]!.value === Infinity ? failure({ kind: 'no-value' }) : undefined;
   if (withValue.length > 0 && (lacking.length === 0 || missing === 'ignore')) return undefined;
+  const ofNoNodes = withValue.length + lacking.length === 0 ? breachWithoutNodes(criterion, atMs) : undefined;
+  if (ofNoNodes !== undefined) return ofNoNodes;
   const isObserved = metric.source === 'observations' || undefined;
   return failure({ kind: 'no-value', slots: [...lacking], atMs, isObserved }, lacking[0]);
 }
@@ -52,8 +55,10 @@ function withAge(criterion: Criterion, figure: Figure, judgement: Judgement): Ju
 /** Rule 2. Returns undefined if all values are current, and an undecided failure while a node still has time to print. */
 export function judgeAge({ missing, grows }: Criterion, { old, atMs }: Figure): Judgement | undefined {
   // A counter that rises shows by itself that it is current.
-  const found =
-    missing === 'ignore' || grows ? undefined : (old.find(({ status }) => status === 'old') ?? old[0]);
+  if (missing === 'ignore' || grows) return undefined;
+  // A running program that is silent comes first, because it is certainly to blame.
+  const expiredOnes = old.filter(({ status }) => status === 'old');
+  const found = expiredOnes.find(({ hasFinished }) => !hasFinished) ?? expiredOnes[0] ?? old[0];
   if (found === undefined) return undefined;
   const { status, ...facts } = found;
   if (status === 'unseen') return doubt('silent-nodes', { slots: [found.slot], atMs });
@@ -77,6 +82,12 @@ export function findBreach(
     ({ value }) => typeof value === 'string' || isMet(criterion, value) !== mustBeInside,
   );
   return found && failure({ kind: 'wrong-value', ...found, atMs }, found.slot);
+}
+
+/** Rule 3: judges a moment at which no node has a value. The sum of no nodes is 0, and no node is the highest or lowest one. */
+export function breachWithoutNodes(criterion: Criterion, atMs: number): Judgement | undefined {
+  if (criterion.metric.statistic === 'sum') return findBreach(criterion, [{ value: 0 }], atMs);
+  return needsOneNode(criterion) ? failure({ kind: 'no-value', slots: [], atMs }) : undefined;
 }
 
 export function failure(

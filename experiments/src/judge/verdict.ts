@@ -1,7 +1,8 @@
 /** Asks all judges, and turns their assessments into the verdict of a run. No other code decides or changes it. */
 import type { ExpectationOutcome, RunRecord, Verdict } from '@skep/contract';
+import { firstLineOf } from '@skep/contract/words';
 import type { RunProblem } from '../evidence/problem.ts';
-import type { Assessment } from './assessment.ts';
+import type { Assessment, Miss } from './assessment.ts';
 import { describeExcuse, describeStarvation, excuseOf } from './excuses.ts';
 import { judgeExpectations } from './expectations.ts';
 import { judgeFaults, neededFault } from './faults.ts';
@@ -10,6 +11,7 @@ import { judgeMessages } from './messages.ts';
 import { judgePrograms } from './programs.ts';
 import { judgeScripts } from './scripts.ts';
 import { judgeTimeline } from './timeline.ts';
+import { withLateObservation } from './withheld.ts';
 import { judgeWorkload } from './workload/findings.ts';
 
 /** Their evidence closes before the checks begin. A run's record lists the outcomes in the order of these two lists. */
@@ -19,7 +21,8 @@ const judgesOfWholeRun: readonly Judge[] = [judgeScripts, judgeFaults, judgeTime
 const ask = (judges: readonly Judge[], evidence: RunEvidence) => judges.flatMap((judge) => judge(evidence));
 
 export const assess: Judge = (evidence) => [
-  ...(evidence.closed ?? ask(judgesOfExpectations, evidence)),
+  ...(evidence.closed?.map((each) => withLateObservation(each, evidence)) ??
+    ask(judgesOfExpectations, evidence)),
   ...ask(judgesOfWholeRun, evidence),
 ];
 
@@ -31,7 +34,7 @@ const missOf = ({ miss, violation }: Assessment, nowMs: number) => ({
 /** The value of `RunEvidence.closed`. Nothing that happens later changes these assessments. */
 export const closeExpectations: Judge = (evidence) =>
   ask(judgesOfExpectations, evidence).map((assessment) => ({
-    ...assessment,
+    ...decided(assessment),
     isCertain: assessment.isCertain === true || evidence.ending === 'complete',
     miss: missOf(assessment, evidence.nowMs),
   }));
@@ -70,7 +73,7 @@ export function judgeRun(run: EndedRun): Pick<RunRecord, 'verdict' | 'problem' |
   };
 }
 
-/** Applies the two reasons for which a failure may not count. */
+/** Names the cause of a failure. It counts only if that is the program. */
 function finalOutcome(
   assessment: Assessment,
   evidence: RunEvidence,
@@ -79,20 +82,42 @@ function finalOutcome(
   const miss = missOf(assessment, evidence.nowMs);
   const { atMs } = miss;
   if (outcome.outcome !== 'failed') return { outcome, atMs };
-  if (neededFault(miss, evidence)) {
-    const detail = `${outcome.detail} (it may have needed the fault that did not happen)`;
-    return { outcome: { ...outcome, outcome: 'not-judged', detail }, atMs };
-  }
-  const excuse = excuseOf({ ...outcome, miss }, evidence);
-  return { outcome: excuse ? { ...outcome, outcome: 'not-judged', excuse } : outcome, atMs };
+  const cause = causeOf(outcome, miss, evidence);
+  return {
+    outcome: { ...outcome, ...cause, outcome: cause.causedBy === 'program' ? 'failed' : 'not-judged' },
+    atMs,
+  };
+}
+
+function causeOf(
+  failure: ExpectationOutcome,
+  miss: Miss,
+  evidence: RunEvidence,
+): Partial<ExpectationOutcome> {
+  if (failure.causedBy !== undefined) return { causedBy: failure.causedBy };
+  if (neededFault(miss, evidence))
+    return {
+      causedBy: 'scenario',
+      detail: `${failure.detail} (it may have needed the fault that did not happen)`,
+    };
+  const excuse = excuseOf({ ...failure, miss }, evidence);
+  return excuse ? { causedBy: 'skep', excuse } : { causedBy: 'program' };
 }
 
 function whyUndecided(outcomes: readonly ExpectationOutcome[], evidence: RunEvidence): string {
   const [missed] = judgeFaults(evidence);
   const ofFault = missed && describeStarvation(evidence) + missed.detail;
-  return (
-    describeExcuse(outcomes, evidence) ?? ofFault ?? 'An expectation could not be judged. See its detail.'
+  return describeExcuse(outcomes, evidence) ?? ofFault ?? describeUnjudged(outcomes);
+}
+
+/** A hunt and a study show only this sentence, so it must name the expectation. */
+function describeUnjudged(outcomes: readonly ExpectationOutcome[]): string {
+  const unjudged = outcomes.find(
+    (each) => each.outcome === 'not-judged' && each.expectation !== 'invariants',
   );
+  if (unjudged === undefined) return 'An expectation could not be judged. See its detail.';
+  const because = unjudged.causedBy === 'scenario' ? ', because of the scenario' : '';
+  return `Skep could not judge ${unjudged.expectation}${because}: ${firstLineOf(unjudged.detail).replace(/\.$/, '')}.`;
 }
 
 function loadBehind({ evidence, failedStart, starvedAtStart }: EndedRun): string {
@@ -105,10 +130,22 @@ export function outcomeOf(
   assessment: Assessment,
   ending: RunEvidence['ending'] = 'complete',
 ): ExpectationOutcome {
-  const { expectation, outcome, isCertain, endsRun, miss, ...facts } = assessment;
+  const { expectation, isCertain, endsRun, miss, ...facts } = decided(assessment);
   if (ending === 'early' && !isCertain)
     return { expectation, outcome: 'not-judged', detail: 'undecided, because the run was not completed' };
-  return { expectation, outcome: outcome === 'undecided' ? 'failed' : outcome, ...facts };
+  return { expectation, ...facts };
+}
+
+/** No more evidence will come. The program is not to blame for the time that it did not get. */
+function decided(assessment: Assessment): Assessment & Pick<ExpectationOutcome, 'outcome'> {
+  const { outcome, isCertain, detail } = assessment;
+  if (outcome !== 'undecided') return { ...assessment, outcome };
+  if (isCertain) return { ...assessment, outcome: 'failed' };
+  return {
+    ...assessment,
+    outcome: 'not-judged',
+    detail: `${detail} (the run reached its limit first: increase limit)`,
+  };
 }
 
 export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {

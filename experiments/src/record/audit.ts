@@ -6,13 +6,11 @@ import {
   CONTROL_API_NODE,
   type Fault,
   faultDurationMs,
-  faultKinds,
   formatMetric,
   isPathFault,
   isProcessFault,
   isProgramFault,
   isRunning,
-  isUp,
   type JournalEvent,
   kindOf,
   type NodeView,
@@ -25,6 +23,7 @@ import {
 import { isProgramBusy } from '../basics/selectors.ts';
 import type { FaultLog } from '../evidence/fault-log.ts';
 import type { RunProblem } from '../evidence/problem.ts';
+import { missingTarget } from './fault-targets.ts';
 
 /** Max time for a machine to start or to be killed. */
 export const MACHINE_TIMEOUT_MS = 300_000;
@@ -87,6 +86,8 @@ export class Audit {
   #observedAtMs = 0;
   #reportDelayMs = 0;
   #effects: Effect[] = [];
+  /** The faults that have had nothing to act on so far. `lack` says what was missing. */
+  #withoutTarget: { fault: Fault; atMs: number; untilMs: number; lack?: string }[] = [];
   #nodeDoubt: RunProblem | undefined;
   #problem: string | undefined;
   #cause: string | undefined;
@@ -117,6 +118,8 @@ export class Audit {
   /** A problem that may still go away. The run waits for that, and is inconclusive if it reaches its limit first. */
   get doubt(): RunProblem | undefined {
     if (this.#problem !== undefined) return undefined;
+    const [search] = this.#withoutTarget;
+    if (search !== undefined) return { message: search.lack!, sinceMs: search.atMs };
     const [effect] = this.#effects;
     return effect === undefined ? this.#nodeDoubt : { message: noEffect(effect), sinceMs: effect.atMs };
   }
@@ -152,23 +155,27 @@ export class Audit {
 
   /** `nodes` is the state just before the injection. A fault without a target counts as missed. */
   expectFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
-    if (
-      faultKinds[fault.kind].needsRunningNode &&
-      !nodes.some((node) => fault.nodes.includes(node.slot) && isUp(node))
-    ) {
-      const target = nodesHitIn('program', fault.nodes).length > 0 ? 'program' : 'machine';
-      this.#faults.noteMissed(
-        nowMs,
-        `The ${fault.kind} fault found no running ${target} in ${fault.nodes.join(', ')}. Change its time or nodes.`,
-      );
-    }
     const forMs = faultDurationMs(fault);
+    // A fault that lasts can also act on a node that joins or comes back during its time.
+    this.#withoutTarget.push({ fault, atMs: nowMs, untilMs: isProcessFault(fault) ? nowMs : nowMs + forMs });
+    this.#findTargets(nodes, nowMs);
     for (const node of nodes) {
       const isSeen = this.#signOf(fault, node);
       const deadlineMs = nowMs + (forMs || MACHINE_TIMEOUT_MS);
       if (isSeen !== undefined)
         this.#effects.push({ slot: node.slot, kind: fault.kind, atMs: nowMs, deadlineMs, isSeen });
     }
+  }
+
+  #findTargets(nodes: readonly NodeView[], nowMs: number): void {
+    const present = nodes.filter(({ slot }) => !this.departed.has(slot));
+    this.#withoutTarget = this.#withoutTarget.flatMap((search) => {
+      const { fault, atMs, untilMs } = search;
+      const lack = nowMs <= untilMs ? missingTarget(fault, present) : search.lack;
+      if (lack !== undefined && nowMs < untilMs) return { ...search, lack };
+      if (lack !== undefined) this.#faults.noteMissed(atMs, lack);
+      return [];
+    });
   }
 
   /** Agents apply network, disk and clock faults and all faults of programs. They confirm each by its `id`. */
@@ -199,6 +206,7 @@ export class Audit {
   /** Flags a problem as soon as it is certain. For `reportDelayMs`, see `ClusterView`. */
   update(nodes: readonly NodeView[], nowMs: number, reportDelayMs = 0): void {
     this.#reportDelayMs = reportDelayMs;
+    if (this.#withoutTarget.length > 0) this.#findTargets(nodes, nowMs);
     const present = new Map(
       nodes.filter(({ slot }) => !this.departed.has(slot)).map((node) => [node.slot, node]),
     );

@@ -122,6 +122,14 @@ export class NodeValues {
     return new Map(absent.map(({ slot, life }) => [slot, life === 'left' ? 'has left' : 'is down']));
   }
 
+  /** The names that programs and scripts have observed so far, such as `web.getMs`. */
+  observedNames(): Set<string> {
+    const names = [...this.histograms].flatMap(([slot, byName]) =>
+      Object.keys(byName).map((name) => `${this.#readings.get(slot)?.group}.${name}`),
+    );
+    return new Set(names);
+  }
+
   /** The histories of all nodes. `endMs` is the time of the latest sample. */
   summary(endMs: number): NodeSummary {
     return { endMs, maxAgeMs: this.#maxAgeMs, histories: [...this.#histories.values()] };

@@ -324,9 +324,9 @@ describe('expectations', () => {
     expect(finding).toMatchObject({ outcome: 'failed', detail: expect.stringContaining('SHA-256') });
   });
 
-  it('downloads: fails if there are no leeches', () => {
+  it('downloads: cannot pass without leeches', () => {
     const expected = { downloads: { withinMs: 5_000, share: 1 } };
-    expect(outcomeOf(assessed(expected)).outcome).toBe('failed');
+    expect(outcomeOf(assessed(expected)).outcome).toBe('not-judged');
     expect(outcomeOf(assessed(expected, { downloads: [trackerOf()] })).outcome).toBe('failed');
   });
 
@@ -351,10 +351,16 @@ describe('expectations', () => {
 
   it('healed: says whether the limit or the expectation ended the wait', () => {
     const healing = { lastEndMs: 20_000, settleMs: 0, healedAfterMs: () => undefined };
-    const detailAt = (nowMs: number) =>
-      assessed({ healed: { withinMs: 240_000 } }, { nowMs, healing }).detail;
-    expect(detailAt(40_000)).toMatch(/^not healed when the run reached its limit/);
-    expect(detailAt(300_000)).toMatch(/^not healed within 4m/);
+    const outcomeAt = (nowMs: number) =>
+      outcomeOf(assessed({ healed: { withinMs: 240_000 } }, { nowMs, healing }));
+    expect(outcomeAt(40_000)).toMatchObject({
+      outcome: 'not-judged',
+      detail: expect.stringContaining('its limit'),
+    });
+    expect(outcomeAt(300_000)).toMatchObject({
+      outcome: 'failed',
+      detail: expect.stringMatching(/^not healed within 4m/),
+    });
   });
 
   it('invariants: passes only after the last fault has taken full effect', () => {

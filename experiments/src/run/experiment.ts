@@ -128,7 +128,7 @@ const logReading = { minSeconds: 10, maxSeconds: 40, perSecond: 6 };
 /** EC2 launches two instances per second, and a launch that fails takes five minutes. */
 export const SLOW_CLUSTER_MS = 1_200_000;
 
-/** Rejects only if the signal aborts. Any other error becomes a problem of the run. */
+/** Rejects only if the signal aborts before the verdict. Any other error becomes a problem of the run. */
 export async function runExperiment(
   plan: ScenarioPlan,
   components: ExperimentComponents,
@@ -204,8 +204,7 @@ class Experiment {
         await this.#options.onVerdict(verdict);
       }
       // After a problem, the runner deletes the cluster.
-      if (this.#problems.length === 0 && (hasPassed || !this.#options.keeps))
-        await this.#subject.remove(this.#options.slowMachines ? SLOW_CLUSTER_MS : undefined);
+      if (this.#problems.length === 0 && (hasPassed || !this.#options.keeps)) await this.#cleanUp();
       return this.#record();
     } catch (error) {
       // The runner deletes the cluster.
@@ -223,6 +222,16 @@ class Experiment {
       // A cluster that stays for debugging must not go on changing its data.
       if (this.#options.keeps && !this.#options.signal.aborted) await this.#workload?.stop();
     }
+  }
+
+  /** The verdict is final by now, so trouble here only gives a warning. The runner tries the deletion again. */
+  async #cleanUp(): Promise<void> {
+    const { slowMachines, signal } = this.#options;
+    await this.#subject.remove(slowMachines ? SLOW_CLUSTER_MS : undefined).catch((error) => {
+      const trouble = signal.aborted ? 'The cleanup was interrupted.' : messageOf(error);
+      const warning = `${trouble} That came after the verdict, and does not change it.`;
+      this.#measured = joined(this.#measured, { warnings: [warning] });
+    });
   }
 
   #judge() {
@@ -431,11 +440,13 @@ class Experiment {
   /** Leads the run through its phases. Resolves with `early` if a failure or a problem has cut them short. */
   async #watch(monitor: Monitor, timeline: Timeline, recording: Recording): Promise<'complete' | 'early'> {
     const { audit } = monitor;
-    const isComplete = await this.#sampleUntil(['checks', 'done'], monitor, timeline, recording);
+    const isComplete = await this.#sampleUntil(['checks', 'done', 'cut-short'], monitor, timeline, recording);
     await recording.finish();
     this.#noteProblem(audit.problem);
     if (isComplete) this.#noteProblem(audit.doubt?.message, audit.doubt?.sinceMs);
     this.#noteProblem(recording.problem);
+    // The limit explains none of the failures that the run has seen.
+    if (this.#phases.phase === 'cut-short') this.#noteProblem(this.#phases.limitProblem, Infinity);
     if (!isComplete || this.#problems.length > 0) return 'early';
     if (this.#phases.phase === 'done') return 'complete';
 

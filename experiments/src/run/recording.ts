@@ -44,6 +44,14 @@ interface RecordingParts {
   sleep(ms: number): Promise<void>;
 }
 
+/** The state at the moment at which the evidence for expectations closed. */
+interface ClosedEvidence {
+  readonly assessments: RunEvidence['closed'];
+  readonly record: Partial<RunRecord>;
+  /** See `NodeValues.observedNames`. */
+  readonly observed: ReadonlySet<string>;
+}
+
 /** Joins parts of a record. Each part may have some of the warnings. */
 export function joined(...parts: Partial<RunRecord>[]): Partial<RunRecord> {
   return { ...Object.assign({}, ...parts), warnings: parts.flatMap(({ warnings = [] }) => warnings) };
@@ -57,8 +65,7 @@ export class Recording {
   readonly #observations: ObservationRecorder | undefined;
   readonly #histories: MetricHistory[];
   readonly #recorders: Recorder[];
-  /** The assessments and the figures from the moment at which the evidence for expectations closed. */
-  #closed: { readonly assessments: RunEvidence['closed']; readonly record: Partial<RunRecord> } | undefined;
+  #closed: ClosedEvidence | undefined;
 
   /** Create it before the monitor reads its first events. */
   constructor(parts: RecordingParts) {
@@ -76,7 +83,7 @@ export class Recording {
   async sample(): Promise<boolean> {
     const { monitor, timeline, phases, workload } = this.#parts;
     // Only a sample that began after the last action can show its result.
-    const timelineDone = timeline.isDone;
+    const { isDone: timelineDone, isBusy: isTimelineBusy } = timeline;
     const nowMs = await monitor.sample();
     if (nowMs === undefined) return false;
     this.sampled = { nowMs, timelineDone };
@@ -84,6 +91,7 @@ export class Recording {
     phases.step(nowMs, {
       kind: 'sampled',
       isTimelineDone: timelineDone,
+      isTimelineBusy,
       lastFaultEndMs: monitor.faults.lastEndMs,
       areNodesBack: monitor.areNodesBack,
       isAtRest: monitor.isAtRest,
@@ -123,8 +131,8 @@ export class Recording {
     const { nowMs, timelineDone } = this.sampled;
     const { plan, downloads, healing, view } = monitor;
     const { nodes, readingsOf, select } = sampleOf(monitor, nowMs);
-    const isOver = nowMs >= plan.limitMs;
-    const hasRecovered = phases.phase !== 'faults' && phases.phase !== 'recovery';
+    const isOver = phases.phase === 'done' && nowMs >= plan.limitMs;
+    const hasRecovered = ['final-reads', 'checks', 'done'].includes(phases.phase);
     const workload = this.#parts.workload?.evidence;
     return {
       plan,
@@ -147,6 +155,7 @@ export class Recording {
       missedFaults: monitor.faults.missed,
       shortage: monitor.audit.shortage?.reason,
       closed: this.#closed?.assessments,
+      observedByChecks: this.#closed && monitor.nodeValues.observedNames().difference(this.#closed.observed),
       ignoresMissing: (metric) => ignoresMissing(plan, metric),
       downloads,
       healing,
@@ -165,6 +174,7 @@ export class Recording {
     this.#closed = {
       assessments: closeExpectations(evidence),
       record: this.#saveFigures(evidence, collector),
+      observed: this.#parts.monitor.nodeValues.observedNames(),
     };
   }
 

@@ -11,8 +11,8 @@ export interface Disk {
   /** Formats the disk if it does not exist yet. */
   mount(): Promise<void>;
   sync(): Promise<void>;
-  /** Discards all writes that were not synced, and kills the processes that still use the disk. */
-  cutPower(): Promise<{ wasEmpty: boolean }>;
+  /** Discards all writes that were not synced, and kills the processes that still use the disk. `killed` has their names. */
+  cutPower(): Promise<{ wasEmpty: boolean; killed: readonly string[] }>;
   /**
    * Takes all free space, or gives it back. That lasts across power cuts, and may come before `mount`. `wasEmpty` is true if
    * this call has filled a disk on which the program had no file.
@@ -36,7 +36,9 @@ export function loopDisk(mountPoint: string, access?: NodeAccess): Disk {
         throw new Error(`Cannot ${operation} the node's disk: ${error.stderr?.trim() || error.message}`);
       },
     );
-    return { wasEmpty: stdout.trim() === 'empty' };
+    const lines = stdout.split('\n');
+    const killed = new Set(lines.flatMap((line) => /^killed (.+)/.exec(line)?.[1] ?? []));
+    return { wasEmpty: lines.includes('empty'), killed: [...killed] };
   }
 
   async function mountBy(operation: 'mount' | 'cut') {

@@ -1,8 +1,9 @@
 """Usage: skep-disk.py (mount | sync | cut | fill | free | unmount) MOUNT_POINT
 
 Keeps a program's data on ext4 in a loop device. `cut` shuts the file system down without a flush, as xfstests does,
-and mounts it again. `fill` takes all free space, until `free` or the next mount. `cut` and `fill` print `empty` if the program
-had no data. This is written in Python, because Node has no ioctl.
+and mounts it again. `fill` takes all free space, until `free` or the next mount. `cut` and `fill` print
+`empty` if the program had no data, and `cut` prints `killed NAME` for each process that it ends.
+This is written in Python, because Node has no ioctl.
 
 The machine has a private mount namespace. So no other namespace inherits the mount and keeps a dead file system
 alive, and the kernel removes the mount and the loop device when the machine's last process ends.
@@ -88,6 +89,8 @@ def kill_users(folder: str) -> None:
         for link in [f"{process}/cwd", f"{process}/exe", *glob.glob(f"{process}/fd/*")]:
             with contextlib.suppress(OSError):
                 if f"{os.readlink(link)}/".startswith(f"{folder}/"):
+                    with open(f"{process}/comm", errors="replace") as name:
+                        print("killed", name.read().strip())
                     os.kill(int(os.path.basename(process)), signal.SIGKILL)
 
 

@@ -29,6 +29,8 @@ export interface HeldNode extends Holder {
    * `shared` remain those of the computer. Resolves with the reason for each of the three that the nodes still share.
    */
   separateFolders(shared: readonly string[]): Promise<Readonly<Record<string, string>>>;
+  /** Removes the node's own files from /run and /dev/shm, as a power cut does. Call `separateFolders` first. */
+  emptyMemoryFolders(): Promise<unknown>;
   /** Relays each connection from one address to another. A text is a socket file, and an `Address` is in the node. */
   forward(from: Address | string, to: Address | string): Promise<unknown>;
   /** Whether a TCP port in the node accepts connections. */
@@ -106,6 +108,8 @@ function heldNode(
       const separate = { pid: holder.process.pid, layers, shared: [...shared, process.cwd()] };
       return (await helper.ask({ separate })).shared!;
     },
+    emptyMemoryFolders: () =>
+      helper.ask({ emptyMemory: { pid: holder.process.pid, layers: join(holder.folder, 'layers') } }),
     forward: (from, to) => helper.ask({ forward: [from, to] }),
     accepts: (address) => acceptsIn(holder, address),
     setNames: (addresses) => names.setNames(addresses),

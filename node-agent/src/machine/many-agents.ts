@@ -82,6 +82,7 @@ async function runAgent(node: HeldNode, config: AgentConfig, host: NodeHost, log
     kernel,
     shareFiles: fileSharer(access, config.user, onCopy),
     separateFolders: node.separateFolders,
+    emptyMemoryFolders: node.emptyMemoryFolders,
     accepts: node.accepts,
     setNames: node.setNames,
   };

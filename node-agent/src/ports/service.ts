@@ -57,6 +57,8 @@ export interface MachineParts {
   readonly archives?: Archives;
   /** Set if many nodes can use one copy of their files. */
   readonly shareFiles?: ShareFiles;
+  /** Empties the node's own folders in memory, such as /dev/shm, as a power cut does. */
+  readonly emptyMemoryFolders?: () => Promise<unknown>;
   /**
    * Set if the nodes share a computer's files. Makes /tmp and similar folders the node's own, except for the `shared` folders
    * in them. Resolves with the reason for each one that stays shared, by its name.

@@ -6,11 +6,12 @@ import type { CustomFaultSettings, ProgramFault } from '@skep/contract';
 import { scriptLimits } from '@skep/contract/cluster/script';
 import { messageOf } from '@skep/contract/unknown-values';
 import { sleep } from '@skep/host/timing';
-import type { Program, ProgramExit, ProgramSpec } from '@skep/linux';
+import type { Program, ProgramSpec } from '@skep/linux';
 import { tryWithin } from '../basics/trial.ts';
 import type { MachineContext } from '../ports/service.ts';
 import { endingOf } from './exits.ts';
 import type { ListedProgram } from './node-lists.ts';
+import { SideCommands } from './side-commands.ts';
 
 const POLL_MS = 100;
 const RETRY_MS = 1_000;
@@ -35,6 +36,7 @@ export class FallibleFaults {
   readonly #context: MachineContext;
   readonly #program: TestedProgram;
   readonly #closing: AbortSignal;
+  readonly #commands: SideCommands;
   readonly #work = new Set<Promise<void>>();
   readonly #expectedExits = new Set<ExpectedExit>();
   #command: ListedProgram | undefined;
@@ -44,6 +46,7 @@ export class FallibleFaults {
     this.#context = context;
     this.#program = program;
     this.#closing = closing;
+    this.#commands = new SideCommands(context.host.clock);
   }
 
   /** Begins the faults that are new in this command. */
@@ -69,6 +72,7 @@ export class FallibleFaults {
   /** Resolves when no command is left. Abort `closing` first. */
   async close(): Promise<void> {
     await Promise.all(this.#work);
+    await this.#commands.close();
   }
 
   #track(work: Promise<void>): void {
@@ -158,7 +162,7 @@ export class FallibleFaults {
     return this.#command!.hasActiveFaults || this.#program.isBusy();
   }
 
-  /** Says why the command failed, or resolves with undefined. Never rejects. Only with `background` can its processes outlive it. */
+  /** Says why the command failed, or resolves with undefined. Never rejects. `background` collects its processes. */
   async #run(
     name: string,
     command: string,
@@ -167,9 +171,7 @@ export class FallibleFaults {
   ): Promise<string | undefined> {
     const { host, groupPrograms, log } = this.#context;
     try {
-      const { promise: commandExit, resolve: onCommandExit } = Promise.withResolvers<ProgramExit>();
-      const spec = { ...this.#program.specOf(command), mayDetach: background !== undefined, onCommandExit };
-      const program = await groupPrograms!.start(spec);
+      const { program, exited } = await this.#commands.start(groupPrograms!, this.#program.specOf(command));
       background?.add(program);
       const logged = program.exited.then(() => {
         background?.delete(program);
@@ -178,7 +180,7 @@ export class FallibleFaults {
           log.info('output', { line: `fault ${name}: ${line}` });
         return output;
       });
-      const exit = await tryWithin(host.clock, limitMs, this.#closing, () => commandExit).catch(() =>
+      const exit = await tryWithin(host.clock, limitMs, this.#closing, () => exited).catch(() =>
         program.stop().then(() => undefined),
       );
       if (exit?.code === 0) return undefined;

@@ -265,6 +265,7 @@ describe('a fault', () => {
       '1000 stop within 0',
       '1000 program-stopped SIGKILL',
       '1000 empty-disk',
+      '10000 fault-finished 1',
       '10000 program-started 2',
       '10000 launch',
       '11000 program-ready 2',

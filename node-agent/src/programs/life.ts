@@ -431,7 +431,7 @@ export class ProgramLife {
       return;
     }
     const graceMs = { crash: 0, restart: 0, stop: this.stopGraceMs }[fault.kind];
-    faults.holding = faults.holding.filter(({ kind }) => !faultKinds[kind].endedBy.includes(fault.kind));
+    this.#endFaults(({ kind }) => faultKinds[kind].endedBy.includes(fault.kind), outputs);
     if (fault.kind !== 'restart') faults.holding.push(fault);
     const state = faults.holding.some(isPermanent) ? 'stopped' : 'restarting';
     this.#stop(nowMs, { state, graceMs, fault }, outputs);
@@ -450,10 +450,17 @@ export class ProgramLife {
 
   /** Resumes or starts the program, unless a fault still holds it. */
   #recover(nowMs: number, phase: Running | Down, outputs: LifeOutput[]): void {
-    this.#faults.holding = this.#faults.holding.filter((fault) => nowMs < this.#endOf(fault));
+    this.#endFaults((fault) => nowMs >= this.#endOf(fault), outputs);
     if (this.#faults.holding.length > 0) return;
     if (this.state === 'paused') this.#begin({ task: { kind: 'resume' } }, outputs);
     if (phase.name === 'down' && nowMs >= phase.startAtMs) this.#launch(nowMs, outputs);
+  }
+
+  #endFaults(isOver: (fault: HoldingFault) => boolean, outputs: LifeOutput[]): void {
+    const over = this.#faults.holding.filter(isOver);
+    this.#faults.holding = this.#faults.holding.filter((fault) => !over.includes(fault));
+    for (const { id } of over)
+      outputs.push({ kind: 'event', event: { kind: 'fault-finished', data: { fault: id } } });
   }
 
   /** When a fault stops holding the program. Infinity until the command says that it has ended. */

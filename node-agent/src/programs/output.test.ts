@@ -224,7 +224,7 @@ it('drops a part of a large log, and still reads the metrics after it', () => {
 
 it('can skip invalid lines, without keeping too many metrics', () => {
   const onDropped = vi.fn();
-  const { seen, output, print } = open(() => 0, { onDropped, skipsProblems: true });
+  const { seen, output, print } = open(() => 0, { onDropped, mayDrop: () => true });
   print("{'metrics': {'a': 1}}\n");
   for (let at = 0; at < 1_000; at++) print(`{"metrics":{"m${at}":1}}\n`);
   print('hello\n');

@@ -57,8 +57,8 @@ export interface OutputListener extends RecordListener {
   onMetrics(): void;
   /** `problem` continues the sentence "The program …". No calls follow. */
   onProblem(problem: string): void;
-  /** Drops an invalid line and goes on, instead of calling `onProblem`. */
-  readonly skipsProblems?: boolean;
+  /** Whether to drop this invalid line and go on, instead of calling `onProblem`. */
+  mayDrop?(line: string): boolean;
   /** Says why a line was dropped, in the same form. Called at most once in ten seconds. */
   onDropped?(problem: string): void;
 }
@@ -134,7 +134,7 @@ export class ProgramOutput {
     if (this.#hasProblem) return;
     let problem: string | undefined;
     for (const part of partsOf(line)) problem ??= this.#interpret(part, stream);
-    if (problem === undefined || this.#listener.skipsProblems) {
+    if (problem === undefined || this.#listener.mayDrop?.(line)) {
       if (problem !== undefined) this.#drop(problem);
       // This comes last, because the line may make the node ready, and its tags must be known by then.
       this.#listener.onPrinted?.(line);

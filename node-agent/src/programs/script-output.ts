@@ -2,8 +2,11 @@
 import type { MachineContext } from '../ports/service.ts';
 import { ProgramOutput, type RecordListener } from './output.ts';
 
+/** Any other line that looks wrong may just be the answer of a server, such as `{"tags":["v1"]}`. */
+const meantAsEvidence = /observ|["'](sent|received)["']/i;
+
 export class ScriptOutput {
-  /** Set if the script has printed an invalid line. Its later lines are lost, so it must not pass. */
+  /** Set if the script has printed an invalid observation or message. Its later lines are lost, so it must not pass. */
   problem: string | undefined;
   readonly parser: ProgramOutput;
 
@@ -25,6 +28,9 @@ export class ScriptOutput {
       ...(program ?? withoutProgram),
       onMetrics: () =>
         warn('Skep ignored the metrics that a script printed. Print them from a program, or use observe.'),
+      mayDrop: (line) => !meantAsEvidence.test(line),
+      onDropped: (problem) =>
+        warn(`Skep ignored a line. A script ${problem}.`.replace(/\p{C}/gu, '?').toWellFormed()),
       onProblem: (problem) => {
         this.problem = `The script ${problem}.`.replace(/\p{C}/gu, '?');
         warn(

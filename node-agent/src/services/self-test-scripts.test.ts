@@ -101,7 +101,7 @@ it('warns once about observations on a node without a program', async () => {
   expect(emit.mock.calls).toMatchObject([[{ kind: 'node-warning' }]]);
 });
 
-it('fails a script whose last line is an invalid observation', async () => {
+it('has no result for a script whose last line is an invalid observation', async () => {
   const check = await run(commandFor('a.sh', `printf '{"observe":{"getMs":}}'`));
-  expect(check).toMatchObject({ outcome: 'failed', detail: expect.stringContaining('not valid JSON') });
+  expect(check).toMatchObject({ outcome: 'inconclusive', detail: expect.stringContaining('not valid JSON') });
 });

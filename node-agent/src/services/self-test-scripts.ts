@@ -1,13 +1,19 @@
 /** Runs the scripts of self-test runs in the background. Each run's script starts at most once. */
 
 import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
-import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/cluster/script';
+import {
+  NOT_FOUND_CODE,
+  type ScriptLanguage,
+  scriptLanguage,
+  scriptLimits,
+} from '@skep/contract/cluster/script';
 import { messageOf } from '@skep/contract/unknown-values';
 import { HostError } from '@skep/host';
-import type { Program, ProgramSpec } from '@skep/linux';
+import type { ProgramSpec } from '@skep/linux';
 import { tryWithin } from '../basics/trial.ts';
 import type { Service, ServiceContext, ServiceReport } from '../ports/service.ts';
 import { ScriptOutput } from '../programs/script-output.ts';
+import { type SideCommand, SideCommands } from '../programs/side-commands.ts';
 import { userCommand } from '../programs/user-command.ts';
 import type { ProgramService } from './program.ts';
 import { MAX_DETAIL_LENGTH } from './self-test.ts';
@@ -54,14 +60,19 @@ const languages: Record<ScriptLanguage, { file: string; interpreters: readonly I
   },
 };
 
+/** The words of dash, bash and BusyBox. In a pipe or in `$(…)`, a missing command does not decide the exit code. */
+const notFoundLine = /^\S*sh: (?:(?:line )?\d+: )?(\S+): (?:command )?not found$/m;
+
 export class ScriptService implements Service {
   readonly #context: ScriptContext;
   readonly #program: ProgramService | undefined;
+  readonly #commands: SideCommands;
   readonly #runs = new Map<string, Run>();
 
   constructor(context: ScriptContext, program?: ProgramService) {
     this.#context = context;
     this.#program = program;
+    this.#commands = new SideCommands(context.host.clock);
   }
 
   /** Starts the scripts of new commands, and kills those whose command was withdrawn. */
@@ -81,8 +92,9 @@ export class ScriptService implements Service {
     return scripts.length === 0 ? {} : { scripts };
   }
 
-  close(): Promise<void> {
-    return this.apply([]);
+  async close(): Promise<void> {
+    await this.apply([]);
+    await this.#commands.close();
   }
 
   #start(command: ScriptCommand): void {
@@ -102,22 +114,30 @@ export class ScriptService implements Service {
   async #execute(command: ScriptCommand, signal: AbortSignal): Promise<Ending> {
     const { host, config } = this.#context;
     const directory = `${config.dataDirectory}/scripts/${command.id}`;
+    const removeDirectory = () => host.files.remove(directory).catch(() => undefined);
+    const inconclusive = (detail: string) =>
+      ({ outcome: 'inconclusive', detail: detail.slice(0, MAX_DETAIL_LENGTH) }) as const;
     try {
+      const cutBefore = this.#program?.lastPowerCut;
       const lines = new ScriptOutput(this.#context, this.#program?.recordListener());
-      const program = await this.#launch(command, directory, (chunk, stream) =>
+      const script = await this.#launch(command, directory, (chunk, stream) =>
         lines.parser.take(chunk, stream),
       );
-      const ending = await this.#awaitExit(program, command.script.limitMs, signal);
+      const cleaned = script.program.exited.then(removeDirectory);
+      const ending = await this.#awaitExit(script, command.script.limitMs, signal);
+      if (!script.hasProcesses()) await cleaned;
       lines.parser.flush();
       await this.#program?.readAssertions();
-      const output = program.output().slice(-scriptLimits.outputCharacters);
-      if (lines.problem === undefined) return { ...ending, output };
-      return { outcome: 'failed', detail: lines.problem.slice(0, MAX_DETAIL_LENGTH), output };
+      const output = script.program.output().slice(-scriptLimits.outputCharacters);
+      const cut = this.#program?.lastPowerCut;
+      const problem =
+        ending.outcome === 'failed'
+          ? (missingCommand(output) ?? (cut === cutBefore ? undefined : await cut))
+          : lines.problem;
+      return { ...(problem === undefined ? ending : inconclusive(problem)), output };
     } catch (error) {
-      const message = messageOf(error);
-      return { outcome: 'inconclusive', detail: message.slice(0, MAX_DETAIL_LENGTH) };
-    } finally {
-      await host.files.remove(directory).catch(() => undefined);
+      await removeDirectory();
+      return inconclusive(messageOf(error));
     }
   }
 
@@ -125,7 +145,7 @@ export class ScriptService implements Service {
     { script, address }: ScriptCommand,
     directory: string,
     onOutput: NonNullable<ProgramSpec['onOutput']>,
-  ): Promise<Program> {
+  ): Promise<SideCommand> {
     const { host, config, programs, groupPrograms } = this.#context;
     if (programs === undefined) throw new Error('A simulated node cannot run scripts. Use another runner.');
     await host.files.makeDirectory(directory);
@@ -149,8 +169,15 @@ export class ScriptService implements Service {
     };
     const start = (command: string | string[], listener?: typeof onOutput) => {
       if (this.#program)
-        return groupPrograms!.start({ ...this.#program.specOf(command, env), onOutput: listener });
-      return programs.start({ ...userCommand({ command }, env), directory, onOutput: listener });
+        return this.#commands.start(groupPrograms!, {
+          ...this.#program.specOf(command, env),
+          onOutput: listener,
+        });
+      return this.#commands.start(programs, {
+        ...userCommand({ command }, env),
+        directory,
+        onOutput: listener,
+      });
     };
     if (script.file === undefined) return start(script.source, onOutput);
     const { file, interpreters } = languages[scriptLanguage(script.file)!];
@@ -168,19 +195,26 @@ export class ScriptService implements Service {
     );
   }
 
-  async #awaitExit(program: Program, limitMs: number, cancelled: AbortSignal): Promise<Ending> {
+  async #awaitExit(script: SideCommand, limitMs: number, cancelled: AbortSignal): Promise<Ending> {
     try {
-      const { code, signal } = await tryWithin(
-        this.#context.host.clock,
-        limitMs,
-        cancelled,
-        () => program.exited,
-      );
+      await tryWithin(this.#context.host.clock, limitMs, cancelled, () => script.exited);
+      const { code, signal } = await script.finished;
+      if (code === NOT_FOUND_CODE)
+        return {
+          outcome: 'inconclusive',
+          detail: `Exited with status ${code}, so a command does not exist on this node.`,
+        };
       const detail = code === null ? `Killed by ${signal}.` : `Exited with status ${code}.`;
       return { outcome: code === 0 ? 'passed' : 'failed', detail };
     } catch {
-      await program.stop();
+      await script.program.stop();
       return { outcome: 'failed', detail: `Killed at the time limit of ${limitMs / 1_000} s.` };
     }
   }
+}
+
+/** A script that lacks a tool has not tested the program. */
+function missingCommand(output: string): string | undefined {
+  const name = notFoundLine.exec(output)?.[1];
+  return name && `The command ${name} does not exist on this node.`;
 }

@@ -15,7 +15,9 @@ async function hunted(fields: object, bug: Bug, seed = '1') {
   const shown = new Set<TrialResult>();
   const port: HuntPort = {
     async run(trial) {
-      const record = await simulatedRun(parse(scenarioWith(text, plan, trial)), bug, trial.mayGuess);
+      const record = await simulatedRun(parse(scenarioWith(text, plan, trial)), bug, {
+        mayGuess: trial.mayGuess,
+      });
       return { ...trial, record };
     },
     jobs: () => 1,

@@ -66,12 +66,17 @@ describe('a correct program', { timeout }, () => {
   it('never fails', async () => {
     const actions = parts.someActions(['store-2', 'store-3']);
     const property = fc.asyncProperty(
-      fc.tuple(parts.someOptions, actions, fc.subarray(parts.checks, { maxLength: 2 }), parts.someMetrics),
-      async ([options, timeline, checks, metrics]) => {
+      fc.tuple(
+        parts.someOptions,
+        actions,
+        fc.subarray(parts.checks, { maxLength: 2 }),
+        parts.someExpectations,
+      ),
+      async ([options, timeline, checks, expectations]) => {
         const record = await runIfValid({
           ...options,
+          ...expectations,
           timeline: [...timeline, ...checks],
-          expect: { metrics },
         });
         expect(failuresOf(record)).toEqual([]);
         expect(record.problem ?? '').not.toContain('Unexpected error');
@@ -136,8 +141,8 @@ const withViolation = fc
     bug,
     fails,
     scenario: {
-      for: '5s',
-      recovery: '4s',
+      // Without an action, nothing else would keep the run going until the bug shows.
+      ...(actions.length === 0 && { for: '5s' }),
       ...options,
       ...fields,
       timeline: [...timeline, ...actions],
@@ -157,6 +162,25 @@ it('a violation stays a failure, whatever faults follow', { timeout }, async () 
         .join(),
     ).toContain(fails);
   });
+  await fc.assert(property, { numRuns });
+});
+
+it('a crash at any moment before the end of the recovery fails the run', { timeout }, async () => {
+  const actions = parts.someActions(['store-2', 'store-3']).filter(({ length }) => length > 0);
+  const property = fc.asyncProperty(
+    fc.tuple(parts.someOptions, parts.someExpectations, actions, fc.nat(100)),
+    async ([options, expectations, timeline, percent]) => {
+      const scenario: Record<string, unknown> = { ...options, ...expectations, timeline };
+      const { verdict, faults } = await runIfValid(scenario);
+      fc.pre(verdict === 'passed' && faults.length > 0);
+      const recoveryMs = Number.parseInt(String(scenario.recovery ?? '6s'), 10) * 1_000;
+      const endMs = Math.max(...faults.map(({ atMs, forMs }) => atMs + forMs)) + recoveryMs;
+      // Small numbers are the most frequent ones, and the last moments matter most.
+      const crashMs = Math.round(endMs - ((endMs - 1_000) * percent) / 100);
+      const record = await simulatedRun(scenario, `crashes after ${crashMs} ms`);
+      expect(record.verdict, `${crashMs} ms: ${reasonsOf(record)}`).toBe('failed');
+    },
+  );
   await fc.assert(property, { numRuns });
 });
 

@@ -128,7 +128,7 @@ export function examplesOf(table: Table): object[] {
 }
 
 /** Some options, with at most one example of each field. */
-export const someOptions = fc
+const mixedOptions = fc
   .tuple(
     ...Object.values(options).map((row) =>
       fc.oneof(fc.constant({}), fc.constantFrom({}, ...examplesOf({ row }))),
@@ -136,7 +136,15 @@ export const someOptions = fc
   )
   .map((parts): object => Object.assign({}, ...parts));
 
-export const someMetrics = fc.subarray(examplesOf(metrics), { minLength: 1 });
+/** The simplest files have none. */
+export const someOptions = fc.oneof(fc.constant({}), mixedOptions, mixedOptions);
+
+/** Often there is no `expect` at all, or only one entry, because any entry can keep a run going. */
+export const someExpectations = fc.oneof(
+  fc.constant({}),
+  fc.constantFrom(...examplesOf(metrics)).map((metric) => ({ expect: { metrics: [metric] } })),
+  fc.subarray(examplesOf(metrics), { minLength: 1 }).map((some) => ({ expect: { metrics: some } })),
+);
 
 /** Up to three actions between 6 s and 14 s, which may overlap. They spare store-1 and store-4, so the store can recover. */
 export function someActions(nodes: readonly string[]) {

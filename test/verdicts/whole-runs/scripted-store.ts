@@ -28,7 +28,12 @@ export type Bug =
   | 'gives up at a reset'
   | 'ignores a full disk'
   | 'never catches up'
-  | 'catches up at the next add';
+  | 'catches up at the next add'
+  | 'finishes early'
+  | 'falls silent'
+  | 'serves nothing after a restart'
+  /** This one hits store-1, which no fault touches. The time counts from when that node is ready. */
+  | `crashes after ${number} ms`;
 
 export class ScriptedStore {
   readonly nodes = new Map<string, ScriptedNode>();
@@ -132,7 +137,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     const command = spec.command === 'sh' ? spec.args[1]! : 'true';
     if (spec.hasInput) process.write = (line) => void this.#answer(process, line.trim().split(' ')[1]);
     else if (command === 'store') void this.#serve(process);
-    else void this.#execute(command).then((code) => process.exit(code));
+    else void this.#execute(command, process).then((code) => process.exit(code));
     return process;
   }
 
@@ -143,13 +148,16 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   newMark = async () => ({ mark: 1, killAll: async () => undefined });
 
   /** Performs a script, a check or a command of a fault. Resolves with its exit code. */
-  async #execute(command: string): Promise<number> {
+  async #execute(command: string, process: ScriptedProcess): Promise<number> {
     await sleep(this.#host.clock, 20);
     if (command === 'lock' || command === 'unlock') this.#isLocked = command === 'lock';
     if (command === 'abort') this.#program?.exit(1);
     if (command === 'repair') this.#store.bug = undefined;
     if (command === 'spoil') this.#store.isSpoiled = true;
     if (command === 'repair' || command === 'spoil') await sleep(this.#host.clock, 7_000);
+    if (command.startsWith('echo ')) process.print(command.slice('echo '.length));
+    if (command === 'sleep') await sleep(this.#host.clock, 25_000);
+    if (command === 'missing') return 127;
     if (command === 'ping') return Number(!this.#serves);
     if (command !== 'third-try') return Number(command === 'false');
     this.#tries += 1;
@@ -224,6 +232,8 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     this.#firstStartMs = Math.min(this.#firstStartMs, clock.now());
     this.#program = program;
     program.print('listening');
+    const crashMs = /^crashes after (\d+)/.exec(this.#store.bug ?? '')?.[1];
+    if (crashMs && this.#slot === 'store-1') void sleep(clock, Number(crashMs)).then(() => program.exit(1));
     for (let ticks = 0; this.#program === program; ticks++) {
       if (program.state === 'running') this.#tick(program, ticks);
       await sleep(clock, TICK_MS);
@@ -233,12 +243,15 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   #tick(program: ScriptedProcess, ticks: number): void {
     const { isSpoiled } = this.#store;
     if (this.#showsEarly('crashes')) program.exit(1);
+    if (this.#showsEarly('finishes early')) program.exit(0);
+    if (this.#has('falls silent') && ticks > 4) return;
     const hasFallenBehind =
       this.#has('falls behind') && this.#host.clock.now() >= this.#firstStartMs + EARLY.untilMs;
+    const hasRestarted = this.#store.restartsMs.has(this.#slot);
     const metrics = {
       errors: Number(isSpoiled || this.#showsEarly('counts an error')),
       lag: Number(isSpoiled || this.#has('lags behind') || hasFallenBehind),
-      serves: Number(this.#serves),
+      serves: Number(this.#serves && !(hasRestarted && this.#has('serves nothing after a restart'))),
       ticks,
     };
     program.print({ metrics });
@@ -289,5 +302,5 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   mount = async () => undefined;
   sync = async () => undefined;
   unmount = async () => undefined;
-  cutPower = async () => ({ wasEmpty: false });
+  cutPower = async () => ({ wasEmpty: false, killed: [] });
 }

@@ -2,7 +2,7 @@
  * Performs a run of programs in simulated time. The control API, the agents and the experiment are Skep's real code. Only the
  * processes and the kernel of each node follow a script, which is in scripted-store.ts.
  */
-import { createApiClient, type RunRecord, runnerAbilities } from '@skep/contract';
+import { type ApiClient, createApiClient, type RunRecord, runnerAbilities } from '@skep/contract';
 import { createControlApi, MemoryStore } from '@skep/control-api';
 import { MemoryLauncher } from '@skep/control-api/testing';
 import { planStudy, runExperiment } from '@skep/experiments';
@@ -66,8 +66,19 @@ export function storeScenario(fields: object): string {
   return JSON.stringify({ name: 'store', cluster, ...fields });
 }
 
-/** Runs a `storeScenario`, in which store-2 has the bug. For `mayGuess`, see `ScenarioPlan`. */
-export async function simulatedRun(fields: object, bug?: Bug, mayGuess = false): Promise<RunRecord> {
+interface Variations {
+  /** See `ScenarioPlan`. */
+  readonly mayGuess?: boolean | undefined;
+  /** Replaces calls of the control API. */
+  readonly calls?: Partial<ApiClient>;
+}
+
+/** Runs a `storeScenario`, in which store-2 has the bug. */
+export async function simulatedRun(
+  fields: object,
+  bug?: Bug,
+  { mayGuess, calls }: Variations = {},
+): Promise<RunRecord> {
   const options = { seed: '1', runner: 'process', version: '1' };
   const { plan } = planStudy(storeScenario(fields), options).variants[0]!;
   if (mayGuess) plan.mayGuess = true;
@@ -90,7 +101,7 @@ export async function simulatedRun(fields: object, bug?: Bug, mayGuess = false):
     const { signal } = new AbortController();
     return runExperiment(
       plan,
-      { api, clock, compute, listener, content },
+      { api: { ...api, ...calls }, clock, compute, listener, content },
       { ...options, cluster: 'run', ephemeral: false, signal },
     );
   }

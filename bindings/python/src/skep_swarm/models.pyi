@@ -2087,6 +2087,7 @@ class ReasonRecoverySpike(TypedDict):
 class ReasonRecovery(TypedDict):
     kind: Literal['recovery']
     tookMs: float
+    wasOutside: NotRequired[bool]
     spike: NotRequired[ReasonRecoverySpike]
     range: NotRequired[ReasonRecoveryRange]
 
@@ -2424,6 +2425,7 @@ class RunRecordExpectation(TypedDict):
     expected: NotRequired[str]
     notes: NotRequired[RunRecordExpectationNotes]
     holdsUnderLoad: NotRequired[Literal[True]]
+    causedBy: NotRequired[Literal['program', 'scenario', 'skep']]
     excuse: NotRequired[Literal['starved', 'overloaded', 'late']]
     violation: NotRequired[RunRecordExpectationViolation]
     recovery: NotRequired[RunRecordExpectationRecovery]

@@ -11,6 +11,7 @@ const printedKinds: ReadonlySet<RunEvent['kind']> = new Set([
   'redeployment-accepted',
   'redeployment-complete',
   'fault-ended',
+  'fault-finished',
   'program-event',
   'program-exited',
   'program-exited-by-fault',

@@ -50,6 +50,7 @@ export function containerOf(
   const { owner, image, limits, environment } = parts;
   const { machine, config } = request;
   const network = networkName(machine.clusterUid);
+  const hostsProgram = config.programGroup !== undefined && config.image === undefined;
   return {
     Image: image,
     Cmd: ['agent'],
@@ -73,9 +74,10 @@ export function containerOf(
         { Type: 'volume', Source: disk, Target: VOLUME_DIRECTORY },
         ...sharedMounts(parts, request, disk),
       ],
-      ReadonlyRootfs: true,
+      // A program needs /tmp and /var/tmp on the disk. Its user can write nowhere else in Skep's image.
+      ReadonlyRootfs: !hostsProgram,
       Tmpfs: {
-        '/tmp': 'rw,noexec,nosuid,nodev,size=16m',
+        ...(hostsProgram ? sharedMemory : { '/tmp': 'rw,noexec,nosuid,nodev,size=16m' }),
         // The agent's token stays out of the volume that the user's image sees.
         ...(config.image && { [`${DATA_DIRECTORY}/agent`]: `uid=${USER_ID},mode=700,size=1m` }),
       },
@@ -84,6 +86,9 @@ export function containerOf(
     },
   };
 }
+
+/** Docker would allow only 64 MiB. Without a size, the kernel allows half of the memory, as on a machine. */
+const sharedMemory = { '/dev/shm': 'rw,exec,nosuid,nodev' };
 
 const stopTimeoutOf = ({ shutdownMs }: LaunchRequest['config']) =>
   shutdownMs === undefined ? {} : { StopTimeout: Math.ceil(shutdownMs / 1_000) };
@@ -127,6 +132,7 @@ export async function companionsOf(
       // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
       HostConfig: {
         ...mounts,
+        Tmpfs: sharedMemory,
         CapDrop: ['NET_RAW'],
         ...confinement(programGroup ? undefined : parts.limits),
       },

@@ -132,6 +132,8 @@ export function podOf(
   const shared = config.image ? [mount('slot', DATA_DIRECTORY), mount('tools', TOOLS_DIRECTORY)] : [];
   if (disk) shared.push(mount('claim', DISK_MOUNT));
   if (config.secretsDirectory) shared.push(mount('memory', config.secretsDirectory));
+  // A container would otherwise have only 64 MiB there.
+  if (config.programGroup) shared.push(mount('shm', '/dev/shm'));
   const hosts = config.programGroup ? [hostsMount] : [];
   const agent = {
     ...common,
@@ -211,6 +213,7 @@ export function podOf(
   const sources: Record<string, object> = {
     secret: { secret: { secretName: metadata.name } },
     memory: { emptyDir: { medium: 'Memory' } },
+    shm: { emptyDir: { medium: 'Memory' } },
     claim: { persistentVolumeClaim: { claimName: diskName(machine) } },
   };
   const role = { [labels.cluster]: machine.clusterUid, 'skep.role': config.role };

@@ -8,7 +8,7 @@ import { combine } from '../../figures/current-values.ts';
 import type { Value } from '../../figures/measurement.ts';
 import { type Criterion, criterionOf, isMet, mustAlwaysHold } from '../criterion.ts';
 import type { Judgement } from '../reasons.ts';
-import { findBreach } from '../rules.ts';
+import { breachWithoutNodes, findBreach } from '../rules.ts';
 
 /** The times of two nodes' crossings can be wrong by this much, because their reports have different delays. */
 const SUM_TOLERANCE_MS = 50;
@@ -70,6 +70,8 @@ class CurrentValues {
   /** Looks at all nodes only if the sides show a breach. Otherwise a replay would take quadratic time. */
   breachAt(atMs: number): Judgement | undefined {
     const criterion = this.#criterion;
+    // Before the first value, the programs may just not have printed yet.
+    if (this.#nodes.size === 0) return this.#sides.size > 0 ? breachWithoutNodes(criterion, atMs) : undefined;
     const sides = [...this.#sides.values()].filter(({ count }) => count > 0);
     const examples = sides.map(({ count, value }) => ({
       value: countsFlags(criterion) ? count * Number(value) : value,

@@ -12,8 +12,9 @@ import {
 } from '../../evidence/nodes.ts';
 import { isText, valueIn, valuesIn } from '../../figures/current-values.ts';
 import { figureOf, sampledFigure } from '../../figures/figure.ts';
+import type { Value } from '../../figures/measurement.ts';
 import { faultEndBefore, lastPrintMs } from '../../figures/old-values.ts';
-import { type Criterion, criterionOf, isMet } from '../criterion.ts';
+import { type Criterion, criterionOf, isMet, needsOneNode } from '../criterion.ts';
 import { doubt, type Judgement } from '../reasons.ts';
 import { failure, findBreach, judgeFigure } from '../rules.ts';
 import { countsFlags, fitsFlag, seesEveryValue } from './crossings.ts';
@@ -29,6 +30,13 @@ interface NodeSamples {
   afterEnd?: Reading;
   /** Set while it lacks a value that it once had. */
   lackingSinceMs?: number | undefined;
+}
+
+interface FirstPass {
+  readonly judgement: Judgement;
+  readonly atMs: number;
+  /** The nodes that were down. If one of them returns before the deadline, it owes its value, and this pass is void. */
+  readonly awaited: readonly string[];
 }
 
 export class MetricHistory {
@@ -58,7 +66,7 @@ export class MetricHistory {
   /** For `always`, `never` and `onAverage`: the first failure and the first silence that a sample has shown. */
   sampledFailure: Judgement | undefined;
   sampledSilence: Judgement | undefined;
-  /** For `always` and `never`: the latest sample that has broken the bounds. */
+  /** For `always`, `never` and `within`: the latest sample that has broken the bounds. */
   lastBreachMs = -Infinity;
   /** For `always`, `never` and `onAverage`: the nodes that were left out of a sample. */
   readonly skipped = new Set<string>();
@@ -67,7 +75,7 @@ export class MetricHistory {
 
   /** For `within`: the judgement of the latest sample, and of the first one in the window that passed. */
   now: Judgement = doubt('no-sample', { atMs: 0 });
-  firstPass: { readonly judgement: Judgement; readonly atMs: number } | undefined;
+  firstPass: FirstPass | undefined;
   /** For `within`: the sample at which the metric last entered its bounds. Undefined while it is outside. */
   passingSinceMs: number | undefined;
   /** The same for the sample at which it last left them. */
@@ -105,11 +113,15 @@ export class MetricHistory {
     this.hasBeenMet ||= judgeFigure(criterion, sampledFigure(metric, readings, atMs)).outcome === 'passed';
     if (criterion.withinMs !== undefined) {
       this.now = judgeFigure(criterion, sampledFigure(metric, readings, atMs));
+      if (this.now.reason.kind === 'wrong-value') this.lastBreachMs = atMs;
       this.passingSinceMs = this.now.outcome === 'passed' ? (this.passingSinceMs ?? atMs) : undefined;
       this.failingSinceMs = this.now.outcome === 'passed' ? undefined : (this.failingSinceMs ?? atMs);
     }
     if (atMs < this.fromMs || atMs > this.untilMs) return;
     this.last = { readings, atMs };
+    const down = readings.filter(({ life }) => life === 'down').map(({ slot }) => slot);
+    if (readings.some((each) => isPresent(each) && this.firstPass?.awaited.includes(each.slot)))
+      this.firstPass = undefined;
     if (this.now.outcome === 'passed' && this.firstPass === undefined) {
       // A program that has reached its goal during a fault owes nothing for the rest of that fault.
       const faults = nodes.faults.filter((fault) => fault.atMs + fault.forMs < atMs);
@@ -117,7 +129,8 @@ export class MetricHistory {
         criterion,
         figureOf(metric, { nodes: { ...nodes, faults } }, { moment: { atMs, nodes: readings } }),
       );
-      if (judgement.outcome === 'passed') this.firstPass = { judgement, atMs };
+      const awaited = needsOneNode(criterion) ? [] : down;
+      if (judgement.outcome === 'passed') this.firstPass = { judgement, atMs, awaited };
     }
     if (readings.some(({ isSilent }) => isSilent)) this.lastSilentMs = atMs;
     if (valuesIn(metric, readings).length > 0) this.samplesWithValue += 1;
@@ -191,7 +204,10 @@ export class MetricHistory {
 
   #checkValues(readings: readonly Reading[], atMs: number): void {
     const { criterion } = this;
-    const { values, silent } = sampledFigure(criterion.metric, readings, atMs);
+    const { values: present, silent } = sampledFigure(criterion.metric, readings, atMs);
+    const isEmptySum =
+      criterion.metric.statistic === 'sum' && present.length === 0 && this.#firstValuesMs.size > 0;
+    const values: readonly Value[] = isEmptySum ? [{ value: 0 }] : present;
     // An average allows single values outside of the bounds, but no texts.
     const bounded = criterion.holds === 'onAverage' ? values.filter(isText) : values;
     if (silent.length > 0) this.sampledSilence ??= doubt('silent-nodes', { slots: [...silent], atMs });

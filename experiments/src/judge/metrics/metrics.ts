@@ -22,6 +22,7 @@ import type { Assessment, Miss } from '../assessment.ts';
 import { type Criterion, describeEnd, describeExpectation, mustAlwaysHold } from '../criterion.ts';
 import { describeFinding, type Judgement, undecided } from '../reasons.ts';
 import { findBreach, judgeFigure, missingData } from '../rules.ts';
+import { isWithheld } from '../withheld.ts';
 import { explainGrowth } from './growth.ts';
 import type { MetricHistory } from './history.ts';
 import { describeLateness, findLateCause, findMissedFault } from './lateness.ts';
@@ -64,6 +65,7 @@ export function judgeMetric(
   return {
     ...assessment,
     miss: missOf(history, judgement, evidence),
+    ...(isWithheld(judgement.reason, evidence.nodes) && { causedBy: 'scenario' }),
     ...(isBrokenInvariant(expectation, judgement) && { holdsUnderLoad: true }),
   };
 }

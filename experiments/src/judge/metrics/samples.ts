@@ -6,6 +6,7 @@ import { isOwnMetric, isTrafficMetric } from '@skep/contract';
 import { FAULT_DELAY_MS, isPresent, type NodeEvidence, type Reading } from '../../evidence/nodes.ts';
 import { combine, valuesIn } from '../../figures/current-values.ts';
 import { type Figure, type FigureEvidence, figureOf, sampledFigure } from '../../figures/figure.ts';
+import { isMet } from '../criterion.ts';
 import { doubt, type Judgement, undecided } from '../reasons.ts';
 import { findBreach, judgeAge, judgeFigure } from '../rules.ts';
 import { lastEntryMs, replayBreaches, seesEveryValue } from './crossings.ts';
@@ -23,7 +24,7 @@ export interface RunProgress extends FigureEvidence {
   readonly nowMs: number;
   /** True once the timeline will perform no more actions. */
   readonly timelineDone: boolean;
-  /** True if the timeline, the downloads and the healing are all over, or the run has reached its limit. */
+  /** True if the timeline, the downloads and the healing are all over, or the program has had its time by the limit. */
   readonly isSettled: boolean;
   /** The end of the last fault, and the time that its effects may need to show. */
   readonly healing: { readonly lastEndMs: number | undefined; readonly settleMs: number };
@@ -34,6 +35,7 @@ export function judgeSamples(history: MetricHistory, run: RunProgress): Judgemen
   if (criterion.fromMs === 'lastFault') return judgeRecovery(history, run);
   // `within` needs only one good moment, so it does not wait for the end of its window.
   if (firstPass?.judgement.reason.kind === 'in-bounds') {
+    if (firstPass.awaited.length > 0 && run.nowMs <= history.untilMs) return undecided('window-open');
     const isLost = isOwnMetric(criterion.metric) && history.now.outcome === 'failed';
     const reason = { ...firstPass.judgement.reason, reachedAtMs: firstPass.atMs, isLost };
     return { ...firstPass.judgement, reason };
@@ -209,6 +211,15 @@ function withSkipped(judgement: Judgement, { skipped, last }: MetricHistory): Ju
   return { ...judgement, notes };
 }
 
+/** The last time at which a sample or a change has shown a value outside the bounds. */
+function lastOutsideMs({ criterion, changes, lastBreachMs }: MetricHistory): number {
+  const isOfEachNode = criterion.metric.statistic === undefined;
+  const change = changes.findLast(
+    ({ value }) => isOfEachNode && typeof value === 'number' && !isMet(criterion, value),
+  );
+  return Math.max(lastBreachMs, change?.atMs ?? -Infinity);
+}
+
 /** After the last fault, the metric must reach its bounds in time, and then stay inside them until the end. */
 function judgeRecovery(history: MetricHistory, run: RunProgress): Judgement {
   const { nowMs, timelineDone, isSettled, healing } = run;
@@ -234,7 +245,8 @@ function judgeRecovery(history: MetricHistory, run: RunProgress): Judgement {
     spikeEndMs ?? 0,
   );
   const recovery = { tookMs: Math.round(recoveredAtMs - lastEndMs) };
-  const reason = { kind: 'recovery', ...recovery, spike } as const;
+  const wasOutside = lastOutsideMs(history) >= Math.min(...run.nodes.faults.map(({ atMs }) => atMs));
+  const reason = { kind: 'recovery', ...recovery, wasOutside, spike } as const;
   if (recoveredAtMs > dueMs) return { outcome: 'failed', reason, violation: { atMs: dueMs }, recovery };
   const { readings, atMs } = history.last!;
   const expiredAtDeadline =

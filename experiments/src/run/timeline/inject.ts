@@ -19,8 +19,6 @@ import { awaitedRestart } from './restarts.ts';
 /** Max time that a fault waits for a program after the planned time of its restart. */
 const RESTART_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
-/** The wait for a packet ends this long before the run's limit, because an open action would fail the run. */
-const LAST_REPORTS_MS = 5_000;
 
 /** Later entries wait with the fault. Otherwise a `restart` could overtake the crash that it should end. */
 export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
@@ -69,9 +67,8 @@ async function awaitResult(logged: LoggedFault, run: ActionContext): Promise<voi
 }
 
 /** Waits until a fault on ports has met a packet, or until the nodes have reported on all of its time. */
-async function awaitPacket(logged: LoggedFault, { monitor, plan, sleep }: ActionContext): Promise<void> {
-  const dueMs = () => Math.min(logged.endMs + FAULT_DELAY_MS, plan.limitMs - LAST_REPORTS_MS);
-  while (!logged.hasMatched && monitor.reportedUntilMs < dueMs()) await sleep(POLL_MS);
+async function awaitPacket(logged: LoggedFault, { monitor, sleep }: ActionContext): Promise<void> {
+  while (!logged.hasMatched && monitor.reportedUntilMs < logged.endMs + FAULT_DELAY_MS) await sleep(POLL_MS);
   logged.hasMatched ??= false;
 }
 

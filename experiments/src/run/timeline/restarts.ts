@@ -2,7 +2,7 @@
  * Decides whether a crash, stop or pause must wait for a program that is about to start again. A restart can be late on
  * a busy computer, and the fault would then miss its node.
  */
-import { type Fault, faultKinds, interrupts, isRunning, isUp, type NodeView } from '@skep/contract';
+import { type Fault, interrupts, isRunning, isUp, type NodeView, needsRunningNode } from '@skep/contract';
 import type { FaultLog } from '../../evidence/fault-log.ts';
 
 export interface Restart {
@@ -21,7 +21,7 @@ export function awaitedRestart(
   log: FaultLog,
   nowMs: number,
 ): Restart | undefined {
-  if (!faultKinds[fault.kind].needsRunningNode) return undefined;
+  if (!needsRunningNode(fault)) return undefined;
   const targets = nodes.filter((node) => fault.nodes.includes(node.slot) && isRunning(node));
   const restarts = targets.flatMap((node) => restartOf(node, log) ?? []);
   const hasOtherTarget = targets.some((node) => isUp(node) && restartOf(node, log) === undefined);

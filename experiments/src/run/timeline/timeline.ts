@@ -9,6 +9,7 @@ import {
   type ScenarioPlan,
   SelectorError,
   type TimelineEntry,
+  unseenEffectOf,
 } from '@skep/contract';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
@@ -93,28 +94,30 @@ export class Timeline {
 
   /** The checks do not count, because they wait for the recovery that follows. */
   get isDone(): boolean {
-    return this.#tasks.size === 0 && this.#waiting.size === 0 && this.#errors.length === 0;
+    return !this.isBusy && this.#waiting.size === 0;
+  }
+
+  /** Whether an action has yet to begin or to end. One that waits for its condition does not count. */
+  get isBusy(): boolean {
+    return this.#tasks.size > 0 || this.#errors.length > 0;
   }
 
   get evidence(): TimelineEvidence {
     const awaited = [...this.#waiting].map(({ entry }) => entry.when!);
     const openChecks = this.#checks.map(({ entry }) => titleOf(entry.script!));
-    return {
-      scripts: [...this.#scripts],
-      awaited,
-      openChecks,
-      isBusy: this.#tasks.size > 0,
-    };
+    return { scripts: [...this.#scripts], awaited, openChecks };
   }
 
   /** Its fields of the run's record. */
   record(): Partial<RunRecord> {
     const actions = this.actions.records();
     const late = describeLateActions({ actions });
-    const missed = this.#parts.monitor.faults.all.filter(({ fault }) => 'mayFail' in fault && fault.mayFail);
+    const faults = this.#parts.monitor.faults.all;
+    const missed = faults.filter(({ fault }) => 'mayFail' in fault && fault.mayFail);
     const warnings = [
       ...(late ? [`Skep was late: ${late}.`] : []),
       ...missed.flatMap(({ problem }) => problem ?? []).slice(0, 1),
+      ...new Set(faults.flatMap(({ fault }) => unseenEffectOf(fault) ?? [])),
     ];
     return { actions, warnings };
   }

@@ -25,7 +25,8 @@ MS_BIND = 0x1000
 MS_MOVE = 0x2000
 MS_REC = 0x4000
 
-FOLDERS = ("/tmp", "/run", "/dev/shm")
+IN_MEMORY = ("/run", "/dev/shm")
+FOLDERS = ("/tmp", *IN_MEMORY)
 # The links of a mirror lead into this subfolder, which shows the computer's own files.
 ORIGINALS = ".computer"
 # After this many entries, a mirror has links for the remaining folders too.
@@ -148,12 +149,16 @@ def prepare_view(folder: str, shared: Sequence[str], mounts: dict[str, str], mir
     return view
 
 
-def separate_in_this_thread(pid: int, layers: str, shared: Sequence[str]) -> dict[str, str]:
-    mounts = read_mounts(pid)
-    mirrors = os.path.abspath(f"mirrors-{os.getpid()}")
+def enter_mounts(pid: int) -> None:
     with open(f"/proc/{pid}/ns/mnt") as namespace:
         check(libc.unshare(CLONE_FS))
         check(libc.setns(namespace.fileno(), CLONE_NEWNS))
+
+
+def separate_in_this_thread(pid: int, layers: str, shared: Sequence[str]) -> dict[str, str]:
+    mounts = read_mounts(pid)
+    mirrors = os.path.abspath(f"mirrors-{os.getpid()}")
+    enter_mounts(pid)
     os.mkdir(layers)
     os.chdir(layers)
     views = {}
@@ -180,3 +185,36 @@ def separate(pid: int, layers: str, shared: Sequence[str]) -> dict[str, str]:
     # The caller's thread must keep the computer's mounts.
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
         return thread.submit(separate_in_this_thread, pid, layers, shared).result()
+
+
+def remove_own_files(upper: str, view: str, mirror: str | None, mounts: dict[str, str]) -> None:
+    """Removes what the upper layer has added to the view. The kernel allows changes only through the view."""
+    for entry in list(os.scandir(upper)):
+        path = f"{view}/{entry.name}"
+        original = mirror and f"{mirror}/{entry.name}"
+        if path in mounts or not os.path.lexists(path):
+            continue
+        if not entry.is_dir(follow_symlinks=False):
+            os.remove(path)
+            continue
+        remove_own_files(entry.path, path, original, mounts)
+        # A program may expect a folder of the computer, such as /run/lock.
+        if not (original and os.path.isdir(original)) and not os.listdir(path):
+            os.rmdir(path)
+
+
+def empty_in_this_thread(pid: int, layers: str) -> None:
+    mounts = read_mounts(pid)
+    enter_mounts(pid)
+    for folder in map(os.path.realpath, IN_MEMORY):
+        own = f"{layers}/{os.path.basename(folder)}"
+        # The nodes share a folder that has no overlay.
+        if mounts.get(folder) == "overlay":
+            lower = os.readlink(f"{own}.lower")
+            remove_own_files(f"{own}/upper", folder, None if lower == folder else lower, mounts)
+
+
+def empty_memory(pid: int, layers: str) -> None:
+    """Removes the node's own files from /run and /dev/shm, as a power cut does. `layers` is that of `separate`."""
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        thread.submit(empty_in_this_thread, pid, layers).result()

@@ -93,6 +93,8 @@ class Session:
             return {"shared": folders.separate(**request["separate"])}
         if "enter" in request:
             self._enter(request["enter"]["pid"], request["enter"]["link"])
+        elif "emptyMemory" in request:
+            folders.empty_memory(**request["emptyMemory"])
         elif "reroute" in request:
             self._reroute(*request["reroute"])
         elif "forward" in request:

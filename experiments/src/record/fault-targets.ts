@@ -1,0 +1,43 @@
+/** Says whether a fault has something to act on. `proof` in contract/src/faults/kinds.ts names what each kind needs. */
+import {
+  CONTROL_API_NODE,
+  type Fault,
+  faultKinds,
+  isUp,
+  kindOf,
+  type NodeView,
+  nodesHitIn,
+  otherSideOf,
+} from '@skep/contract';
+
+/** Returns what the fault lacks among these nodes, as whole sentences. Undefined if it lacks nothing. */
+export function missingTarget(fault: Fault, nodes: readonly NodeView[]): string | undefined {
+  const { proof } = faultKinds[fault.kind];
+  if (proof === 'new-start' || proof === 'result') return undefined;
+  const usable = nodes.filter(proof === 'interruption' ? isUp : isInUse).map(({ slot }) => slot);
+  const own = fault.nodes.filter((slot) => usable.includes(slot) || slot === CONTROL_API_NODE);
+  if (own.length === 0) {
+    const target = nodesHitIn('program', fault.nodes).length > 0 ? 'program' : 'machine';
+    return `The ${fault.kind} fault found no running ${target} in ${fault.nodes.join(', ')}. Change its time or nodes.`;
+  }
+  if (proof !== 'path' || hasOtherSide(fault, own, usable)) return undefined;
+  const advice =
+    fault.kind === 'partition' && fault.from === undefined
+      ? 'It cuts `nodes` off from the others, and not from each other. Name only one side there.'
+      : 'Change its time or nodes.';
+  return `The ${fault.kind} fault had no running node on its other side. ${advice}`;
+}
+
+/** A node that will come back counts, because generated faults overlap by chance. */
+const isInUse = ({ program }: NodeView) => program?.state !== 'stopped' && program?.state !== 'exited';
+
+function hasOtherSide(fault: Fault, own: readonly string[], usable: readonly string[]): boolean {
+  // A program's node keeps its way to the control API, unless the fault names that.
+  const reachesApi = own.some((slot) => slot !== CONTROL_API_NODE && !kindOf(slot).isOnlyWatched);
+  const named = otherSideOf(fault) ?? [...usable, ...(reachesApi ? [CONTROL_API_NODE] : [])];
+  const present = new Set([...usable, CONTROL_API_NODE]);
+  const others = named.filter((slot) => present.has(slot));
+  // Unlike a partition, a degrade also acts between two of its own nodes.
+  if (fault.kind === 'partition') return new Set(others).difference(new Set(fault.nodes)).size > 0;
+  return others.some((other) => own.some((slot) => slot !== other));
+}
