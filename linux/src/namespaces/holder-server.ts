@@ -108,8 +108,7 @@ function heldNode(
       const separate = { pid: holder.process.pid, layers, shared: [...shared, process.cwd()] };
       return (await helper.ask({ separate })).shared!;
     },
-    emptyMemoryFolders: () =>
-      helper.ask({ emptyMemory: { pid: holder.process.pid, layers: join(holder.folder, 'layers') } }),
+    emptyMemoryFolders: () => helper.ask({ emptyMemory: true }),
     forward: (from, to) => helper.ask({ forward: [from, to] }),
     accepts: (address) => acceptsIn(holder, address),
     setNames: (addresses) => names.setNames(addresses),

@@ -81,7 +81,7 @@ export type HelperRequest =
   // Applies the later requests to the network of this process. `link` is the router's device that leads there.
   | { enter: { pid: number; link: string } }
   // Gives the node of this process its own /tmp, /run and /dev/shm. The answer has those that stay `shared`, with the reasons.
-  | { emptyMemory: { pid: number; layers: string } }
+  | { emptyMemory: true }
   | { separate: { pid: number; layers: string; shared: readonly string[] } }
   // Relays each connection from one address to another. A text is the path of a Unix socket.
   | { forward: readonly [from: Address | string, to: Address | string] }

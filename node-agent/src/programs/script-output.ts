@@ -30,7 +30,11 @@ export class ScriptOutput {
         warn('Skep ignored the metrics that a script printed. Print them from a program, or use observe.'),
       mayDrop: (line) => !meantAsEvidence.test(line),
       onDropped: (problem) =>
-        warn(`Skep ignored a line. A script ${problem}.`.replace(/\p{C}/gu, '?').toWellFormed()),
+        warn(
+          `Skep took a line for plain output, although it looks like its own JSON. A script ${problem}.`
+            .replace(/\p{C}/gu, '?')
+            .toWellFormed(),
+        ),
       onProblem: (problem) => {
         this.problem = `The script ${problem}.`.replace(/\p{C}/gu, '?');
         warn(

@@ -17,7 +17,10 @@ import re
 import stat
 import threading
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+T = TypeVar("T")
 
 CLONE_FS = 0x200
 CLONE_NEWNS = 0x20000
@@ -149,72 +152,88 @@ def prepare_view(folder: str, shared: Sequence[str], mounts: dict[str, str], mir
     return view
 
 
-def enter_mounts(pid: int) -> None:
-    with open(f"/proc/{pid}/ns/mnt") as namespace:
-        check(libc.unshare(CLONE_FS))
-        check(libc.setns(namespace.fileno(), CLONE_NEWNS))
-
-
-def separate_in_this_thread(pid: int, layers: str, shared: Sequence[str]) -> dict[str, str]:
-    mounts = read_mounts(pid)
-    mirrors = os.path.abspath(f"mirrors-{os.getpid()}")
-    enter_mounts(pid)
-    os.mkdir(layers)
-    os.chdir(layers)
-    views = {}
-    problems = {}
-    for folder in filter(os.path.isdir, map(os.path.realpath, FOLDERS)):
-        if folder in map(os.path.realpath, shared):
-            problems[folder] = "the scenario lies directly in that folder. Move it into a folder of its own"
-            continue
-        try:
-            views[folder] = prepare_view(folder, shared, mounts, mirrors)
-        except OSError as error:
-            problems[folder] = f"the kernel allows no overlay there ({error.strerror}). Use --runner docker"
-    # This comes last, because the steps above need the computer's own files.
-    for folder, view in views.items():
-        mount(view, folder, flags=MS_MOVE)
-    return problems
-
-
-def separate(pid: int, layers: str, shared: Sequence[str]) -> dict[str, str]:
-    """Replaces the folders in the mounts of the process `pid`, and returns the reason for each one that stays shared.
-
-    `layers` is a new folder for the node's files. The folders in `shared` remain those of the computer.
-    """
-    # The caller's thread must keep the computer's mounts.
-    with concurrent.futures.ThreadPoolExecutor(1) as thread:
-        return thread.submit(separate_in_this_thread, pid, layers, shared).result()
-
-
-def remove_own_files(upper: str, view: str, mirror: str | None, mounts: dict[str, str]) -> None:
-    """Removes what the upper layer has added to the view. The kernel allows changes only through the view."""
+def remove_own_files(upper: int, view: str, original: str, mounts: dict[str, str]) -> None:
+    """Removes what the open upper layer has added to the view. The kernel allows changes only through the view."""
     for entry in list(os.scandir(upper)):
         path = f"{view}/{entry.name}"
-        original = mirror and f"{mirror}/{entry.name}"
         if path in mounts or not os.path.lexists(path):
             continue
         if not entry.is_dir(follow_symlinks=False):
             os.remove(path)
             continue
-        remove_own_files(entry.path, path, original, mounts)
+        inner = os.open(entry.name, os.O_DIRECTORY, dir_fd=upper)
+        try:
+            remove_own_files(inner, path, f"{original}/{entry.name}", mounts)
+        finally:
+            os.close(inner)
         # A program may expect a folder of the computer, such as /run/lock.
-        if not (original and os.path.isdir(original)) and not os.listdir(path):
+        if not os.path.isdir(f"{original}/{entry.name}") and not os.listdir(path):
             os.rmdir(path)
 
 
-def empty_in_this_thread(pid: int, layers: str) -> None:
-    mounts = read_mounts(pid)
-    enter_mounts(pid)
-    for folder in map(os.path.realpath, IN_MEMORY):
-        own = f"{layers}/{os.path.basename(folder)}"
-        # The nodes share a folder that has no overlay.
-        if mounts.get(folder) == "overlay":
-            lower = os.readlink(f"{own}.lower")
-            remove_own_files(f"{own}/upper", folder, None if lower == folder else lower, mounts)
+class OwnFolders:
+    """The folders in the mounts of the process `pid`."""
 
+    def __init__(self, pid: int) -> None:
+        self._pid = pid
+        # The views may hide the paths of the upper layers, so those in memory stay open.
+        self._uppers: dict[str, int] = {}
 
-def empty_memory(pid: int, layers: str) -> None:
-    """Removes the node's own files from /run and /dev/shm, as a power cut does. `layers` is that of `separate`."""
-    with concurrent.futures.ThreadPoolExecutor(1) as thread:
-        thread.submit(empty_in_this_thread, pid, layers).result()
+    def separate(self, layers: str, shared: Sequence[str]) -> dict[str, str]:
+        """Replaces the folders, and returns the reason for each one that stays shared.
+
+        `layers` is a new folder for the node's files. The folders in `shared` remain those of the computer.
+        """
+        mirrors = os.path.abspath(f"mirrors-{os.getpid()}")
+        return self._in_mounts(lambda mounts: self._separate(layers, shared, mounts, mirrors))
+
+    def empty_memory(self) -> None:
+        """Removes the node's own files from /run and /dev/shm, as a power cut does."""
+
+        def empty(mounts: dict[str, str]) -> None:
+            for folder, upper in self._uppers.items():
+                remove_own_files(upper, folder, f"{folder}/{ORIGINALS}", mounts)
+
+        self._in_mounts(empty)
+
+    def close(self) -> None:
+        for upper in self._uppers.values():
+            os.close(upper)
+
+    def _in_mounts(self, work: Callable[[dict[str, str]], T]) -> T:
+        def enter_and_work() -> T:
+            mounts = read_mounts(self._pid)
+            with open(f"/proc/{self._pid}/ns/mnt") as namespace:
+                check(libc.unshare(CLONE_FS))
+                check(libc.setns(namespace.fileno(), CLONE_NEWNS))
+            return work(mounts)
+
+        # The caller's thread must keep the computer's mounts.
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            return thread.submit(enter_and_work).result()
+
+    def _separate(
+        self, layers: str, shared: Sequence[str], mounts: dict[str, str], mirrors: str
+    ) -> dict[str, str]:
+        os.mkdir(layers)
+        os.chdir(layers)
+        views = {}
+        problems = {}
+        for folder in filter(os.path.isdir, map(os.path.realpath, FOLDERS)):
+            if folder in map(os.path.realpath, shared):
+                problems[folder] = (
+                    "the scenario lies directly in that folder. Move it into a folder of its own"
+                )
+                continue
+            try:
+                views[folder] = prepare_view(folder, shared, mounts, mirrors)
+            except OSError as error:
+                problems[folder] = (
+                    f"the kernel allows no overlay there ({error.strerror}). Use --runner docker"
+                )
+        for folder in views.keys() & map(os.path.realpath, IN_MEMORY):
+            self._uppers[folder] = os.open(f"{os.path.basename(folder)}/upper", os.O_DIRECTORY)
+        # This comes last, because the steps above need the computer's own files.
+        for folder, view in views.items():
+            mount(view, folder, flags=MS_MOVE)
+        return problems

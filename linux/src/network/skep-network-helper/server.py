@@ -80,6 +80,7 @@ class Session:
         self._router_link: str | None = None
         self._netfilter: socket.socket | None = None
         self._queue: QueueHandle | None = None
+        self._folders: folders.OwnFolders | None = None
 
     def handle(self, request: Json) -> Json:
         """Returns the answer. Raises OSError if the request fails."""
@@ -90,11 +91,11 @@ class Session:
         if "reset" in request:
             return reset_connections(request["reset"])
         if "separate" in request:
-            return {"shared": folders.separate(**request["separate"])}
+            return self._separate(**request["separate"])
         if "enter" in request:
             self._enter(request["enter"]["pid"], request["enter"]["link"])
-        elif "emptyMemory" in request:
-            folders.empty_memory(**request["emptyMemory"])
+        elif "emptyMemory" in request and self._folders is not None:
+            self._folders.empty_memory()
         elif "reroute" in request:
             self._reroute(*request["reroute"])
         elif "forward" in request:
@@ -129,6 +130,11 @@ class Session:
             self._queue = QueueHandle(self._delayer)
             self._resources.callback(self._queue.close)
         self._queue.set_delays(delays)
+
+    def _separate(self, pid: int, layers: str, shared: Sequence[str]) -> Json:
+        self._folders = folders.OwnFolders(pid)
+        self._resources.callback(self._folders.close)
+        return {"shared": self._folders.separate(layers, shared)}
 
     def _counters(self) -> Json:
         if self._netfilter is None:
