@@ -30,6 +30,7 @@ export * from './cluster/index-nodes.ts';
 export * from './cluster/instance.ts';
 export * from './cluster/instance-types.ts';
 export * from './cluster/kinds.ts';
+export * from './cluster/lasting-run.ts';
 export * from './cluster/launch-limits.ts';
 export * from './cluster/node-figures.ts';
 export * from './cluster/node-list.ts';

@@ -2,6 +2,7 @@
 
 export { toCsv } from './basics/csv.ts';
 export { type ContentPort, describeContent, type ExperimentContent } from './cluster/content.ts';
+export { enterCluster } from './cluster/lasting-cluster.ts';
 export { wasExcused } from './judge/excuses.ts';
 export { minimumDistributionMs } from './plan/bound.ts';
 export { inlineScripts } from './plan/inline-scripts.ts';
@@ -24,6 +25,7 @@ export {
   ScenarioSource,
 } from './plan/scenario-source.ts';
 export { shellCommand } from './plan/shell-command.ts';
+export { optionsForCluster, whyBusy, whyUnfit } from './plan/target.ts';
 export { matchesVariant } from './plan/variants.ts';
 export { collectorProblem } from './record/monitor.ts';
 export type { Table } from './report/chart.ts';

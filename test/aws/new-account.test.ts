@@ -5,11 +5,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { DescribeRepositoriesCommand, ECRClient } from '@aws-sdk/client-ecr';
-import type { NodeView } from '@skep/contract';
+import type { NodeView, RunRecord } from '@skep/contract';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
-import { newAccount } from '../../tools/aws-local/account/front/limits.ts';
+import { newAccount, vcpusOf } from '../../tools/aws-local/account/front/limits.ts';
 import { runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 
@@ -105,6 +105,35 @@ describe('a new account', { timeout: STEP_MS }, () => {
     const nodes: NodeView[] = JSON.parse((await skep('nodes', '--json')).stdout);
     const { address } = nodes.find(({ role }) => role === 'peer')!;
     await expect(once(connect(address!), 'connect')).rejects.toThrow('ECONNREFUSED');
+    expect(await skep('down', '--yes')).toMatchObject({ code: 0 });
+  });
+
+  it('kills the leader of its deployed ring while a file spreads, twice, with no spare vCPU', async () => {
+    const [spec, file] = [join(user.state, 'ring.yaml'), join(user.state, 'leader.yaml')];
+    writeFileSync(spec, '{ name: ring, bootstrap: 2, peers: 2, upload: 100 KiB/s }');
+    const scenario = {
+      name: 'leader',
+      content: [{ name: 'image.bin', bytes: '2 MiB' }],
+      timeline: [{ at: '8s', fault: { kind: 'crash', nodes: 'leader' } }],
+      expect: { downloads: { within: '5m' }, healed: { within: '7m' } },
+    };
+    writeFileSync(file, JSON.stringify(scenario));
+    const deployed = await deploy([
+      ...advised.map((arg) => arg.replace('cluster=false', 'cluster=true')),
+      spec,
+    ]);
+    expect(deployed.code, deployed.stderr).toBe(0);
+    const running = user.account.front.instances.all().filter(({ state }) => state === 'running');
+    expect(running.reduce((sum, { launch }) => sum + vcpusOf(launch.instanceType), 0)).toBe(limits().vcpus);
+
+    for (const turn of ['first', 'second']) {
+      const out = join(user.state, turn);
+      const flags = ['--cluster', 'ring', '--runner', 'aws', '--yes', '--out', out];
+      const { code, stdout, stderr } = await skep('run', file, ...flags);
+      expect(code, stderr + stdout).toBe(0);
+      const record: RunRecord = JSON.parse(readFileSync(join(out, 'leader-1-aws/run.json'), 'utf8'));
+      expect(record.metrics.downloadMedian).toBeGreaterThan(record.faults[0]!.atMs);
+    }
   });
 
   it('keeps nothing after a destroy', async () => {

@@ -38,3 +38,12 @@ def test_a_study_has_the_observations_of_all_its_runs(tmp_path: Path) -> None:
     study = Study.run({**scenario, "for": "2s"}, repeats=2, runner="process", out=tmp_path)
     assert study.observations().groupby("run").value.sum().to_dict() == {1: 21, 2: 21}
     assert sorted(study.observations("polars")["node"]) == ["app-1", "app-1", "app-2", "app-2"]
+
+
+def test_a_scenario_runs_on_a_lasting_cluster(tmp_path: Path) -> None:
+    crash = {"at": "0s", "fault": {"kind": "crash", "nodes": "app-1", "for": "1s"}}
+    with Cluster.start(groups={"app": {"count": 2, "command": COMMAND}}) as cluster:
+        for script, verdict in [("false", "failed"), ("true", "passed")]:
+            scenario = {"name": "lasting", "timeline": [crash, {"at": "end", "script": script}]}
+            assert cluster.run(scenario, out=tmp_path).verdict == verdict
+        assert [node["program"]["starts"] for node in cluster.nodes()] == [3, 1]

@@ -322,6 +322,8 @@ export const Command = z
       leechMetainfo: z.base64().optional(),
       /** Set if a user imported the torrent. Each new value makes the node verify its copy and report its path. */
       importId: z.number().optional(),
+      /** Set if the node must delete the files together with the torrent. */
+      isTemporary: z.literal(true).optional(),
       contentRoot: z.string().optional(),
       contentUrl: z.string().optional(),
       contentSeed: z.string().optional(),
@@ -347,6 +349,8 @@ export const Command = z
       id: SelfTestId,
       partner: z.object({ machine: MachineId, address: Address }).optional(),
     }),
+    /** A run uses this lasting cluster. When this command ends, so do the processes that its scripts have left behind. */
+    z.object({ kind: z.literal('join-run'), runKey: z.string() }),
     /** Run the script of a self-test run, at most once. Other nodes reach this node at `address`. */
     z.object({ kind: z.literal('run-script'), id: SelfTestId, script: Script, address: Address }),
     /** `over`: a newer generation has replaced this machine. `drained`: shut down gracefully. A program gets `graceMs`. */

@@ -323,6 +323,13 @@ export const ProgramStatus = z
       .number()
       .optional()
       .describe('Time since the program last printed metrics or was scraped.'),
+    failedAssertion: z
+      .string()
+      .max(300)
+      .optional()
+      .describe(
+        'The first Antithesis assertion that has failed on this machine. It will not be reported again.',
+      ),
     load: NodeLoad.optional().describe('Whether the program has got the processor time that it wanted.'),
     disk: DiskUsage.optional().describe('Set if the node has a disk.'),
     workload: WorkloadCounts.optional().describe('The operations that this node has finished.'),

@@ -1,5 +1,6 @@
 /** The workload: unique values that nodes add to a program and read back. See docs/reference/workload.md. */
 import * as z from 'zod';
+import { RunKey } from './lasting-run.ts';
 
 const ShellCommand = z
   .string({ error: 'Write one shell command.' })
@@ -29,6 +30,12 @@ export const workloadFields = {
 export const WorkloadState = z
   .strictObject({
     ...workloadFields,
+    run: z
+      .strictObject({ key: RunKey, limitMs: z.int().min(1) })
+      .optional()
+      .describe(
+        'On a lasting cluster, a new key starts a new workload. A node ends that after `limitMs` at the latest.',
+      ),
     keepsOrder: z.boolean().describe('Whether the history keeps the order of the values in each read.'),
     timeoutMs: z.int().min(1).describe('A node kills a command after this time.'),
     retryMs: z.int().min(0).describe('How long a node tries to get an add acknowledged in `final-adds`.'),

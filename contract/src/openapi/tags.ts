@@ -16,7 +16,7 @@ export const tags = [
   {
     name: 'Faults and tests',
     description: 'Break a running cluster, and check that it still works.',
-    resources: ['faults', 'start', 'verdict', 'workload', 'tests'],
+    resources: ['faults', 'start', 'verdict', 'run', 'workload', 'tests'],
   },
   {
     name: 'Monitoring',

@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { ClusterSpec } from '../cluster/cluster.ts';
 import { SlotName } from '../cluster/identity.ts';
+import type { RunTarget } from '../cluster/lasting-run.ts';
 import { CustomFaultSettings } from '../faults/fault.ts';
 import { MessagesPlan } from '../study/messages.ts';
 import { RunnerName } from '../study/runner-name.ts';
@@ -259,4 +260,6 @@ export type ScenarioPlan = z.infer<typeof ScenarioForm> &
   Pick<ClusterSpec, 'directory' | 'packs' | 'builds' | 'capture'> & {
     /** A hunt sets this while it shrinks a loss. The run then ends without a verdict as soon as values seem to be lost. */
     mayGuess?: true;
+    /** Set for a run on a lasting cluster. */
+    target?: RunTarget;
   };

@@ -39,7 +39,13 @@ export function workloadCommands({ workload }: Pick<ScenarioPlan, 'workload'>): 
 }
 
 /** Whether the workload's nodes are only clients. Their program then just sleeps. */
-export function hasSeparateClients({ workload, cluster }: ScenarioPlan): boolean {
+export function hasSeparateClients({
+  workload,
+  cluster,
+}: {
+  workload?: { nodes: string } | undefined;
+  cluster: Pick<ScenarioPlan['cluster'], 'groups'>;
+}): boolean {
   return /^sleep \w+$/.test(String(cluster.groups?.[workload?.nodes ?? '']?.command));
 }
 

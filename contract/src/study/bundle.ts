@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { KernelFacts, RunningClient, Shaping } from '../cluster/clients.ts';
 import { Generation, InfoHash, SlotName } from '../cluster/identity.ts';
 import { InstanceCounters } from '../cluster/instance.ts';
+import { RunTarget } from '../cluster/lasting-run.ts';
 import { ImageDigests } from '../cluster/programs.ts';
 import { OwnValue } from '../cluster/strategy.ts';
 import { PieceMap } from '../cluster/swarm-detail.ts';
@@ -136,7 +137,7 @@ export type DownloadSummary = z.infer<typeof DownloadSummary>;
 /** A fault that the run injected. `forMs` is 0 for a crash or a restart. */
 export const FaultRecord = z.strictObject({
   atMs: RunTimeMs,
-  kind: z.enum([...faultKindNames, 'upgrade']),
+  kind: z.enum([...faultKindNames, 'upgrade', 'update']),
   /** Completes "The nodes were …". */
   words: z.string(),
   nodes: z.array(z.string()),
@@ -267,6 +268,8 @@ export const RunRecord = z
     scenario: z.string(),
     seed: z.string(),
     runner: RunnerName,
+    /** Set for a run on a lasting cluster. */
+    target: RunTarget.optional(),
     /** For programs: the path of the scenario file. A study has it in its manifest instead. */
     file: z.string().optional(),
     /** Observations that do not change the verdict, as whole sentences. */

@@ -56,6 +56,11 @@ export type HistoryEntry = NodeEntry & {
 const NODE_DIGITS = 4;
 const COUNT_DIGITS = 7;
 
+/** The count after which a machine's values begin. If it repeated those of the machine before it, that could hide a loss. */
+export function firstCountOf(generation: number): number {
+  return ((generation - 1) % 10) * 10 ** (COUNT_DIGITS - 1);
+}
+
 /** All values of a run have the same length, so none is part of another. `prefix` has letters and digits. */
 export function makeValue(prefix: string, nodeIndex: number, count: number): string {
   return prefix + String(nodeIndex).padStart(NODE_DIGITS, '0') + String(count).padStart(COUNT_DIGITS, '0');

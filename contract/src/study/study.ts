@@ -1,5 +1,6 @@
 /** A study runs each variant of a scenario several times, each time with another random seed. */
 import * as z from 'zod';
+import { RunTarget } from '../cluster/lasting-run.ts';
 import { VaryParameters } from '../scenario/vary.ts';
 import { RunnerName } from './runner-name.ts';
 
@@ -43,6 +44,7 @@ export const StudyManifest = z
     /** The seed of the first repeat. Each further repeat adds 1. All variants use the same seeds. */
     seed: z.string().regex(/^[0-9]{1,21}$/),
     runner: RunnerName,
+    target: RunTarget.optional(),
     /** The container image, if it is not the default. */
     image: z.string().optional(),
     /** For programs, images and other clients: the path of the scenario file. The commands start in its folder. */

@@ -83,7 +83,7 @@ export class Faults {
   }
 
   /** Rejects with ProblemError if `decideInjectFault` refuses. */
-  inject(record: ClusterRecord, fault: Fault): Promise<FaultRow> {
+  inject(record: ClusterRecord, fault: Fault, runKey?: string): Promise<FaultRow> {
     const { clusters, healing, launcher } = this.#components;
     const canPause = launcher.pause !== undefined && launcher.resume !== undefined;
     const knowsControlApi = this.networkContext.controlApiHosts.length > 0;
@@ -91,7 +91,7 @@ export class Faults {
       const reportedTerm = healing.reportedTerm(record);
       return decideInjectFault(
         state,
-        { fault, canPause, abilities: launcher.abilities, knowsControlApi, reportedTerm },
+        { fault, runKey, canPause, abilities: launcher.abilities, knowsControlApi, reportedTerm },
         now,
       );
     });

@@ -68,6 +68,7 @@ export function commandsFor(
     ...conditionsCommand(state, slot, networkContext, now),
     ...selfTestCommands(state, machine),
     ...scriptCommands(state, address, machine),
+    ...(state.about.runKey ? [{ kind: 'join-run', runKey: state.about.runKey } as const] : []),
   ];
   if (!kindOf(slot.slot).hasEngine) return [...common, ...programCommands(state, slot)];
   const commands: PublicCommand[] = [
@@ -221,8 +222,14 @@ function silences(state: ClusterState, silent: readonly Silent[], now: number) {
 }
 
 function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): PublicCommand | undefined {
-  const { infoHash, magnet, settings, importId } = torrent;
-  const hold = { kind: 'hold-torrent', infoHash, magnet, ...(settings && { settings }) } as const;
+  const { infoHash, magnet, settings, importId, runKey } = torrent;
+  const hold = {
+    kind: 'hold-torrent',
+    infoHash,
+    magnet,
+    ...(settings && { settings }),
+    ...(runKey && { isTemporary: true as const }),
+  } as const;
   const seed = torrent.seeds.find((candidate) => candidate.slot === slot);
   if (seed !== undefined) {
     const { slot: _, ...content } = seed;

@@ -39,6 +39,7 @@ import { type Attempt, type EffectRow, effectKey, type FaultRow, machineKey } fr
 
 export interface FaultInput {
   readonly fault: Fault;
+  readonly runKey?: string | undefined;
   /** Whether the launcher supports pause and resume. */
   readonly canPause: boolean;
   readonly abilities?: Abilities | undefined;
@@ -61,6 +62,7 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
   const refusal = refusalOf(state, input);
   if (refusal !== undefined) return refusal;
   const id = String(about.nextFault ?? 1);
+  const ofRun = input.runKey === undefined ? {} : { runKey: input.runKey };
   const forMs = ('forMs' in fault && fault.forMs) || 0;
   const left = targetsOf(state, fault);
   const programSlots = isProgramFault(fault) ? nodesHitIn('program', fault.nodes) : [];
@@ -71,6 +73,7 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
     state: forMs > 0 ? 'active' : 'over',
     injectedAtMs: now,
     untilMs: now + forMs,
+    ...ofRun,
     ...(fault.kind === 'pause' ? { machines: left } : {}),
     ...(left.length === 0 ? {} : { left }),
     ...(programs.length === 0 ? {} : { programs }),
@@ -88,7 +91,10 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
     answer: row,
     changes: batch.changes,
     events: [
-      { kind: 'fault-injected', data: { fault: id, kind: fault.kind, nodes: fault.nodes.join(', '), forMs } },
+      {
+        kind: 'fault-injected',
+        data: { fault: id, kind: fault.kind, nodes: fault.nodes.join(', '), forMs, ...ofRun },
+      },
       ...batch.events,
     ],
   };

@@ -57,6 +57,8 @@ export interface AboutRow {
   /** The edges that a random topology has got since the start. */
   readonly addedEdges?: readonly Edge[];
   readonly workload?: WorkloadState;
+  /** Set while a run uses this lasting cluster. */
+  readonly runKey?: string;
   /** Set once the programs may see the file `SKEP_START`. */
   readonly hasStarted?: true;
   /** Infohashes that searches hide. Missing before the first block. */
@@ -217,7 +219,7 @@ export interface UpdateRow extends Omit<UpdateView, 'starting' | 'toAdd'> {
   /** When the update last made progress, or stopped. */
   readonly changedAtMs: number;
   /** Set if the update has stopped by itself. `machine` is the one that did not become healthy. */
-  readonly failure?: { readonly machine?: string };
+  readonly failure?: { readonly machine?: string; readonly isOfProgram?: boolean };
 }
 
 export interface TorrentRow {
@@ -237,6 +239,8 @@ export interface TorrentRow {
   readonly importId?: number;
   /** The control API has a lasting copy of the content, and gives it to the peers again. */
   readonly isKept?: true;
+  /** Set if a run has added it to a lasting cluster. */
+  readonly runKey?: string | undefined;
 }
 
 /** One part of a large .torrent file. */
@@ -247,6 +251,8 @@ export interface MetainfoPartRow {
 }
 
 export interface FaultRow extends FaultView {
+  /** Set if a run has injected it into a lasting cluster. */
+  readonly runKey?: string;
   /** The machines that a pause fault pauses. */
   readonly machines?: readonly Attempt[];
   /** The keys of the machines whose agents apply the fault to their programs. */

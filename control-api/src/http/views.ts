@@ -98,7 +98,7 @@ export function reportedTorrentView(state: ClusterState, row: TorrentRow, livene
   return torrentView(row);
 }
 
-export function faultView({ machines: _, left: _1, programs: _2, ...view }: FaultRow): FaultView {
+export function faultView({ machines: _, left: _1, programs: _2, runKey: _3, ...view }: FaultRow): FaultView {
   return view;
 }
 

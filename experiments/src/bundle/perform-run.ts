@@ -4,6 +4,7 @@ import { type RunEvent, type RunRecord, runnerAbilities, type ScenarioPlan } fro
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import { type GeneratedContentOptions, generatedContent } from '../cluster/generated-content.ts';
+import { enterCluster } from '../cluster/lasting-cluster.ts';
 import { type PlannedRun, type StudyPlan, studyWarnings } from '../plan/plan.ts';
 import type { Collector } from '../record/monitor.ts';
 import {
@@ -124,14 +125,22 @@ function completed(record: RunRecord, { study, file, isShared }: RunTask): RunRe
 
 /**
  * Runs a scenario on the real machines of a control API. If they share this computer, the record has its load.
- * See `runExperiment` and `generatedContent`.
+ * See `runExperiment` and `generatedContent`. After a run on a lasting cluster, the caller must call `endRun`.
  */
 export async function runOnCluster(
   plan: ScenarioPlan,
-  { host, api, listener }: Pick<ExperimentComponents, 'api' | 'listener'> & { readonly host: Host },
+  { host, api: client, listener }: Pick<ExperimentComponents, 'api' | 'listener'> & { readonly host: Host },
   options: ExperimentOptions & GeneratedContentOptions,
 ): Promise<RunRecord> {
-  const content = generatedContent({ host, api }, options);
+  const { cluster, seed } = options;
+  const entered =
+    plan.target && (await enterCluster(client, { cluster, limitMs: plan.limitMs, random: host.random }));
+  const api = entered?.api ?? client;
+  // The peers of a lasting cluster may still have the file of an earlier run.
+  const content = generatedContent(
+    { host, api },
+    { ...options, seed: entered ? `${seed}/${entered.runKey}` : seed },
+  );
   const meter = runnerAbilities[options.runner]?.isLocal ? new LoadMeter() : undefined;
   const withLoad = (record: RunRecord): RunRecord => (meter ? { ...record, load: meter.load } : record);
   const measuring: ExperimentListener = {

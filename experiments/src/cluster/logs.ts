@@ -5,6 +5,7 @@ import type { Clock } from '@skep/host';
 import { KeyedQueue, Semaphore } from '@skep/host/timing';
 
 const FIRST_TAIL_BYTES = 8_192;
+const RECENT_BYTES = 262_144;
 /** The lines of an agent have numbers, so this many characters occur only once in its log. */
 const OVERLAP = 1_000;
 const MAX_REQUESTS = 8;
@@ -24,8 +25,11 @@ export class LogFollower {
   readonly #positions = new Map<string, Position>();
   readonly #turns = new KeyedQueue();
   readonly #requests = new Semaphore(MAX_REQUESTS);
+  readonly #sinceMs: number | undefined;
 
-  constructor({ api, clock }: { api: ApiClient; clock: Clock }, cluster: string) {
+  /** With the Unix time `sinceMs`, it leaves out older lines and older machines. */
+  constructor({ api, clock }: { api: ApiClient; clock: Clock }, cluster: string, sinceMs?: number) {
+    this.#sinceMs = sinceMs;
     this.#api = api;
     this.#clock = clock;
     this.#cluster = cluster;
@@ -36,7 +40,7 @@ export class LogFollower {
    * where others are missing. With `tailBytes`, the first call returns only the end of this generation's log.
    * Rejects if the control API fails. The next call then loses nothing.
    */
-  read({ slot, generation }: MachineId, tailBytes?: number): Promise<LogLine[]> {
+  read({ slot, generation }: MachineId, tailBytes = this.#sinceMs && RECENT_BYTES): Promise<LogLine[]> {
     return this.#turns.run(slot, async () => {
       const known = this.#positions.get(slot);
       let position = known ? { ...known } : { generation: tailBytes ? generation : 1, end: '', number: 0 };
@@ -46,7 +50,7 @@ export class LogFollower {
         lines = lines.concat(await this.#readOn(slot, position, generation));
       }
       this.#positions.set(slot, position);
-      return lines;
+      return lines.filter(({ atMs }) => atMs >= (this.#sinceMs ?? -Infinity));
     });
   }
 

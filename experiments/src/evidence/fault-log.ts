@@ -93,6 +93,11 @@ export class LoggedFault {
     return this.atMs + this.#lengthsMs.get(slot)!;
   }
 
+  /** Whether its real end on this node is known. */
+  hasEndedOn(slot: string): boolean {
+    return this.#ended.has(slot);
+  }
+
   /** Ends it on this node, unless it has ended there before. */
   shorten(slot: string, endMs: number): void {
     this.#ended.add(slot);
@@ -276,7 +281,7 @@ export class FaultLog {
     return this.#faults.map((logged) => {
       const { fault, kind, atMs, forMs } = logged;
       const madeWith = kernel && kernelMeans(fault, kernel);
-      const words = kind === 'upgrade' ? 'upgraded' : faultWords(fault);
+      const words = changeWords[kind] ?? faultWords(fault);
       const record: FaultRecord = { atMs: Math.floor(atMs), kind, words, nodes: fault.nodes, forMs };
       const lateMs = Math.round(Math.min(...fault.nodes.map((slot) => logged.startOn(slot))) - atMs);
       if (isImmediate(fault) && lateMs > MAX_LATE_MS) record.lateMs = lateMs;
@@ -293,6 +298,8 @@ export class FaultLog {
     });
   }
 }
+
+const changeWords: Partial<Record<FaultRecord['kind'], string>> = { upgrade: 'upgraded', update: 'updated' };
 
 /** After SIGTERM, a program may take seconds to end. That time is its own, so a stop is not immediate. */
 const isImmediate = ({ kind }: Fault) => kind === 'crash' || kind === 'pause';

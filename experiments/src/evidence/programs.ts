@@ -1,12 +1,17 @@
 import type { JournalEvent, RunRecord } from '@skep/contract';
 
-type Timed<Kind> = Pick<Extract<JournalEvent, { kind: Kind }>, 'data'> & { slot: string; atMs: number };
+export type Timed<Kind> = Pick<Extract<JournalEvent, { kind: Kind }>, 'data'> & {
+  slot: string;
+  atMs: number;
+};
 
 /** The events that show whether the programs of a run have failed. */
 export interface ProgramEvidence {
   /** The first program that failed, and the first Antithesis assertion that did. */
   readonly failure: Timed<'program-failed'> | undefined;
   readonly failedAssertion: Timed<'assertion-failed'> | undefined;
+  /** The programs of a lasting cluster that fail their `ready` checks now, by slot. Such a cluster lets them run. */
+  readonly unready: ReadonlyMap<string, Timed<'program-unready'>>;
   /** The assertions of the events `assertion-seen`, by their message. */
   readonly assertions: ReadonlyMap<string, NonNullable<RunRecord['assertions']>[number]>;
   /** The nodes whose programs had an unusual exit code after SIGTERM, by that code. */

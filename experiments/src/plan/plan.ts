@@ -1,6 +1,7 @@
 /** Turns the text of a scenario into a study: a checked plan for each variant, and a numbered list of runs. */
 import {
   bundleFiles,
+  type RunTarget,
   Scenario,
   type ScenarioIssue,
   type ScenarioPlan,
@@ -19,6 +20,7 @@ import { type HuntPlan, huntIssues, huntPlanOf, Targets } from './hunt/targets.t
 import { baselineTimeline } from './hunt/timelines.ts';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 import { shellCommand } from './shell-command.ts';
+import { settingsOfTarget } from './target.ts';
 import { type Choice, type Setting, settingsOf, variantsOf, withSetting } from './variants.ts';
 
 const MAX_RUNS = 100_000;
@@ -38,6 +40,8 @@ export interface StudyOptions {
   readonly repeats?: number;
   /** Set by `skep hunt`. The scenario may then rely on faults, even if it has neither those nor `hunt`. */
   readonly isHunt?: boolean;
+  /** Set for a run on a lasting cluster. See `optionsForCluster`. */
+  readonly target?: RunTarget | undefined;
   /** Further rules for each variant, such as those of a runner. */
   readonly check?: (plan: ScenarioPlan, variant: string) => readonly ScenarioIssue[];
 }
@@ -71,7 +75,9 @@ export interface StudyPlan {
 
 /** Plans a study. A plain scenario gives one run. Throws `ScenarioError` with the mistakes of all variants. */
 export function planStudy(text: string, options: StudyOptions): StudyPlan {
-  const { workload, messages, hunt } = Object(new ScenarioSource(text).value);
+  const fields = Object(new ScenarioSource(text).value);
+  if (options.target) return planAsWritten(text, options, settingsOfTarget(options.target, fields));
+  const { workload, messages, hunt } = fields;
   const takesDefaults = options.isHunt && (workload ?? messages) !== undefined && hunt === undefined;
   const study = planAsWritten(text, options, takesDefaults ? [{ path: ['hunt'], value: {} }] : []);
   const written = study.variants[0]!.plan;
@@ -135,7 +141,7 @@ function planAsWritten(text: string, options: StudyOptions, added: readonly Sett
     plan: plan!,
     scenario: isPlain ? text : textOfOneRun(value),
   }));
-  const { seed, runner, version, image, vary } = options;
+  const { seed, runner, version, image, vary, target } = options;
   const manifest: StudyManifest = {
     scenario: text,
     ...(vary && { vary }),
@@ -143,6 +149,7 @@ function planAsWritten(text: string, options: StudyOptions, added: readonly Sett
     repeats,
     seed,
     runner,
+    ...(target && { target }),
     ...(image && { image }),
     versions: { skep: version },
   };
@@ -160,7 +167,26 @@ export function parseScenario(text: string): ScenarioPlan {
 }
 
 /** The command that runs the study again from the copy of the scenario in its folder. */
-export function commandOf({ vary = {}, repeats, variants, seed, runner, image }: StudyManifest): string {
+export function commandOf({
+  vary = {},
+  repeats,
+  variants,
+  seed,
+  runner,
+  image,
+  target,
+}: StudyManifest): string {
+  if (target)
+    return shellCommand([
+      'skep',
+      'run',
+      bundleFiles.scenario,
+      '--seed',
+      seed,
+      '--cluster',
+      target.cluster,
+      ...(target.awaitsUpdate ? ['--await-update'] : []),
+    ]);
   const parameters = Object.entries(vary).flatMap(([key, values]) => {
     const json = JSON.stringify(values);
     return ['--vary', Array.isArray(values) ? `${key}=${json.slice(1, -1)}` : `{"${key}":${json}}`];
@@ -182,7 +208,11 @@ interface CheckedVariant {
   readonly plan?: ScenarioPlan;
 }
 
-function checkVariant(source: ScenarioSource, choice: Choice, { check }: StudyOptions): CheckedVariant {
+function checkVariant(
+  source: ScenarioSource,
+  choice: Choice,
+  { check, target }: StudyOptions,
+): CheckedVariant {
   const issues: ScenarioIssue[] = [];
   let { value } = source;
   for (const setting of choice.settings) {
@@ -198,6 +228,7 @@ function checkVariant(source: ScenarioSource, choice: Choice, { check }: StudyOp
     }
   }
   const { data: plan, error } = Scenario.safeParse(withPeers(withIdleClients(value)));
+  if (plan && target) Object.assign(plan, { target });
   issues.push(...(error ? scenarioIssues(error) : (check?.(plan, choice.name || plan.name) ?? [])));
   return { name: choice.name, value, plan, mistakes: issues.map((issue) => locate(source, issue, choice)) };
 }

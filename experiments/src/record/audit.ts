@@ -203,8 +203,8 @@ export class Audit {
     }
   }
 
-  /** Flags a problem as soon as it is certain. For `reportDelayMs`, see `ClusterView`. */
-  update(nodes: readonly NodeView[], nowMs: number, reportDelayMs = 0): void {
+  /** Flags a problem as soon as it is certain. For `reportDelayMs`, see `ClusterView`. With `isUpdating`, an expected rolling update may replace machines. */
+  update(nodes: readonly NodeView[], nowMs: number, reportDelayMs = 0, isUpdating = false): void {
     this.#reportDelayMs = reportDelayMs;
     if (this.#withoutTarget.length > 0) this.#findTargets(nodes, nowMs);
     const present = new Map(
@@ -218,7 +218,12 @@ export class Audit {
       .map(({ fault, endMs }) => ({ fault, untilMs: endMs + this.#plan.cluster.graceMs + silenceMs }))
       .filter(({ untilMs }) => untilMs >= this.#observedAtMs);
     this.#observedAtMs = nowMs;
-    for (const node of present.values()) this.#checkNode(node, excuses, nowMs);
+    for (const node of present.values()) {
+      // The update has its own deadline for a new machine. The event `node-dead` still shows one that dies.
+      const isNew = node.state !== 'serving' || node.generation !== this.#slots.get(node.slot)?.generation;
+      if (isUpdating && isNew) this.#slots.delete(node.slot);
+      this.#checkNode(node, excuses, nowMs);
+    }
     this.#effects = this.#effects.filter(
       ({ slot, isSeen }) => present.has(slot) && !isSeen(present.get(slot)!),
     );

@@ -32,6 +32,7 @@ import { GroupWatch } from './groups.ts';
 import { HealingWatch } from './healing-watch.ts';
 import { InstanceWatch } from './instances.ts';
 import { NodeValues } from './node-values.ts';
+import { OutsideChanges } from './outside-changes.ts';
 import { OverloadWatch } from './overload.ts';
 import { LatenessWatch } from './packet-lateness.ts';
 import { ProgramEvents } from './program-events.ts';
@@ -93,6 +94,8 @@ export class Monitor {
   /** The nodes whose queue for delays has dropped packets. */
   readonly overflowed = new Set<string>();
   readonly nodeValues: NodeValues;
+  /** Set on a lasting cluster. */
+  readonly outside: OutsideChanges | undefined;
   readonly #parts: MonitorParts;
   readonly #zeroMs: number;
   /** The Unix time at which the cluster became ready. */
@@ -117,6 +120,7 @@ export class Monitor {
     this.lateness = new LatenessWatch(view.nodes);
     this.audit = new Audit(plan, this.faults);
     this.nodeValues = new NodeValues(plan, this.audit, this.faults);
+    this.outside = plan.target && new OutsideChanges(this, plan.target);
   }
 
   get view(): ClusterView {
@@ -136,6 +140,7 @@ export class Monitor {
       if (view === undefined) return false;
       const atMs = this.now();
       this.#view = view;
+      const isUpdating = this.outside?.update(view);
       this.groups.update();
       this.nodeValues.update(view.nodes, atMs);
       this.attacks.update(atMs);
@@ -150,7 +155,7 @@ export class Monitor {
       this.healing.update(view, atMs);
       if (this.measure({ metric: 'indexed' }) === 1) this.#indexedSinceMs ??= atMs;
       else this.#indexedSinceMs = undefined;
-      this.audit.update(view.nodes, atMs, view.reportDelayMs);
+      this.audit.update(view.nodes, atMs, view.reportDelayMs, isUpdating);
       return true;
     });
   }
@@ -205,6 +210,7 @@ export class Monitor {
       this.#store((collector) => collector.onEvent({ atMs: timeMs, ...event, source: 'cluster' }));
       const happenedMs = runTimeOf(happenedAtMs ?? atMs);
       this.audit.takeEvent(event, happenedMs);
+      this.outside?.takeEvent(event, happenedMs);
       this.faults.takeEvent(event, happenedMs);
       this.programs.takeEvent(event, happenedMs);
       if (event.kind === 'delay-overflowed') this.overflowed.add(event.slot!);

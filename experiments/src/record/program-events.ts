@@ -1,18 +1,29 @@
 /** Keeps the events that show whether the programs have failed. */
-import { formatMetric, type JournalEvent, type RunRecord } from '@skep/contract';
+import { formatMetric, type JournalEvent, parseMachineId, type RunRecord } from '@skep/contract';
 import { named } from '../basics/node-names.ts';
-import type { ProgramEvidence } from '../evidence/programs.ts';
+import type { ProgramEvidence, Timed } from '../evidence/programs.ts';
 
 export class ProgramEvents implements ProgramEvidence {
   failure: ProgramEvidence['failure'];
   failedAssertion: ProgramEvidence['failedAssertion'];
   readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   readonly unusualExits = new Map<number, Set<string>>();
+  readonly unready = new Map<string, Timed<'program-unready'>>();
   readonly #execs: string[] = [];
 
   /** Call this for each event of the journal, with the time at which it happened. */
   takeEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
     if (kind === 'program-failed') this.failure ??= { data, slot, atMs };
+    if (kind === 'update-ended' && data.program !== undefined) {
+      const message = `The rolling update has stopped. ${data.message}`;
+      this.failure ??= {
+        data: { message, cause: 'not-ready' },
+        slot: parseMachineId(data.program)!.slot,
+        atMs,
+      };
+    }
+    if (kind === 'program-unready') this.unready.set(slot, { data, slot, atMs });
+    if (kind === 'program-ready') this.unready.delete(slot);
     if (kind === 'assertion-failed') this.failedAssertion ??= { data, slot, atMs };
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
       this.assertions.set(data.message, data);

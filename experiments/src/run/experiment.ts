@@ -46,6 +46,7 @@ import type { RunProblem } from '../evidence/problem.ts';
 import type { RunEvidence } from '../judge/judge.ts';
 import { watchesOf } from '../judge/metrics/crossings.ts';
 import { assess, judgeRun, recoveryTimeOf } from '../judge/verdict.ts';
+import { whyUnfit } from '../plan/target.ts';
 import { MACHINE_TIMEOUT_MS, type Shortage, shapingProblem, shortageIn } from '../record/audit.ts';
 import { causeOfFailure } from '../record/cause.ts';
 import { DetailRecorder, type ReadDetail } from '../record/details.ts';
@@ -82,7 +83,7 @@ export interface ExperimentOptions {
   readonly seed: string;
   readonly runner: RunnerName;
   readonly version: string;
-  /** Name of the cluster, which must not exist. */
+  /** Name of the cluster. It must not exist, unless the plan has a `target`. The client must then come from `enterCluster`. */
   readonly cluster: string;
   /** See `ClusterSpec.ephemeral`. */
   readonly ephemeral: boolean;
@@ -121,12 +122,16 @@ export interface ExperimentListener extends Collector {
 }
 
 const POLL_INTERVAL_MS = 200;
+const ELECTION_TIMEOUT_MS = 60_000;
 /** The view of a cluster grows with its nodes, and reading it takes time from the programs that are starting. */
 const POLL_MS_PER_PROGRAM = 4;
 /** The limits of the time between two reads of one log, and the number of reads to aim for. */
 const logReading = { minSeconds: 10, maxSeconds: 40, perSecond: 6 };
 /** EC2 launches two instances per second, and a launch that fails takes five minutes. */
 export const SLOW_CLUSTER_MS = 1_200_000;
+
+const ONLY_OWN_VALUES =
+  'The verdict covers only the values that this run has added, and not the older data of the cluster. Those values stay in the store.';
 
 /** Rejects only if the signal aborts before the verdict. Any other error becomes a problem of the run. */
 export async function runExperiment(
@@ -173,7 +178,7 @@ class Experiment {
     this.#subject = this.#newSubject();
     const parts = { subject: this.#newSubject(), clock, sleep: (ms: number) => this.#sleep(ms) };
     this.#workload = plan.workload && new WorkloadRun(plan, plan.workload, parts);
-    this.#logs = new LogFollower(components, options.cluster);
+    this.#logs = new LogFollower(components, options.cluster, plan.target && clock.wallTime());
     this.#hasUserCode = Object.values(plan.cluster.groups ?? {}).some(hasOwnCommand);
     this.#packs = filesOf(withNodePaths(plan.cluster)).flatMap((path) => {
       const pack = packWith(plan.packs ?? {}, path);
@@ -192,7 +197,7 @@ class Experiment {
 
   async run(): Promise<RunRecord> {
     try {
-      const view = await this.#start();
+      const view = await (this.#plan.target ? this.#requireFit() : this.#start());
       if (runnerAbilities[this.#options.runner]?.runsImages) this.#images = await this.#subject.images();
       await this.#workload?.prepare(view, () => this.#viewAtStart());
       await this.#proceed(await this.#prepareContent(view));
@@ -204,7 +209,8 @@ class Experiment {
         await this.#options.onVerdict(verdict);
       }
       // After a problem, the runner deletes the cluster.
-      if (this.#problems.length === 0 && (hasPassed || !this.#options.keeps)) await this.#cleanUp();
+      const stays = this.#plan.target !== undefined || (this.#options.keeps && !hasPassed);
+      if (this.#problems.length === 0 && !stays) await this.#cleanUp();
       return this.#record();
     } catch (error) {
       // The runner deletes the cluster.
@@ -288,6 +294,20 @@ class Experiment {
       const { minSeconds, maxSeconds, perSecond } = logReading;
       const seconds = Math.min(maxSeconds, Math.max(minSeconds, Math.ceil(peers.length / perSecond)));
       await this.#saveLogs(peers.filter((_, at) => (second + at) % seconds === 0));
+    }
+  }
+
+  /** Waits for a leader, because a ring that has just been deployed is healthy before its first election ends. */
+  async #requireFit(): Promise<ClusterView> {
+    const { api, clock } = this.#parts;
+    const deadlineMs = clock.now() + ELECTION_TIMEOUT_MS;
+    for (;;) {
+      const view = await this.#viewAtStart();
+      const unfit = whyUnfit(view, await api.listFaults({ params: { cluster: view.name } }));
+      if (unfit === undefined && !lacksLeader(view)) return view;
+      if (unfit !== undefined || clock.now() > deadlineMs)
+        throw new InconclusiveRun(`The run did not start. ${unfit ?? 'The ring has no leader.'}`);
+      await this.#sleep(POLL_INTERVAL_MS);
     }
   }
 
@@ -446,7 +466,7 @@ class Experiment {
     if (isComplete) this.#noteProblem(audit.doubt?.message, audit.doubt?.sinceMs);
     this.#noteProblem(recording.problem);
     // The limit explains none of the failures that the run has seen.
-    if (this.#phases.phase === 'cut-short') this.#noteProblem(this.#phases.limitProblem, Infinity);
+    if (this.#phases.phase === 'cut-short') this.#noteProblem(this.#limitProblem(monitor), Infinity);
     if (!isComplete || this.#problems.length > 0) return 'early';
     if (this.#phases.phase === 'done') return 'complete';
 
@@ -457,6 +477,11 @@ class Experiment {
     const areChecksComplete = await this.#sampleUntil(['done'], monitor, timeline, recording);
     this.#noteProblem(audit.problem, checksSinceMs);
     return areChecksComplete ? 'complete' : 'early';
+  }
+
+  #limitProblem({ outside }: Monitor): string {
+    if (!this.#plan.target?.awaitsUpdate || outside!.hasUpdateStarted) return this.#phases.limitProblem;
+    return 'No rolling update began before the limit. Start one while the run waits, or increase limit.';
   }
 
   /** Takes samples until one of these phases begins. Resolves with false if a failure ends the run first. */
@@ -478,6 +503,8 @@ class Experiment {
       const evidence = recording.evidence();
       const assessments = assess(evidence);
       if (assessments.some(({ endsRun }) => endsRun)) return false;
+      // A run that can have no verdict must not go on breaking a cluster that others use.
+      if (this.#plan.target && monitor.audit.problem !== undefined) return false;
       // Skip the samples that were missed during a slow poll.
       this.#nextSampleMs = Math.min(limitMs, Math.max(this.#nextSampleMs + sampleIntervalMs, nowMs));
       await this.#workload?.follow(this.#phases.phase);
@@ -500,6 +527,8 @@ class Experiment {
     const { warnings: found = [], ...measured } = this.#measured;
     const warnings = [...found];
     if (this.#builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));
+    const { target } = this.#plan;
+    if (target && this.#workload) warnings.push(ONLY_OWN_VALUES);
     const builds = this.#builds.map(([name, { sha256 }]) => [name, sha256]);
     const files = this.#packs.map(([path, { sha256 }]) => [path, sha256]);
     const { cluster, network } = this.#plan;
@@ -512,6 +541,7 @@ class Experiment {
       scenario: this.#plan.name,
       seed,
       runner,
+      ...(target && { target }),
       ...(this.#images && { images: this.#images }),
       ...(files.length > 0 && { files: Object.fromEntries(files) }),
       ...(builds.length > 0 && { builds: Object.fromEntries(builds) }),

@@ -18,7 +18,7 @@ import {
   type WorkloadPlan,
   type WorkloadState,
 } from '@skep/contract';
-import type { HistoryEntry, NodeEntry } from '@skep/contract/study/history';
+import { differenceOf, fromRanges, type HistoryEntry, type NodeEntry } from '@skep/contract/study/history';
 import type { Clock } from '@skep/host';
 import { FailedStart, InconclusiveRun, type Subject } from '../cluster/subject.ts';
 import type { LoggedFault } from '../evidence/fault-log.ts';
@@ -73,6 +73,9 @@ export class WorkloadRun implements Recorder {
   #history: HistoryEntry[] = [];
   /** The last, incomplete line of each node. */
   readonly #rests = new Map<string, string>();
+  /** The generation of each node's latest entry, and the nodes whose new machine has not read yet. */
+  readonly #generations = new Map<string, number>();
+  readonly #replaced = new Set<string>();
   #hasGap = false;
   #phase: WorkloadState['phase'] = 'first-adds';
   #initial: readonly string[] = [];
@@ -326,13 +329,36 @@ export class WorkloadRun implements Recorder {
           `${event.slot} lost ${event.data.count} events, so the history may have a gap.`,
         );
       }
-      if (event.kind !== 'workload-history') return;
+      if (event.kind !== 'workload-history' || event.data.text === '') return;
       const { slot } = event;
+      this.#followMachine(slot, event.generation);
       const lines = `${this.#rests.get(slot) ?? ''}${event.data.text}`.split('\n');
       this.#rests.set(slot, lines.pop()!);
       for (const line of lines)
-        this.#history.push(this.#inRunTime({ slot, ...(JSON.parse(line) as NodeEntry) }));
+        this.#history.push(this.#rebased(this.#inRunTime({ slot, ...(JSON.parse(line) as NodeEntry) })));
     });
+  }
+
+  /** A new machine continues the history of its slot, but only if the old one has reported all its adds. */
+  #followMachine(slot: string, generation: number): void {
+    const before = this.#generations.get(slot) ?? generation;
+    this.#generations.set(slot, generation);
+    if (before === generation) return;
+    this.#hasGap ||= unstopped(this.#history, [slot]).length > 0;
+    if (this.#hasGap) throw gapIn([slot]);
+    this.#history = this.#history.filter((each) => each.slot !== slot || each.kind !== 'stop');
+    this.#replaced.add(slot);
+  }
+
+  /** A read is a difference from the previous one, which a new machine does not know. Without this, a total loss would pass. */
+  #rebased(entry: HistoryEntry): HistoryEntry {
+    if (entry.kind !== 'read' || entry.code !== 0 || !this.#replaced.delete(entry.slot)) return entry;
+    const { added: _, removed: __, ...read } = entry;
+    const previous = lastReads(this.#history).get(entry.slot)?.values ?? new Set();
+    return {
+      ...read,
+      ...differenceOf(previous, fromRanges(entry.added), this.#plan.promises.includes('ordered')),
+    };
   }
 
   #inRunTime(entry: HistoryEntry): HistoryEntry {

@@ -71,8 +71,14 @@ export function resultsOfStudy(
 
 /** The results of one run. `scenario` is the text in its bundle. Throws `ScenarioError`. */
 export function resultsOfRun(scenario: string, record: RunRecord, readData?: DataReader): StudyResults {
-  const { seed, runner, image, versions } = record;
-  const study = planStudy(scenario, { seed, runner, ...(image && { image }), version: versions.skep });
+  const { seed, runner, image, target, versions } = record;
+  const study = planStudy(scenario, {
+    seed,
+    runner,
+    target,
+    ...(image && { image }),
+    version: versions.skep,
+  });
   return resultsOfStudy(study, [{ run: study.runs[0]!, record }], readData);
 }
 
@@ -82,12 +88,13 @@ export function inconclusiveRecord(
   { seed }: PlannedRun,
   problem: string,
 ): RunRecord {
-  const { runner, image, versions } = manifest;
+  const { runner, image, target, versions } = manifest;
   return {
     format: BUNDLE_FORMAT,
     scenario: name,
     seed,
     runner,
+    ...(target && { target }),
     versions,
     ...(image && { image }),
     verdict: 'inconclusive',

@@ -325,14 +325,23 @@ export class RunQueue {
       return { state: 'running', attempts: Math.min(attempts + 1, MAX_ATTEMPTS) };
     });
     const { study } = folder;
-    const problem = `The control API stopped during all ${MAX_ATTEMPTS} attempts. Check its log and its memory.`;
+    // Nobody expects the faults on a lasting cluster a second time.
+    const [maxAttempts, problem] = job.request.cluster
+      ? [
+          1,
+          'The control API was restarted or replaced during the run. The faults have ended. Start the run again.',
+        ]
+      : [
+          MAX_ATTEMPTS,
+          `The control API stopped during all ${MAX_ATTEMPTS} attempts. Check its log and its memory.`,
+        ];
     const { record, path } = await performRun({
       study,
       run: planned,
       bundle: folder.begin(planned),
       signal,
       measure: async (listener) =>
-        attempts < MAX_ATTEMPTS
+        attempts < maxAttempts
           ? this.#measure(active, planned, listener, signal)
           : inconclusiveRecord(study, planned, problem),
       watcher: {
@@ -405,9 +414,17 @@ export class RunQueue {
     });
   }
 
+  /** A lasting cluster stays. It only loses what the run has brought. */
   async #removeCluster({ job, run: { cluster, attempts } }: Pick<ActiveRun, 'job' | 'run'>): Promise<void> {
     if (attempts === 0 || job.runner === 'sim') return;
     const { host, api } = this.#parts;
+    if (job.request.cluster !== undefined) {
+      const end = () =>
+        api
+          .endRun({ params: { cluster } })
+          .catch((error) => (error.status === 404 ? undefined : Promise.reject(error)));
+      return this.#insist(`end the run on ${cluster}`, end);
+    }
     const subject = new Subject({ api, clock: host.clock, signal: this.#stop.signal }, cluster);
     return this.#insist(`delete cluster ${cluster}`, () => subject.remove());
   }

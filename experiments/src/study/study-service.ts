@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
+  type ApiClient,
   buildsRefusal,
   bundleFiles,
   bundleLog,
@@ -33,6 +34,7 @@ import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { planStudy, type StudyPlan, studyWarnings } from '../plan/plan.ts';
 import { describeMistake, ScenarioError } from '../plan/scenario-source.ts';
+import { optionsForCluster, whyBusy, whyUnfit } from '../plan/target.ts';
 import { RunQueue, type RunQueueComponents, type RunQueueOptions } from './run-queue.ts';
 import { readScenarios } from './scenario-list.ts';
 import { StudyAnswers } from './study-answers.ts';
@@ -43,6 +45,8 @@ const MAX_OPEN_STUDIES = 100;
 const MAX_ISSUES = 20;
 const MAX_WAIT_MS = 3_600_000;
 
+type ClusterOptions = ReturnType<typeof optionsForCluster>;
+
 export interface StudyServiceOptions extends RunQueueOptions {
   /** The directory of the example scenarios. */
   readonly scenarios?: string;
@@ -50,6 +54,7 @@ export interface StudyServiceOptions extends RunQueueOptions {
 
 export class StudyService {
   readonly #host: Host;
+  readonly #api: ApiClient;
   readonly #options: StudyServiceOptions;
   readonly #store: StudyStore;
   readonly #queue: RunQueue;
@@ -64,6 +69,7 @@ export class StudyService {
     options: StudyServiceOptions,
   ) {
     this.#host = host;
+    this.#api = api;
     this.#options = options;
     this.#store = new StudyStore(options.directory, archive);
     this.#queue = new RunQueue({ host, api, store: this.#store }, options);
@@ -80,12 +86,14 @@ export class StudyService {
   }
 
   async createStudy(request: NewStudy): Promise<StudyView> {
-    return this.#viewOf(await this.#accept(request, this.#plan(request)));
+    return this.#viewOf(
+      await this.#accept(request, this.#plan(request, await this.#optionsOfCluster(request))),
+    );
   }
 
   async createRun(request: NewRun): Promise<RunView> {
     const once = { ...request, repeats: 1 };
-    const plan = this.#plan(once);
+    const plan = this.#plan(once, await this.#optionsOfCluster(once));
     if (plan.runs.length > 1) {
       throw new StudyRefusal('bad-request', 'The scenario has several variants. Send it to /v1/studies.');
     }
@@ -212,7 +220,40 @@ export class StudyService {
     };
   }
 
-  #plan({ scenario, seed, vary, repeats, only, runner = this.#options.runner }: NewStudy): StudyPlan {
+  /** Undefined unless the request names a lasting cluster. Rejects with `StudyRefusal`. */
+  async #optionsOfCluster(request: NewStudy): Promise<ClusterOptions | undefined> {
+    const { cluster, awaitUpdate: awaitsUpdate, scenario, id = '' } = request;
+    const { runner } = this.#options;
+    if (cluster === undefined && awaitsUpdate)
+      throw new StudyRefusal('bad-request', '`awaitUpdate` needs `cluster`.');
+    if (cluster === undefined) return undefined;
+    const { vary, only, packs, builds, repeats = 1, jobs = 1 } = request;
+    if ((vary ?? only ?? packs ?? builds) || repeats > 1 || jobs > 1 || (request.runner ?? runner) !== runner)
+      throw new StudyRefusal(
+        'bad-request',
+        'A lasting cluster takes one run, with its own code and runner. Remove the other fields.',
+      );
+    const view = (await this.#api.listClusters({})).find(({ name }) => name === cluster);
+    if (view === undefined)
+      throw new StudyRefusal('not-found', `There is no cluster ${cluster}. See /v1/clusters.`);
+    // The run of a repeated request may already have injected its faults.
+    if (!this.#queue.jobs.has(id)) {
+      this.#requireNoRunOn(cluster);
+      const reason = whyUnfit(view, await this.#api.listFaults({ params: { cluster } }));
+      if (reason !== undefined) throw new StudyRefusal('runs-not-possible', reason);
+    }
+    return optionsForCluster(scenario, view, { runner, awaitsUpdate });
+  }
+
+  #requireNoRunOn(cluster: string): void {
+    const reason = whyBusy(cluster, this.runs());
+    if (reason !== undefined) throw new StudyRefusal('runs-not-possible', reason);
+  }
+
+  #plan(
+    { scenario, seed, vary, repeats, only, runner = this.#options.runner }: NewStudy,
+    ofCluster?: ClusterOptions,
+  ): StudyPlan {
     if (!this.#runners.includes(runner)) {
       const missing = runner === 'sim' ? 'has no simulator' : `cannot use the ${runner} runner`;
       throw new StudyRefusal(
@@ -222,8 +263,17 @@ export class StudyService {
     }
     const message = 'The control API runs no setup. Remove this field, or start the study with `skep run`.';
     const check = (plan: ScenarioPlan) =>
-      plan.setup === undefined ? runnerLimits(plan, runner) : [{ path: ['setup'], message }];
-    const options = { seed, vary, repeats, runner, version: this.#options.version };
+      plan.setup === undefined
+        ? (ofCluster?.check(plan, '') ?? runnerLimits(plan, runner))
+        : [{ path: ['setup'], message }];
+    const options = {
+      seed,
+      vary,
+      repeats,
+      runner,
+      target: ofCluster?.target,
+      version: this.#options.version,
+    };
     try {
       if (only === undefined) return planStudy(scenario, { ...options, check });
       // The runner needs to support only the variants of the chosen runs.
@@ -259,6 +309,7 @@ export class StudyService {
         if (isDeepStrictEqual(known.request, request)) return known;
         throw new StudyRefusal('study-exists', `A different study has the id ${id}. Choose another id.`);
       }
+      if (request.cluster !== undefined) this.#requireNoRunOn(request.cluster);
       if (this.studies().filter((study) => !hasEnded(study)).length >= MAX_OPEN_STUDIES) {
         throw new StudyRefusal(
           'too-many-requests',
@@ -297,7 +348,11 @@ export class StudyService {
   }
 }
 
-function queuedRuns(study: string, plan: StudyPlan, { only, packs, builds }: NewStudy): RunView[] {
+function queuedRuns(
+  study: string,
+  plan: StudyPlan,
+  { only, packs, builds, cluster: lasting }: NewStudy,
+): RunView[] {
   const numbers = only && new Set(only);
   const chosen = plan.runs.filter(({ number }) => numbers?.has(number) ?? true);
   if (chosen.length > MAX_RUNS_PER_STUDY) {
@@ -323,7 +378,7 @@ function queuedRuns(study: string, plan: StudyPlan, { only, packs, builds }: New
       variant: variant.name,
       seed,
       state: 'queued',
-      cluster: `run-${id}`,
+      cluster: lasting ?? `run-${id}`,
       attempts: 0,
     };
   });

@@ -30,6 +30,8 @@ const Line = z.object({
 export class Assertions {
   /** The value of `ANTITHESIS_SDK_LOCAL_OUTPUT` for all commands of the node. */
   readonly path: string;
+  /** The message of the first assertion that has failed on this machine. */
+  firstFailure: string | undefined;
   readonly #context: MachineContext;
   readonly #folder: string;
   readonly #turn = new Semaphore(1);
@@ -102,6 +104,7 @@ export class Assertions {
       const key = JSON.stringify(event);
       if (!this.#emitted.has(key)) emit(event);
       this.#emitted.add(key);
+      if (event.kind === 'assertion-failed') this.firstFailure ??= event.data.message;
     }
   }
 }

@@ -3,7 +3,13 @@
  * journal. The run judges the history, in experiments/src/judge/workload.
  */
 import type { WorkloadCounts, WorkloadState } from '@skep/contract';
-import { differenceOf, makeValue, type NodeEntry, valuesInText } from '@skep/contract/study/history';
+import {
+  differenceOf,
+  firstCountOf,
+  makeValue,
+  type NodeEntry,
+  valuesInText,
+} from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
@@ -38,6 +44,8 @@ interface TestedProgram {
 
 export class Workload {
   readonly counts: WorkloadCounts = { acknowledged: 0, unknown: 0, reads: 0 };
+  /** Set on a lasting cluster, where each run has its own workload. */
+  readonly runKey: string | undefined;
   readonly #context: MachineContext;
   readonly #program: TestedProgram;
   readonly #pool: CommandPool;
@@ -50,7 +58,7 @@ export class Workload {
   readonly #running: Promise<unknown>;
   #command: ListedProgram;
   #lastRead: ReadonlySet<string> = new Set();
-  #valuesUsed = 0;
+  #valuesUsed: number;
   #hasPower = true;
   #phaseSinceMs: number;
   /** When the node ended its adds, and began its final reads. */
@@ -69,7 +77,10 @@ export class Workload {
     this.#program = program;
     this.#command = command;
     this.#phaseSinceMs = host.clock.now();
-    const hash = host.compute.hash('sha256', new TextEncoder().encode(config.clusterUid));
+    const { run } = this.#state;
+    this.runKey = run?.key;
+    this.#valuesUsed = firstCountOf(config.generation);
+    const hash = host.compute.hash('sha256', new TextEncoder().encode(run?.key ?? config.clusterUid));
     this.#prefix = `v${toHex(hash).slice(0, 6)}`;
     this.#pool = new CommandPool(groupPrograms!, (script) => {
       const spec = program.specOf(script);
@@ -79,6 +90,7 @@ export class Workload {
       this.#run(),
       this.#offset.follow(context, this.#closing.signal),
       this.#keepFlushing(),
+      run && this.#sleep(run.limitMs).then(() => this.#closing.abort()),
     ]);
   }
 
@@ -246,8 +258,12 @@ export class Workload {
     this.#unsent = '';
     // The run may end as soon as it has these lines, so the assertions of their commands must come first.
     await this.#program.readAssertions();
+    const ofRun = this.runKey === undefined ? {} : { runKey: this.runKey };
     for (let at = 0; at < text.length; at += EVENT_CHARACTERS)
-      this.#context.emit({ kind: 'workload-history', data: { text: text.slice(at, at + EVENT_CHARACTERS) } });
+      this.#context.emit({
+        kind: 'workload-history',
+        data: { text: text.slice(at, at + EVENT_CHARACTERS), ...ofRun },
+      });
   }
 
   /** Returns false if the workload closes meanwhile. */

@@ -67,6 +67,8 @@ export class ScriptService implements Service {
   readonly #context: ScriptContext;
   readonly #program: ProgramService | undefined;
   readonly #commands: SideCommands;
+  /** The commands of the run that uses this lasting cluster. Their processes end with that run. */
+  #ofRun: { readonly key: string; readonly commands: SideCommands } | undefined;
   readonly #runs = new Map<string, Run>();
 
   constructor(context: ScriptContext, program?: ProgramService) {
@@ -77,6 +79,12 @@ export class ScriptService implements Service {
 
   /** Starts the scripts of new commands, and kills those whose command was withdrawn. */
   async apply(commands: readonly Command[]): Promise<void> {
+    const key = commands.find((command) => command.kind === 'join-run')?.runKey;
+    if (key !== this.#ofRun?.key) {
+      await this.#ofRun?.commands.close();
+      this.#ofRun =
+        key === undefined ? undefined : { key, commands: new SideCommands(this.#context.host.clock) };
+    }
     const wanted = commands.filter((command) => command.kind === 'run-script');
     for (const command of wanted) if (!this.#runs.has(command.id)) this.#start(command);
     for (const [id, run] of this.#runs) {
@@ -142,7 +150,7 @@ export class ScriptService implements Service {
   }
 
   async #launch(
-    { script, address }: ScriptCommand,
+    { id, script, address }: ScriptCommand,
     directory: string,
     onOutput: NonNullable<ProgramSpec['onOutput']>,
   ): Promise<SideCommand> {
@@ -167,13 +175,14 @@ export class ScriptService implements Service {
       SKEP_HEALTH_URL: `http://127.0.0.1:${config.healthPort}`,
       ...this.#program?.variables(),
     };
+    const commands = this.#ofRun && id.startsWith(this.#ofRun.key) ? this.#ofRun.commands : this.#commands;
     const start = (command: string | string[], listener?: typeof onOutput) => {
       if (this.#program)
-        return this.#commands.start(groupPrograms!, {
+        return commands.start(groupPrograms!, {
           ...this.#program.specOf(command, env),
           onOutput: listener,
         });
-      return this.#commands.start(programs, {
+      return commands.start(programs, {
         ...userCommand({ command }, env),
         directory,
         onOutput: listener,

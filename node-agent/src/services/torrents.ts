@@ -80,6 +80,7 @@ export class TorrentService implements Service {
    */
   async apply(commands: readonly Command[]): Promise<void> {
     const wanted = commands.filter((command) => command.kind === 'hold-torrent');
+    const before = this.#wanted;
     this.#wanted = wanted;
     const names = new Set(wanted.map((command) => command.infoHash));
     for (const [infoHash, holding] of [...this.#held]) {
@@ -92,6 +93,8 @@ export class TorrentService implements Service {
       this.#fetching.delete(infoHash);
       end.abort(new Error('the torrent was removed'));
     }
+    for (const { infoHash, isTemporary } of before)
+      if (isTemporary && !names.has(infoHash)) await this.#host.files.remove(this.#contentRoot(infoHash));
     const failures: unknown[] = [];
     for (const command of wanted) {
       if (this.#fetching.has(command.infoHash)) continue;

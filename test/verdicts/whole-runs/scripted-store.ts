@@ -29,6 +29,8 @@ export type Bug =
   | 'ignores a full disk'
   | 'never catches up'
   | 'catches up at the next add'
+  | 'loses all values with a machine'
+  | 'never starts on a new machine'
   | 'finishes early'
   | 'falls silent'
   | 'serves nothing after a restart'
@@ -46,8 +48,19 @@ export class ScriptedStore {
   /** When each node last started again. */
   readonly restartsMs = new Map<string, number>();
 
+  /** The number of values from earlier runs. */
+  pastValues = 0;
+  readonly #slots = new Set<string>();
+
   constructor(bug: Bug | undefined) {
     this.bug = bug;
+  }
+
+  /** Prepares another run on the same nodes. */
+  beginRun(bug: Bug | undefined): void {
+    this.bug = bug;
+    this.pastValues = this.log.length;
+    for (const node of this.nodes.values()) node.beginRun();
   }
 
   /** With this bug, store-2 no longer relays between the ends of the line. A restart of its neighbour store-3 cures that. */
@@ -58,6 +71,8 @@ export class ScriptedStore {
 
   addNode(slot: string, host: SimHost): MachineParts {
     const node = new ScriptedNode(slot, host, this);
+    if (this.#slots.has(slot) && this.bug === 'loses all values with a machine') this.log.length = 0;
+    this.#slots.add(slot);
     this.nodes.set(slot, node);
     const separateWriters = async () => ({ firstWriter: new Promise<never>(() => undefined) });
     return { kernel: node, programs: node, groupPrograms: node, disk: node, separateWriters };
@@ -128,6 +143,11 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     this.#host = host;
     this.#store = store;
     this.#address = host.address;
+  }
+
+  beginRun(): void {
+    this.#firstStartMs = this.#host.clock.now();
+    this.#missed.clear();
   }
 
   // ---- Processes
@@ -216,10 +236,10 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   }
 
   #read(): string[] {
-    const { log, isSpoiled } = this.#store;
+    const { log, isSpoiled, pastValues } = this.#store;
     if (isSpoiled) return [];
     if (this.#has('invents a value'))
-      return [...log, ...log.slice(0, 1).map((value) => `${value.slice(0, -4)}9999`)];
+      return [...log, ...log.slice(pastValues, pastValues + 1).map((value) => `${value.slice(0, -4)}9999`)];
     const lacks = this.#has('never catches up') || this.#has('catches up at the next add');
     return lacks ? log.filter((value) => !this.#missed.has(value)) : log;
   }
@@ -227,7 +247,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   async #serve(program: ScriptedProcess): Promise<void> {
     const { clock } = this.#host;
     await sleep(clock, START_MS);
-    if (program.state === 'ended') return;
+    if (program.state === 'ended' || this.#has('never starts on a new machine')) return;
     if (this.#program !== undefined) this.#store.restartsMs.set(this.#slot, clock.wallTime());
     this.#firstStartMs = Math.min(this.#firstStartMs, clock.now());
     this.#program = program;

@@ -2,10 +2,17 @@
  * Performs a run of programs in simulated time. The control API, the agents and the experiment are Skep's real code. Only the
  * processes and the kernel of each node follow a script, which is in scripted-store.ts.
  */
-import { type ApiClient, createApiClient, type RunRecord, runnerAbilities } from '@skep/contract';
+import {
+  type ApiClient,
+  createApiClient,
+  type RunRecord,
+  runnerAbilities,
+  type ScenarioPlan,
+} from '@skep/contract';
 import { createControlApi, MemoryStore } from '@skep/control-api';
 import { MemoryLauncher } from '@skep/control-api/testing';
-import { planStudy, runExperiment } from '@skep/experiments';
+import { enterCluster, optionsForCluster, planStudy, runExperiment, whyUnfit } from '@skep/experiments';
+import { sleep } from '@skep/host/timing';
 import { createLog, startAgent } from '@skep/node-agent';
 import { type SimHost, SimWorld } from '@skep/sim';
 import { vi } from 'vitest';
@@ -47,7 +54,8 @@ class AgentLauncher extends MemoryLauncher {
   override async launch(request: LaunchRequest) {
     const { machine } = request;
     const config = { ...withSlotHost(request.config), dataDirectory: '/data' };
-    const host = this.#world.createHost({ address: config.listen.host });
+    const old = [...this.#hosts.values()].findLast(({ address }) => address === config.listen.host);
+    const host = old?.restart() ?? this.#world.createHost({ address: config.listen.host });
     this.#hosts.set(machine.token, host);
     const parts = this.#store.addNode(machine.slot, host);
     const agent = await startAgent({ host, log: createLog(host.clock, () => undefined), parts }, config);
@@ -60,9 +68,11 @@ class AgentLauncher extends MemoryLauncher {
   }
 }
 
+const cluster = { groups: { store: { count: 4, command: 'store', ready: { log: 'listening' } } } };
+const options = { seed: '1', runner: 'process', version: '1' };
+
 /** The text of a scenario with these fields. Its group `store` has four nodes. */
 export function storeScenario(fields: object): string {
-  const cluster = { groups: { store: { count: 4, command: 'store', ready: { log: 'listening' } } } };
   return JSON.stringify({ name: 'store', cluster, ...fields });
 }
 
@@ -79,14 +89,74 @@ export async function simulatedRun(
   bug?: Bug,
   { mayGuess, calls }: Variations = {},
 ): Promise<RunRecord> {
-  const options = { seed: '1', runner: 'process', version: '1' };
   const { plan } = planStudy(storeScenario(fields), options).variants[0]!;
   if (mayGuess) plan.mayGuess = true;
+  return inSimulation(new ScriptedStore(bug), (host, api) => perform(plan, host, { ...api, ...calls }));
+}
+
+export interface LastingCluster {
+  readonly api: ApiClient;
+  readonly params: { readonly cluster: string };
+  sleep(ms: number): Promise<void>;
+  /** Waits until the cluster is fit for a run, and performs one. Only this run has the bug. */
+  run(
+    fields: object,
+    bug?: Bug,
+    during?: { awaitsUpdate?: boolean; beside?(): Promise<unknown> },
+  ): Promise<RunRecord>;
+}
+
+/** Starts the store as a lasting cluster. */
+export function withLastingCluster<T>(work: (cluster: LastingCluster) => Promise<T>): Promise<T> {
+  const store = new ScriptedStore(undefined);
+  const params = { cluster: 'run' };
+  return inSimulation(store, async (host, api) => {
+    const pause = (ms: number) => sleep(host.clock, ms);
+    await api.createCluster({ body: { name: params.cluster, bootstrap: 0, peers: 4, ...cluster } });
+    const run: LastingCluster['run'] = async (fields, bug, { awaitsUpdate, beside } = {}) => {
+      store.beginRun(undefined);
+      for (let tries = 0; ; tries++) {
+        const reason = whyUnfit(await api.getCluster({ params }), await api.listFaults({ params }));
+        if (reason === undefined) break;
+        if (tries > 120) throw new Error(reason);
+        await pause(500);
+      }
+      const text = JSON.stringify({ name: 'store', ...fields });
+      const ofCluster = optionsForCluster(text, await api.getCluster({ params }), {
+        ...options,
+        awaitsUpdate,
+      });
+      const { plan } = planStudy(text, { ...options, ...ofCluster }).variants[0]!;
+      const entered = await enterCluster(api, { ...params, limitMs: plan.limitMs, random: host.random });
+      store.beginRun(bug);
+      const [record] = await Promise.all([perform(plan, host, entered.api), beside?.()]);
+      await api.endRun({ params });
+      return record;
+    };
+    return work({ api, params, sleep: pause, run });
+  });
+}
+
+function perform(plan: ScenarioPlan, { clock, compute }: SimHost, api: ApiClient): Promise<RunRecord> {
+  const listener = { onEvent() {}, onSample() {}, onProgress() {} };
+  const content = { make: () => Promise.reject(new Error('Programs have no content.')) };
+  const { signal } = new AbortController();
+  return runExperiment(
+    plan,
+    { api, clock, compute, listener, content },
+    { ...options, cluster: 'run', ephemeral: false, signal },
+  );
+}
+
+/** Gives `work` a computer of its own, and a client of a new control API. */
+async function inSimulation<T>(
+  store: ScriptedStore,
+  work: (host: SimHost, api: ApiClient) => Promise<T>,
+): Promise<T> {
   const world = new SimWorld({ seed: 1, guard: false, network: { latencyMs: 1 } });
   const host = world.createHost({ address: API.host });
-  const store = new ScriptedStore(bug);
 
-  async function perform(): Promise<RunRecord> {
+  async function start(): Promise<T> {
     const rows = new MemoryStore();
     const control = await createControlApi(
       { host, store: rows, journal: rows, launcher: new AgentLauncher(world, store) },
@@ -94,27 +164,21 @@ export async function simulatedRun(
     );
     await control.start();
     await host.http.serve(API, control.handler);
-    const { clock, compute, http } = world.createHost({ address: '10.0.0.2' });
-    const api = createApiClient({ baseUrl, token, fetch: (url, init) => http.fetch(url, init) });
-    const listener = { onEvent() {}, onSample() {}, onProgress() {} };
-    const content = { make: () => Promise.reject(new Error('Programs have no content.')) };
-    const { signal } = new AbortController();
-    return runExperiment(
-      plan,
-      { api: { ...api, ...calls }, clock, compute, listener, content },
-      { ...options, cluster: 'run', ephemeral: false, signal },
-    );
+    const own = world.createHost({ address: '10.0.0.2' });
+    return work(own, createApiClient({ baseUrl, token, fetch: (url, init) => own.http.fetch(url, init) }));
   }
 
   let hasEnded = false;
-  const run = perform().finally(() => {
+  const result = start().finally(() => {
     hasEnded = true;
   });
+  // The caller gets the error below.
+  result.catch(() => undefined);
   while (!hasEnded) {
     // Each agent imports a module with its first commands. That takes real time, so the world must wait.
     const { configured } = store;
     await world.run({ until: () => hasEnded || store.configured > configured });
     await vi.dynamicImportSettled();
   }
-  return run;
+  return result;
 }

@@ -14,6 +14,7 @@ from ._api import Api
 from ._command import Daemon, StrPath, options, run
 from ._errors import SkepError, SkepTimeout
 from ._json import to_json
+from ._study import Run, scenario_file
 from ._waiting import poll
 
 if TYPE_CHECKING:
@@ -178,6 +179,25 @@ class Cluster:
     def end_fault(self, fault: models.FaultView) -> None:
         """Ends a fault before it expires."""
         self._request("DELETE", f"/faults/{fault['id']}")
+
+    def run(
+        self,
+        scenario: StrPath | Mapping[str, object],
+        *,
+        await_update: bool = False,
+        seed: int | None = None,
+        out: StrPath | None = None,
+        progress: bool = False,
+    ) -> Run:
+        """Performs one run on this cluster, as `skep run --cluster --yes` does. It does not ask first.
+
+        The scenario is a file or a dict, and needs no `cluster`. A missed expectation raises no error, so check
+        `verdict`. With `await_update`, another thread or program must start a rolling update.
+        """
+        flags = options(json=True, yes=True, cluster=self.name, api=self.api.url, await_update=await_update)
+        flags += options(seed=seed, out=out and os.fspath(out))
+        with scenario_file(scenario) as file:
+            return Run(run("run", *flags, file, token=self.api.token, progress=progress)["bundle"])
 
     def redeployments(self) -> list[models.Redeployment]:
         """Lists the replacements of machines, newest first."""

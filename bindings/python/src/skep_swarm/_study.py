@@ -9,6 +9,7 @@ import re
 import tempfile
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, overload
 
@@ -22,6 +23,19 @@ if TYPE_CHECKING:
     import polars
 
 Library = Literal["pandas", "polars"]
+
+
+@contextmanager
+def scenario_file(scenario: StrPath | Mapping[str, object]) -> Iterator[str]:
+    """Yields the absolute path of a scenario. A dict gets a temporary file."""
+    if not isinstance(scenario, Mapping):
+        yield os.path.abspath(scenario)
+        return
+    with tempfile.TemporaryDirectory(prefix="skep-python-") as scratch:
+        # JSON is valid YAML.
+        file = Path(scratch, "scenario.yaml")
+        file.write_text(to_json(dict(scenario), indent=2, ensure_ascii=False), encoding="utf-8")
+        yield str(file)
 
 
 class Run:
@@ -128,13 +142,8 @@ class Study:
             jobs=jobs,
             fresh=fresh,
         )
-        with tempfile.TemporaryDirectory(prefix="skep-python-") as scratch:
-            if isinstance(scenario, Mapping):
-                # JSON is valid YAML.
-                file = Path(scratch, "scenario.yaml")
-                file.write_text(to_json(dict(scenario), indent=2, ensure_ascii=False), encoding="utf-8")
-                scenario = file
-            return cls(run("run", *flags, os.path.abspath(scenario), progress=progress)["folder"])
+        with scenario_file(scenario) as file:
+            return cls(run("run", *flags, file, progress=progress)["folder"])
 
     def __repr__(self) -> str:
         return f"<Study {self.path.name}: {len(self)} runs, {self.verdict}>"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypeAlias, TypedDict
+from typing import Any, Literal, TypeAlias, TypedDict
 
 from typing_extensions import NotRequired
 
@@ -678,6 +678,10 @@ class ProgramStatus(TypedDict):
     """
     Time since the program last printed metrics or was scraped.
     """
+    failedAssertion: NotRequired[str]
+    """
+    The first Antithesis assertion that has failed on this machine. It will not be reported again.
+    """
     load: NotRequired[NodeLoad]
     """
     Whether the program has got the processor time that it wanted.
@@ -1026,6 +1030,7 @@ class RunRecordFault(TypedDict):
         'reset',
         'custom',
         'upgrade',
+        'update',
     ]
     words: str
     nodes: list[str]
@@ -1065,6 +1070,12 @@ class RunSampleTorrent(TypedDict):
     wastedBytes: float
     peers: int
     detail: NotRequired[RecordedDetail]
+
+
+class RunTarget(TypedDict):
+    cluster: ClusterName
+    shape: dict[str, Any]
+    awaitsUpdate: NotRequired[Literal[True]]
 
 
 class SearchResult(TypedDict):
@@ -2436,6 +2447,7 @@ class RunRecord(TypedDict):
     scenario: str
     seed: str
     runner: str
+    target: NotRequired[RunTarget]
     file: NotRequired[str]
     warnings: NotRequired[list[str]]
     image: NotRequired[str]

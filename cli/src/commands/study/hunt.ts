@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import { Command } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath, parseInteger, parseTime } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
@@ -56,6 +56,7 @@ export function huntCommand(perform: Perform): Command {
     .addOption(markdownOption())
     .option('--json', 'print the result as JSON; progress goes to standard error')
     .addHelpText('after', `${HELP}\n${EXIT_CODE_HELP}`)
+    .addOption(new Option('--cluster <name>').hideHelp().argParser(refuseCluster))
     .action((file: string, flags: HuntFlags) =>
       perform(flags, (context) =>
         withResultFiles(flags, { command: 'skep hunt', name: basename(file) }, () =>
@@ -63,4 +64,10 @@ export function huntCommand(perform: Perform): Command {
         ),
       ),
     );
+}
+
+function refuseCluster(): never {
+  throw new InvalidArgumentError(
+    'The runs of a hunt must be independent, so each needs a new cluster. Remove this option.',
+  );
 }

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
+import { cancelCommand } from './cancel.ts';
 import { checkCommand, schemaCommand } from './check.ts';
 import { compareCommand } from './compare.ts';
 import { diffCommand } from './diff.ts';
@@ -9,9 +10,10 @@ import { reportCommand } from './report.ts';
 
 export function studyCommand(perform: Perform): Command {
   return new Command('study')
-    .description('Check scenario files, and report, compare and merge the results of runs')
+    .description('Check scenario files, cancel runs, and report, compare and merge their results')
     .addCommand(checkCommand(perform))
     .addCommand(schemaCommand(perform))
+    .addCommand(cancelCommand(perform))
     .addCommand(reportCommand(perform))
     .addCommand(compareCommand(perform))
     .addCommand(mergeCommand(perform))

@@ -31,6 +31,11 @@ import { type PreparedCode, prepareCode } from '../scenario/user-code.ts';
 import { runsOfShard, type Shard } from './shard.ts';
 
 export interface RunFlags extends RunnerFlags, Partial<StackFlags>, ResultFlags {
+  readonly cluster?: string;
+  readonly awaitUpdate?: boolean;
+  readonly yes?: boolean;
+  readonly api?: string;
+  readonly tokenFile?: string;
   readonly seed?: string;
   readonly out?: string;
   readonly vary?: VaryParameters;

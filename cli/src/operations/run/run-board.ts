@@ -12,6 +12,8 @@ const printedKinds: ReadonlySet<RunEvent['kind']> = new Set([
   'redeployment-complete',
   'fault-ended',
   'fault-finished',
+  'update-started',
+  'update-ended',
   'program-event',
   'program-exited',
   'program-exited-by-fault',

@@ -18,15 +18,17 @@ import { RunBoard } from './run-board.ts';
 import { saving } from './saving.ts';
 import { interruptionLines, summaryLines } from './summary.ts';
 
+type SingleRun = Pick<Assignment, 'file' | 'study' | 'runs' | 'runner' | 'path' | 'flags'>;
+
 /** Returns the exit status. Rejects with `Interrupted` or `CliError`. */
-export function runSingle(context: Context, assignment: Assignment): Promise<number> {
+export function runSingle(context: Context, assignment: SingleRun): Promise<number> {
   const watch = new Watch('run', assignment.study.name);
   return withLink(context, assignment.runner, watch, () => performSingle(context, assignment, watch));
 }
 
 async function performSingle(
   context: Context,
-  { file, study, runs, runner, path, flags }: Assignment,
+  { file, study, runs, runner, path, flags }: SingleRun,
   watch: Watch,
 ): Promise<number> {
   const { host, output } = context;
@@ -59,7 +61,7 @@ async function performSingle(
       study,
       run,
       bundle,
-      file: hasOtherCode(study) ? file : undefined,
+      file: hasOtherCode(study) && !plan.target ? file : undefined,
       signal: context.interrupts.signal,
       measure,
       watcher: {

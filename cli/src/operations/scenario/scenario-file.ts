@@ -50,9 +50,13 @@ import { describeMissingClients } from './installed-clients.ts';
 
 export type FileOptions = Omit<StudyOptions, 'version'>;
 
+export async function readScenario(host: Host, path: string): Promise<string> {
+  return decode(await readInputFile(host, path, MAX_SCENARIO_BYTES));
+}
+
 /** Plans the study in a file. Rejects with `ScenarioError`, or with `HostError` if the file is unreadable. */
 export async function planFile(host: Host, path: string, options: FileOptions): Promise<StudyPlan> {
-  const text = decode(await readInputFile(host, path, MAX_SCENARIO_BYTES));
+  const text = await readScenario(host, path);
   const read = async (file: string) =>
     decode(await host.files.read(resolve(dirname(path), file), scriptLimits.sourceBytes));
   const study = planStudy(await inlineStrategies(await inlineScripts(text, read), read, options.vary), {

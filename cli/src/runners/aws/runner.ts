@@ -91,6 +91,7 @@ export const awsRunner: Runner = {
   abilities: runnerAbilities.aws!,
   platform: platformOf,
   runs: remoteRuns(AWS_OVERHEAD_MS, launchMs, sessionOf),
+  connect: sessionOf,
   reservation: async (size) => ({ cpus: (await import('./cost/run-price.ts')).vcpusOfRun(size) }),
   billing: {
     price: async (...run) => (await import('./cost/run-price.ts')).priceOfRun(...run),

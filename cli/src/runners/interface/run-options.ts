@@ -10,6 +10,14 @@ export interface LiveCluster {
   readonly cluster: string;
 }
 
+/** The connection to a control API that performs runs. `end` also follows a failed `start`. */
+export interface RemoteSession {
+  readonly api: ApiClient;
+  readonly url: string;
+  start(): Promise<void>;
+  end(hurry: AbortSignal): Promise<void>;
+}
+
 export interface RunnerOptions {
   readonly flags: RunnerFlags & Partial<StackFlags>;
   readonly note: (text: string) => void;

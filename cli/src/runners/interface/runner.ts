@@ -8,7 +8,7 @@ import type { DemoStage, StageOptions } from './demo-stage.ts';
 import type { AwsFlags, RegionFlags, RunnerFlags, StackFlags } from './flags.ts';
 import type { Platform } from './platform.ts';
 import type { Requirement } from './requirement.ts';
-import type { RunnerOptions, RunWorker, StudyRunOptions } from './run-options.ts';
+import type { RemoteSession, RunnerOptions, RunWorker, StudyRunOptions } from './run-options.ts';
 
 /**
  * A place where nodes run. Each command offers the runners that have the part that it needs. Commands load all
@@ -26,6 +26,8 @@ export interface Runner {
   platform(context: Context, flags: RunnerFlags & Partial<StackFlags>): Platform;
   readonly runs: Runs;
   readonly clusters?: LastingClusters;
+  /** Opens a connection to the control API of a deployment that `skep up` has not started. */
+  connect?(context: Context, options: RunnerOptions): Promise<RemoteSession>;
   readonly software?: NodeSoftware;
   readonly billing?: Billing;
   /** Predicts how much a run's nodes reserve on other computers. */

@@ -62,7 +62,10 @@ export function withProgress(
     const node = afterRestart(before, bySlot.get(slotOfMachine(before.name))!);
     const entry = withSignsOfLife(before, node, timing);
     const failure = failureOf(state, entry, node, timing);
-    if (failure !== undefined) return stopped(sorted, failure, timing.now, entry.name);
+    if (failure !== undefined) {
+      const isOfProgram = failure === programFailure(state, entry, node, timing);
+      return stopped(sorted, failure, timing.now, { machine: entry.name, isOfProgram });
+    }
     const { readySinceMs = Infinity } = entry;
     const minReadyMs = watchTimeOf(state, entry, timing);
     const hasServed =
@@ -124,7 +127,10 @@ function afterCrash(update: UpdateRow, machine: MachineRow, reason: string, now:
   const name = formatMachineId(machine);
   const entry = update.starting.find((each) => each.name === name);
   if (entry?.minReadyMs !== undefined)
-    return stopped(update, `The new program on ${name} keeps failing. ${reason}`, now, name);
+    return stopped(update, `The new program on ${name} keeps failing. ${reason}`, now, {
+      machine: name,
+      isOfProgram: true,
+    });
   if (!update.done.includes(name) && !entry?.wasHealthy) return update;
   const minReadyMs = Math.min(MAX_WATCH_MS, 2 * (now - update.startedAtMs));
   const others = update.starting.filter((each) => each !== entry);

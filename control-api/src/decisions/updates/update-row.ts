@@ -82,9 +82,14 @@ export function isAdded({ slots }: ClusterState, { batch }: UpdateRow, { name }:
   return slots.get(slotOfMachine(name))!.batch === batch;
 }
 
-/** The update after a failure. It ends once the control API has read the log of `machine`. */
-export function stopped(update: UpdateRow, message: string, now: number, machine?: string): UpdateRow {
-  return { ...update, state: 'stopping', failure: defined({ machine }), message, changedAtMs: now };
+/** The update after a failure. It ends once the control API has read the log of the failed machine. */
+export function stopped(
+  update: UpdateRow,
+  message: string,
+  now: number,
+  failure: UpdateRow['failure'] = {},
+): UpdateRow {
+  return { ...update, state: 'stopping', failure, message, changedAtMs: now };
 }
 
 /** Most steps only wait, and need no commit. */
@@ -99,10 +104,11 @@ export function ended(
   now: number,
 ): Decided<undefined> {
   const message = state === 'failed' ? update.message : undefined;
+  const program = state === 'failed' && update.failure?.isOfProgram ? update.failure.machine : undefined;
   return {
     answer: undefined,
     changes: [put.update(defined({ ...update, state, message, endedAtMs: now }))],
-    events: [{ kind: 'update-ended', data: defined({ update: update.id, state, message }) }],
+    events: [{ kind: 'update-ended', data: defined({ update: update.id, state, message, program }) }],
   };
 }
 

@@ -35,7 +35,8 @@ function restartOf({ slot, program }: NodeView, log: FaultLog): Restart | undefi
   if (last === undefined) return undefined;
   // Until the node has confirmed that fault, its state may be from the time before it. A node applies its
   // faults in the order of their ids, and lists only the latest ones.
-  const isConfirmed = program.appliedFaults.some((id) => Number(id) >= Number(last.id));
+  const isConfirmed =
+    last.kind === 'update' || program.appliedFaults.some((id) => Number(id) >= Number(last.id));
   if (isConfirmed && program.state !== 'restarting') return undefined;
   return { slot, dueMs: Math.max(...kills.map((each) => each.endOn(slot))) };
 }

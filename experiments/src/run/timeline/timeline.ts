@@ -24,6 +24,8 @@ import { ActionLog, type Schedule } from './action-log.ts';
 import { perform } from './actions.ts';
 import { runCheck, titleOf } from './script.ts';
 
+const UPDATE_POLL_MS = 200;
+
 /** One execution of an entry. */
 interface Step {
   readonly entry: TimelineEntry;
@@ -58,6 +60,18 @@ export class Timeline {
     for (const step of steps) if (step.entry.when !== undefined) this.#waiting.add(step);
     this.#checks = steps.filter(({ entry }) => isCheck(entry));
     this.#schedule(steps.filter((step) => !this.#waiting.has(step) && !isCheck(step.entry)));
+    if (this.#parts.plan.target?.awaitsUpdate) this.#background(() => this.#awaitUpdate());
+  }
+
+  /** An update that stops because of its program is no error, because the judges fail the run for it. */
+  async #awaitUpdate(): Promise<void> {
+    const { monitor } = this.#parts;
+    monitor.emit({ kind: 'update-awaited', data: {} });
+    while (monitor.outside!.updateEnd === undefined) await this.#sleep(UPDATE_POLL_MS);
+    const { state, message = '', program } = monitor.outside!.updateEnd;
+    if (state === 'complete' || program !== undefined) return;
+    const what = state === 'failed' ? 'has stopped' : 'was cancelled';
+    throw new FailedAction(`The rolling update ${what}. ${message}`.trim(), monitor.now());
   }
 
   /** Begins the checks at the end, unless they have begun. They run in the order of the file. */

@@ -2,9 +2,8 @@ import { MAX_JOBS } from '@skep/contract';
 import type { RunSize } from '@skep/experiments';
 import type { Context } from '../../../basics/context.ts';
 import { usageError } from '../../../basics/failure.ts';
-import type { RunnerOptions } from '../../interface/run-options.ts';
+import type { RemoteSession, RunnerOptions } from '../../interface/run-options.ts';
 import type { Runs } from '../../interface/runner.ts';
-import type { RemoteSession } from './remote-runs.ts';
 
 type Open = (context: Context, options: RunnerOptions) => Promise<RemoteSession>;
 const load = () => import('./remote-runs.ts');

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ApiClient, RunRecord, ScenarioPlan } from '@skep/contract';
+import type { RunRecord, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun } from '@skep/experiments';
 import { performRun, type StudyFolder } from '@skep/experiments/study';
 import { sendPacks } from '../../../api/upload.ts';
@@ -12,19 +12,12 @@ import { exitCodes } from '../../../basics/exit-codes.ts';
 import { CliError } from '../../../basics/failure.ts';
 import {
   PENDING_FILE,
+  type RemoteSession,
   type RunOptions,
   type RunWorker,
   type StudyRunOptions,
 } from '../../interface/run-options.ts';
 import { RemoteStudy, type RunFollower } from './remote-study.ts';
-
-/** The connection to the control API. `end` also follows a failed `start`. */
-export interface RemoteSession {
-  readonly api: ApiClient;
-  readonly url: string;
-  start(): Promise<void>;
-  end(hurry: AbortSignal): Promise<void>;
-}
 
 const newId = () => randomBytes(6).toString('hex');
 
@@ -45,11 +38,12 @@ async function runOnce(
   { interrupts }: Context,
   server: RemoteSession,
   remote: RemoteStudy,
-  { packs, builds }: ScenarioPlan,
+  { packs, builds, target }: ScenarioPlan,
   { scenario, seed, listener, jobs, onLive }: RunOptions & { readonly jobs?: number },
 ): Promise<RunRecord> {
   let record: RunRecord | undefined;
-  await remote.create({ scenario, seed, repeats: 1, packs, builds, jobs });
+  const ofTarget = target && { cluster: target.cluster, awaitUpdate: target.awaitsUpdate };
+  await remote.create({ scenario, seed, repeats: 1, packs, builds, jobs, ...ofTarget });
   await remote.follow({
     onProgress({ cluster, progress = {} }) {
       onLive?.({ server, cluster });

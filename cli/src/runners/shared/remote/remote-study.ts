@@ -54,6 +54,8 @@ export class RemoteStudy {
   readonly #seen = new Map<string, RunView>();
   /** The number of live events that the follower has got, by run. */
   readonly #eventsShown = new Map<string, number>();
+  /** Whether the control API never repeats these runs. */
+  #isOnce = false;
   readonly #showObstacle = obstacleNotes((text) => this.#parts.note(text));
 
   constructor(components: RemoteStudyComponents, id: string) {
@@ -73,6 +75,7 @@ export class RemoteStudy {
 
   async create(request: Omit<NewStudy, 'id'>): Promise<void> {
     this.#parts.interrupts.signal.throwIfAborted();
+    this.#isOnce = request.cluster !== undefined;
     const body = { ...request, scenario: withoutSetup(request.scenario), id: this.#id };
     await this.#call((api) => api.createStudy({ body }));
   }
@@ -102,12 +105,11 @@ export class RemoteStudy {
         if (interrupts.signal.reason.signalName === 'SIGHUP') throw interrupts.signal.reason;
         await this.#call((api) => api.cancelStudy({ params: { study } }));
         isCancelled = true;
-        if (!isQuiet)
-          note('Cancelled. The control API is deleting the machines. Press Ctrl-C again to stop waiting.');
+        if (!isQuiet) note('Cancelled. The control API is cleaning up. Press Ctrl-C again to stop waiting.');
       }
     } catch (error) {
       if (!isCancelled)
-        note(`Study ${study} may still be running. To cancel it, send DELETE /v1/studies/${study}.`);
+        note(`Study ${study} may still be running. To cancel it, run \`skep study cancel ${study}\`.`);
       throw error;
     }
     // An interrupted run keeps its data.
@@ -175,7 +177,7 @@ export class RemoteStudy {
     )) {
       const before = this.#seen.get(run.id);
       this.#seen.set(run.id, run);
-      if (run.attempts > (before?.attempts || 1)) {
+      if (run.attempts > (before?.attempts || 1) && !this.#isOnce) {
         this.#parts.note(
           `The control API restarted, so run ${run.number} began again (attempt ${run.attempts}).`,
         );
