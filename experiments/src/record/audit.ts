@@ -89,6 +89,8 @@ export class Audit {
   /** The faults that have had nothing to act on so far. `lack` says what was missing. */
   #withoutTarget: { fault: Fault; atMs: number; untilMs: number; lack?: string }[] = [];
   #nodeDoubt: RunProblem | undefined;
+  /** The slots whose program has yet to start or to resume. */
+  #busy = new Set<string>();
   #problem: string | undefined;
   #cause: string | undefined;
   /** A sample can show the loss of a program's machine before the event that has the reason. */
@@ -119,9 +121,13 @@ export class Audit {
   get doubt(): RunProblem | undefined {
     if (this.#problem !== undefined) return undefined;
     const [search] = this.#withoutTarget;
-    if (search !== undefined) return { message: search.lack!, sinceMs: search.atMs };
+    if (search !== undefined) return { message: search.lack!, sinceMs: Infinity };
+    // A restart that has not even begun may have left its node down. No other fault that is still under way excuses a failure.
+    const missed = this.#effects.find(({ kind, slot }) => kind === 'restart' && !this.#busy.has(slot));
+    if (missed !== undefined) return { message: noEffect(missed), sinceMs: missed.atMs };
     const [effect] = this.#effects;
-    return effect === undefined ? this.#nodeDoubt : { message: noEffect(effect), sinceMs: effect.atMs };
+    if (effect === undefined || this.#busy.has(effect.slot)) return this.#nodeDoubt;
+    return { message: noEffect(effect), sinceMs: Infinity };
   }
 
   /** Flags the events of the journal that show a problem. */
@@ -213,6 +219,7 @@ export class Audit {
     const missing = [...this.#slots.keys()].find((slot) => !present.has(slot));
     if (missing !== undefined) this.flag(unplanned(`${missing} left the cluster`));
     this.#nodeDoubt = undefined;
+    this.#busy = new Set([...present.values()].filter(isProgramBusy).map(({ slot }) => slot));
     const silenceMs = this.#silenceMs(nodes.find(({ role }) => role === 'peer') ?? {});
     const excuses = this.#faults.all
       .map(({ fault, endMs }) => ({ fault, untilMs: endMs + this.#plan.cluster.graceMs + silenceMs }))
@@ -246,8 +253,8 @@ export class Audit {
     // A program that cannot start after a fault must fail the run, so the run waits for that start.
     if (isProgramBusy(node))
       this.#nodeDoubt ??= {
-        message: `The program of ${slot} is still ${node.program!.state}. Increase limit.`,
-        sinceMs: this.#faults.lastProcessFault(slot)?.atMs,
+        message: `The run reached its limit while the program of ${slot} was still ${node.program!.state}. Increase limit.`,
+        sinceMs: Infinity,
       };
     const isLost = state === 'dead' || generation !== watched.generation;
     const isExcused = this.#updateExcuse(node, watched, excuses);

@@ -10,6 +10,7 @@ export class ProgramEvents implements ProgramEvidence {
   readonly unusualExits = new Map<number, Set<string>>();
   readonly unready = new Map<string, Timed<'program-unready'>>();
   readonly #execs: string[] = [];
+  readonly #kills: string[] = [];
 
   /** Call this for each event of the journal, with the time at which it happened. */
   takeEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
@@ -27,6 +28,7 @@ export class ProgramEvents implements ProgramEvidence {
     if (kind === 'assertion-failed') this.failedAssertion ??= { data, slot, atMs };
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
       this.assertions.set(data.message, data);
+    if (kind === 'program-killed') this.#kills.push(`${slot} at ${formatMetric(atMs, 'ms')}`);
     if (kind === 'exec-started')
       this.#execs.push(`${data.program} on ${slot} at ${formatMetric(atMs, 'ms')}`);
     if (kind === 'program-stopped' && data.exitCode !== undefined) {
@@ -37,9 +39,11 @@ export class ProgramEvents implements ProgramEvidence {
   }
 
   warnings(): string[] {
-    if (this.#execs.length === 0) return [];
+    const warning = (text: string, cases: string[]) =>
+      cases.length > 0 ? [`${text}: ${named(cases)}.`] : [];
     return [
-      `Someone used skep exec during the run, which may have changed its result: ${named(this.#execs)}.`,
+      ...warning('Someone used skep exec during the run, which may have changed its result', this.#execs),
+      ...warning('A program did not end within its stopGracePeriod, so Skep killed it', this.#kills),
     ];
   }
 }

@@ -128,13 +128,19 @@ describe('a run in the simulator', () => {
     expect(new Set(runs.map(({ nodes }) => nodes)).size).toBeGreaterThan(1);
   });
 
-  it('fails an expectation that is not met within the time limit', async () => {
+  it.each([
+    ['4s', 'failed', 'failed'],
+    ['60s', 'inconclusive', 'not-judged'],
+  ])('ends at its limit, where a download that had %s is %s', async (within, verdict, outcome) => {
     const network = { links: { byRole: { peer: { up: '128 kbit/s' } } } };
-    const { record } = await run({ cluster, network, content, limit: '5s', expect: { downloads } });
-    expect(record).toMatchObject({
-      verdict: 'failed',
-      expectations: [{ outcome: 'failed' }, { outcome: 'passed' }],
+    const { record } = await run({
+      cluster,
+      network,
+      content,
+      limit: '5s',
+      expect: { downloads: { within } },
     });
+    expect(record).toMatchObject({ verdict, expectations: [{ outcome }, { outcome: 'passed' }] });
     expect(record.durationMs).toBeLessThan(6_000);
   });
 

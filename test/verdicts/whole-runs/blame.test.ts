@@ -26,6 +26,9 @@ function expectResults(...rows: Row[]): void {
 describe('the limit', () => {
   const late = { when: { metric: 'store.ticks', atLeast: 20 }, fault: partition.fault };
   const cutShort = { timeline: [late], limit: '15s', ...expecting(noErrors) };
+  const slowStop = fault('stop', 'store-2', { for: '1s' });
+  const fewTicks = { metric: 'store.ticks', atMost: 8, holds: 'always' };
+  const violated = { timeline: [slowStop], limit: '15s', ...expecting(fewTicks) };
   expectResults(
     ['inside a fault', cutShort, /^inconclusive: .* limit before its actions and faults were over/],
     ['after a violation', cutShort, /^failed/, 'counts an error'],
@@ -40,6 +43,24 @@ describe('the limit', () => {
       { timeline: [{ ...late, when: { metric: 'store.errors', atLeast: 1 } }], limit: '15s' },
       /^failed.*the condition never held/s,
     ],
+    [
+      'inside a slow stop',
+      { timeline: [slowStop], limit: '9s' },
+      /^inconclusive: The run reached its limit/,
+      'ignores SIGTERM',
+    ],
+    ['inside a slow stop, after a violation', { ...violated, limit: '9s' }, /^failed/, 'ignores SIGTERM'],
+    [
+      'inside a slow stop, before a recovery is due',
+      {
+        timeline: [slowStop],
+        limit: '9s',
+        ...expecting({ metric: 'store.serves', atLeast: 1, from: 'lastFault', within: '2s' }),
+      },
+      /^inconclusive: The run reached its limit/,
+      'ignores SIGTERM',
+    ],
+    ['inside a slow start, after a violation', violated, /^failed/, 'never starts again'],
     ['is the deadline of waitFor', { waitFor: ['store'], limit: '15s' }, /^failed.*did not finish/s],
   );
 });
@@ -47,6 +68,12 @@ describe('the limit', () => {
 describe('a fault', () => {
   const stop = (nodes: string) => fault('stop', nodes, {}, '1s');
   expectResults(
+    [
+      'that had to kill its program',
+      { timeline: [fault('stop', 'store-2', { for: '1s' })] },
+      /^passed.*did not end within its stopGracePeriod, so Skep killed it: store-2 at 12/s,
+      'ignores SIGTERM',
+    ],
     [
       'without another side',
       { timeline: [fault('partition', 'store', { for: '2s' })] },

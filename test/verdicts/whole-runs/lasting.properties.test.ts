@@ -98,9 +98,7 @@ describe('an awaited update', { timeout }, () => {
   });
 
   it('fails if it stops because of the program', async () => {
-    expect(textOf(await runBeside(update, {}, 'never starts on a new machine'))).toMatch(
-      /^failed.*update has stopped/s,
-    );
+    expect(textOf(await runBeside(update, {}, 'never starts again'))).toMatch(/^failed.*update has stopped/s);
   });
 
   it('is inconclusive if it never comes', async () => {
@@ -135,7 +133,7 @@ it('a run is inconclusive if someone else kills a machine', { timeout }, async (
 
 it('a program that stays unready after a fault fails the run', { timeout }, async () => {
   const timeline = [{ at: '1s', fault: { kind: 'restart', nodes: 'store-2', disk: 'keep' } }];
-  const record = await withLastingCluster(({ run }) => run({ timeline }, 'never starts on a new machine'));
+  const record = await withLastingCluster(({ run }) => run({ timeline }, 'never starts again'));
   expect(textOf(record)).toMatch(/^failed.*store-2 was not ready at the end/s);
 });
 

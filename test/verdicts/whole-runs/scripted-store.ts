@@ -30,7 +30,8 @@ export type Bug =
   | 'never catches up'
   | 'catches up at the next add'
   | 'loses all values with a machine'
-  | 'never starts on a new machine'
+  | 'never starts again'
+  | 'ignores SIGTERM'
   | 'finishes early'
   | 'falls silent'
   | 'serves nothing after a restart'
@@ -50,7 +51,8 @@ export class ScriptedStore {
 
   /** The number of values from earlier runs. */
   pastValues = 0;
-  readonly #slots = new Set<string>();
+  /** The slots in which the store has been ready. */
+  readonly served = new Set<string>();
 
   constructor(bug: Bug | undefined) {
     this.bug = bug;
@@ -71,8 +73,7 @@ export class ScriptedStore {
 
   addNode(slot: string, host: SimHost): MachineParts {
     const node = new ScriptedNode(slot, host, this);
-    if (this.#slots.has(slot) && this.bug === 'loses all values with a machine') this.log.length = 0;
-    this.#slots.add(slot);
+    if (this.served.has(slot) && this.bug === 'loses all values with a machine') this.log.length = 0;
     this.nodes.set(slot, node);
     const separateWriters = async () => ({ firstWriter: new Promise<never>(() => undefined) });
     return { kernel: node, programs: node, groupPrograms: node, disk: node, separateWriters };
@@ -103,7 +104,7 @@ class ScriptedProcess implements Program {
     this.#exit.resolve(exit);
   }
 
-  stop(): Promise<ProgramExit> {
+  stop(_graceMs?: number): Promise<ProgramExit> {
     this.exit(null);
     return this.exited;
   }
@@ -246,8 +247,14 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
 
   async #serve(program: ScriptedProcess): Promise<void> {
     const { clock } = this.#host;
+    if (this.#has('ignores SIGTERM')) {
+      const kill = program.stop.bind(program);
+      program.stop = (graceMs = 0) => sleep(clock, graceMs).then(() => kill());
+    }
     await sleep(clock, START_MS);
-    if (program.state === 'ended' || this.#has('never starts on a new machine')) return;
+    if (program.state === 'ended') return;
+    if (this.#has('never starts again') && this.#store.served.has(this.#slot)) return;
+    this.#store.served.add(this.#slot);
     if (this.#program !== undefined) this.#store.restartsMs.set(this.#slot, clock.wallTime());
     this.#firstStartMs = Math.min(this.#firstStartMs, clock.now());
     this.#program = program;
