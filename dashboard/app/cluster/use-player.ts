@@ -6,8 +6,12 @@ import { messageOf } from '../shell/session.ts';
 import { Player } from './player.ts';
 import { LiveSource, loadRun } from './source.ts';
 
-/** Returns the player of a recorded run, or else of a live cluster. It is undefined while it loads. */
-export function usePlayer(run: string | undefined, cluster: ClusterView | undefined, load = loadRun) {
+/** Returns the player of a recorded run, or else of a live cluster. It is undefined while it loads. See `Recording` for `followsRun`. */
+export function usePlayer(
+  run: string | undefined,
+  cluster: ClusterView | undefined,
+  { load = loadRun, followsRun = false } = {},
+) {
   const key = run ?? cluster?.uid;
   const [state, setState] = useState<{ key?: string; player?: Player; error?: string }>({});
   const [restarts, setRestarts] = useState(0);
@@ -19,6 +23,7 @@ export function usePlayer(run: string | undefined, cluster: ClusterView | undefi
     (run === undefined ? Promise.resolve(new LiveSource(cluster!)) : load(run)).then(
       (source) => {
         if (source instanceof LiveSource) source.onOutdated = () => setRestarts(restarts + 1);
+        source.recording.followsRun = followsRun;
         player = new Player(source);
         if (isCurrent) setState({ key, player });
         else player.close();

@@ -143,7 +143,10 @@ function RunCluster({ run: { id, hasBundle } }: { run: CommandRun }) {
   // The clusters of different runs may have the same name, so the command offers each under its run's id.
   const load = async () => ({ ...(await api.getCluster({ params: { cluster: id } })), name: id });
   const cluster = usePoll(hasBundle ? undefined : id, load, 500, () => true).value;
-  const { player, error } = usePlayer(hasBundle ? id : undefined, cluster, loadReplay);
+  const { player, error } = usePlayer(hasBundle ? id : undefined, cluster, {
+    load: loadReplay,
+    followsRun: true,
+  });
   const waiting = hasBundle ? 'Loading…' : 'Waiting for the nodes…';
   const loading = (
     <Empty title={error ? 'This run cannot be replayed' : waiting}>

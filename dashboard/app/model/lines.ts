@@ -153,9 +153,8 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
     case 'fault-finished': {
       if (data.problem) return ['doubt', `Fault ${data.fault} had a problem on ${slot}. ${data.problem}`];
       const fault = kind === 'fault-finished' ? context.faults.get(data.fault) : undefined;
-      return fault && isProcessFault(fault)
-        ? ['ok', `A fault is over on ${slot}: ${faultLabel(fault)}.`]
-        : undefined;
+      const text = `The ${fault?.kind} fault is over on ${slot}.`;
+      return fault && isProcessFault(fault) ? ['ok', text] : undefined;
     }
     case 'program-failed':
       return ['dead', `The program of ${slot} failed: ${data.message}`];

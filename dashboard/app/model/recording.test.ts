@@ -59,3 +59,17 @@ it('lists the request, the votes and the new leader in this order, even if their
     'bootstrap-1 leads now, in term 2.',
   ]);
 });
+
+it.each([
+  ['the page of a run hides', true, 9_000, 0],
+  ['its own page keeps', false, 0, 1],
+])('%s the past of a lasting cluster', (_, followsRun, startMs, lines) => {
+  const recording = new Recording({ name: 'lab', startMs: 0 });
+  recording.followsRun = followsRun;
+  recording.addEvent({ kind: 'node-killed', slot: 'db-1', generation: 1, atMs: 1_000, data: {} });
+  recording.addEvent({ kind: 'timeline-started', atMs: 9_000, data: { zeroMs: 9_000, runKey: '0123abcd' } });
+  expect([recording.startMs, recording.lines.filter(({ isDetail }) => !isDetail).length]).toEqual([
+    startMs,
+    lines,
+  ]);
+});

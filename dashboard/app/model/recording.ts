@@ -49,7 +49,7 @@ const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
 
 export class Recording {
   readonly name: string;
-  /** The zero of the page's clock. It moves once, when the timeline of a live run starts. */
+  /** The zero of the page's clock. It moves when the timeline of a live run starts. */
   startMs: number;
   /** The verdict of the run that has kept this cluster. */
   judged: Extract<StoryEvent, { kind: 'run-judged' }> | undefined;
@@ -82,6 +82,10 @@ export class Recording {
   readonly gapsMs: number[] = [];
   /** False in a lesson that is only about BitTorrent. Set it before the page reads `lines`. */
   showsRing = true;
+  /** True on the page of a run. A lasting cluster's own page keeps its clock and its past during a run. */
+  followsRun = false;
+  /** The lines from before this time belong to the past of a lasting cluster. */
+  #firstLineMs = -Infinity;
   #events: StoryEvent[] = [];
   #details: Detail[] = [];
   #pointCount = 0;
@@ -147,7 +151,7 @@ export class Recording {
     const life = programLives[kind];
     if (life)
       this.programs.set(slot, [...(this.programs.get(slot) ?? []).slice(-999), { atMs, life, generation }]);
-    if (event.kind === 'timeline-started' && this.isLive) this.startMs = event.data.zeroMs;
+    if (event.kind === 'timeline-started' && this.isLive) this.#startRun(event.data);
     if (event.kind === 'run-judged') this.judged = event;
     if (event.kind === 'events-lost') this.gapsMs.push(event.atMs);
     if (event.kind === 'torrent-added' && !this.torrents.has(event.data.infoHash))
@@ -159,6 +163,12 @@ export class Recording {
       this.#events.unshift(...dropped.filter(({ kind }) => kind === 'lease-granted').slice(-1));
     }
     this.#derived = undefined;
+  }
+
+  #startRun({ zeroMs, runKey }: { zeroMs: number; runKey?: string | undefined }): void {
+    if (runKey !== undefined && !this.followsRun) return;
+    this.startMs = zeroMs;
+    if (runKey !== undefined) this.#firstLineMs = zeroMs;
   }
 
   /** A magnet link has no length at first, and perhaps no name. They then come from the nodes. */
@@ -240,7 +250,8 @@ export class Recording {
     const shown = this.#events.filter(
       (event) => event.kind !== 'fault' && (this.showsRing || !isAboutLeader(event)),
     );
-    this.#derived = { story, slots, lines: linesOf(shown, story, nameOf) };
+    const lines = linesOf(shown, story, nameOf).filter(({ atMs }) => atMs >= this.#firstLineMs);
+    this.#derived = { story, slots, lines };
     return this.#derived;
   }
 }
