@@ -153,7 +153,8 @@ describe('a timeline', () => {
     expect((await run({ expect: { downloads: { within: '5s' } } })).record.cause).toMatch(
       /links are too slow/,
     );
-    expect((await run({ limit: '5s' })).record.cause).toMatch(/still making progress/);
+    const timeline = [{ when: { ...halfway, atLeast: '100%' }, join: { count: 1 } }];
+    expect((await run({ timeline, limit: '5s' })).record.cause).toMatch(/still making progress/);
   });
 
   it('keeps its times while the control API is away', async () => {
@@ -175,7 +176,12 @@ describe('a timeline', () => {
     });
     expect(record.verdict).toBe('failed');
     expect(record.expectations.filter(({ outcome }) => outcome === 'failed')).toEqual([
-      { expectation: 'timeline', outcome: 'failed', detail: 'the condition never held: seeders at least 3' },
+      {
+        expectation: 'timeline',
+        outcome: 'failed',
+        causedBy: 'program',
+        detail: 'the condition never held: seeders at least 3',
+      },
     ]);
   });
 
