@@ -197,7 +197,7 @@ describe('a check at the end', () => {
   it('is no pass if it never ran', async () => {
     const fields = { timeline: [{ at: 'end', script: 'true' }], recovery: '1m', limit: '2s' };
     const { code, said } = await perform('run', idle, fields);
-    expect([code, said]).toEqual([9, expect.stringContaining('the run ended before `true` had a result')]);
+    expect([code, said]).toEqual([9, expect.stringMatching(/– check +undecided.*reached its limit/s)]);
   });
 });
 

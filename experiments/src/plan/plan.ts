@@ -77,7 +77,12 @@ export interface StudyPlan {
 export function planStudy(text: string, options: StudyOptions): StudyPlan {
   const fields = Object(new ScenarioSource(text).value);
   if (options.target) return planAsWritten(text, options, settingsOfTarget(options.target, fields));
-  const { workload, messages, hunt } = fields;
+  const { workload, messages, hunt, cluster, vary = options.vary, byRunner } = fields;
+  if (workload !== undefined && (cluster ?? vary ?? byRunner) === undefined) {
+    const message =
+      'A workload needs programs. Add this section, or name a running cluster with `skep run --cluster NAME`.';
+    throw new ScenarioError([{ field: 'cluster', message }]);
+  }
   const takesDefaults = options.isHunt && (workload ?? messages) !== undefined && hunt === undefined;
   const study = planAsWritten(text, options, takesDefaults ? [{ path: ['hunt'], value: {} }] : []);
   const written = study.variants[0]!.plan;

@@ -24,7 +24,7 @@ import {
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { StudyOptions } from './plan.ts';
-import { ScenarioSource } from './scenario-source.ts';
+import { ScenarioError, ScenarioSource } from './scenario-source.ts';
 import type { Setting } from './variants.ts';
 
 /** A deployment builds its image first, and then takes minutes for each machine. */
@@ -44,8 +44,13 @@ export function optionsForCluster(
   return { target, check, runner };
 }
 
-/** The fields that a target sets in a scenario with these fields. */
+/** The fields that a target sets in a scenario with these fields. Throws `ScenarioError` for a cluster's spec. */
 export function settingsOfTarget({ shape, awaitsUpdate }: RunTarget, written: object): Setting[] {
+  if (['groups', 'bootstrap', 'peers'].some((field) => field in written)) {
+    const message =
+      'This file describes a cluster. A run needs a scenario, with a `timeline` or a `workload`.';
+    throw new ScenarioError([{ message }]);
+  }
   const defaults = awaitsUpdate ? { limit: UPDATE_LIMIT, for: '1s' } : {};
   return [
     { path: ['cluster'], value: shape, origin: ['cluster'] },

@@ -51,7 +51,10 @@ export class OutsideChanges {
       return;
     }
     const change = this.#describe(event);
-    if (change !== undefined) this.#monitor.audit.flagCause(`Someone else ${change} during the run.`);
+    const waiting =
+      this.#away.size > 0 ? ` The update was waiting for ${[...this.#away.keys()].join(', ')}.` : '';
+    if (change !== undefined)
+      this.#monitor.audit.flagCause(`Someone else ${change} during the run.${waiting}`);
     if (!this.#isUpdating) return;
     if (kind === 'update-ended') this.updateEnd = data;
     if (kind === 'node-removed') this.#monitor.trackDeparture(slot);

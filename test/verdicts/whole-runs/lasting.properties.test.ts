@@ -145,6 +145,7 @@ it.each([
   [fault({ kind: 'restart', disk: 'lose' }), /could destroy data/],
   [fault({ kind: 'custom', name: 'lock', start: 'lock' }), /cannot promise to undo/],
   [{ for: '1s', expect: { metrics: [{ metric: 'store.errors', atMost: 0 }] } }, /include their past/],
+  [{ groups: { store: {} } }, /describes a cluster/],
   [{ ...brief, repeats: 2 }, /must be independent/],
   [{ ...brief, hunt: {} }, /must be independent/],
   [{ ...brief, cluster: { groups: { store: { count: 3 } } } }, /cluster.groups.store.count: This differs/],

@@ -18,7 +18,7 @@ import { apiClient, listUnfinishedStudies } from '../../api/client.ts';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError, usageError } from '../../basics/failure.ts';
+import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { localArchitecture } from '../../runners/interface/platform.ts';
@@ -79,12 +79,13 @@ async function perform(
   const { host, output } = context;
   const { api, url } = session;
   const { seed = '1', out = absolutePath('runs'), awaitUpdate: awaitsUpdate } = flags;
-  const params = { cluster: flags.cluster! };
-  const [view, faults, server] = await Promise.all([
-    api.getCluster({ params }),
-    api.listFaults({ params }),
-    api.getSession({}),
-  ]);
+  const [clusters, server] = await Promise.all([api.listClusters({}), api.getSession({})]);
+  const view = clusters.find(({ name }) => name === flags.cluster);
+  if (view === undefined) {
+    const names = clusters.map(({ name }) => name).join(', ') || 'none';
+    throw notFoundError(`There is no cluster ${printable(flags.cluster!)}. The running clusters: ${names}.`);
+  }
+  const faults = await api.listFaults({ params: { cluster: view.name } });
   if (!server.hasStudies || server.runner === undefined)
     throw usageError(`The control API at ${url} performs no runs. Start the cluster with \`skep up\`.`);
   if (flags.runner !== undefined && flags.runner !== server.runner)
@@ -99,7 +100,7 @@ async function perform(
   const { plan } = study.variants[0]!;
   const steps = describeRun(plan);
   for (const line of [
-    `This run acts on the running cluster ${view.name}:`,
+    `This run acts on the running cluster ${view.name}, as it is deployed now:`,
     ...steps.map((step) => `  ${step}`),
   ])
     output.note(printable(line));
@@ -127,6 +128,7 @@ async function perform(
 
 /** One line for each thing that the run will do. */
 function describeRun({ timeline, workload, content, setup, target, limitMs }: ScenarioPlan): string[] {
+  const timeOf = (entry: TimelineEntry) => (isCheck(entry) ? Number.MAX_VALUE : Number(entry.atMs ?? 0));
   const hasFaults = timeline.some(({ fault }) => fault);
   return [
     setup && `First, this computer runs \`${setup}\`.`,
@@ -134,9 +136,9 @@ function describeRun({ timeline, workload, content, setup, target, limitMs }: Sc
       `The nodes of ${workload.nodes} run \`${workload.add}\`, ${workload.rate} times per second. The values stay in your store.`,
     workload && `They also run \`${workload.read}\`.`,
     ...content.map(({ name }) => `The peers download the generated file ${name}, and delete it at the end.`),
-    ...timeline.map(describeEntry),
+    ...timeline.toSorted((one, other) => timeOf(one) - timeOf(other)).map(describeEntry),
     target!.awaitsUpdate &&
-      `It waits up to ${formatTime(limitMs)} for a whole rolling update, which you start.`,
+      `It waits up to ${formatTime(limitMs)} for a whole rolling update, which you start. It only watches that, and cannot stop it.`,
     hasFaults && 'Faults can interrupt your service, and a program with a bug can lose older data too.',
   ].filter((line) => typeof line === 'string');
 }
