@@ -25,10 +25,10 @@ describe('a node on processes', { timeout: 120_000 }, () => {
     copyFileSync(join(import.meta.dirname, 'lan.py'), join(folder, 'lan.py'));
     const program = { files: ['lan.py'], command: ['/usr/bin/python3', 'lan.py'] };
     const groups = { app: { ...program, count: 3 }, home: { ...program, nat: 'full-cone' } };
-    const timeline = [{ at: '5s', fault: { kind: 'partition', nodes: 'app-3', for: '30s' } }];
+    const timeline = [{ at: '5s', fault: { kind: 'partition', nodes: 'app-3', for: '8s' } }];
     // Incoming packets take another way through a node that has a download limit.
     const network = { latency: '30ms', links: { bySlot: { 'app-2': { down: '10 Mbit/s' } } } };
-    await expectPass(startRun({ name: 'lan', cluster: { groups }, network, timeline, for: '10s' }));
+    await expectPass(startRun({ name: 'lan', cluster: { groups }, network, timeline }));
 
     const lines = readFileSync(pathOf('lan', 'samples.ndjson'), 'utf8').trim().split('\n');
     const samples = lines.map((line): RunSample => JSON.parse(line));
@@ -38,9 +38,9 @@ describe('a node on processes', { timeout: 120_000 }, () => {
     for (const slot of ['app-1', 'app-2']) {
       expect(at(slot, 5_000)).toMatchObject(hears('app-1 app-2 app-3'));
       expect(at(slot, 5_000)!.fastestMs).toBeGreaterThanOrEqual(30);
-      expect(at(slot, Infinity)).toMatchObject(hears('app-1 app-2'));
+      expect(at(slot, 12_000)).toMatchObject(hears('app-1 app-2'));
     }
-    expect(at('app-3', Infinity)).toMatchObject(hears('app-3'));
+    expect(at('app-3', 12_000)).toMatchObject(hears('app-3'));
     for (const way of ['multicast', 'broadcast', 'subnet'])
       expect(at('home-1', 5_000)![way]).not.toContain('app');
   });

@@ -115,11 +115,11 @@ it('keeps measuring a program while a fault cuts its network', async () => {
     'while sleep 0.2; do ticks=$((ticks + 1)); echo "{\\"metrics\\": {\\"ticks\\": $ticks}}"; done';
   const { code, said } = await run(
     'observed',
-    { command },
+    { command, count: 2 },
     {
       timeline: [
-        { at: '0s', fault: { kind: 'partition', nodes: 'app', for: '8s' } },
-        { at: '0s', fault: { kind: 'degrade', nodes: 'app', lossRate: '100%', for: '8s' } },
+        { at: '0s', fault: { kind: 'partition', nodes: 'app-1', for: '8s' } },
+        { at: '0s', fault: { kind: 'degrade', nodes: 'app-1', lossRate: '100%', for: '8s' } },
       ],
       expect: { metrics: [{ metric: 'app.ticks', atLeast: 1, holds: 'always', from: '1s', until: '7s' }] },
     },
