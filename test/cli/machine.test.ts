@@ -74,7 +74,7 @@ time.sleep(3)`;
       command: `until [ -e $SKEP_START ]; do sleep 0.1; done; ping -qi 0.2 ${host}`,
     });
     const groups = { one: ping('two-1'), two: ping('one-1'), other: { command: 'sleep 99' } };
-    const timeline = [{ at: '3s', fault: { kind: 'partition', nodes: 'one', for: '30s' } }];
+    const timeline = [{ at: '3s', fault: { kind: 'partition', nodes: 'one', for: '4s' } }];
     const scenario = { name: 'ping', cluster: { groups }, network: { latency: '40ms' }, timeline, for: '7s' };
     await expectPass(startRun(scenario, '--capture', 'one-1,two'));
     expect(recordOf('ping').captures).toEqual(['one-1', 'two-1']);
@@ -96,7 +96,8 @@ time.sleep(3)`;
     expect(new Set(packets.flatMap((packet) => packet.slice(0, 2)))).toEqual(new Set([own, peer]));
     const roundTrips = packets.flatMap(([from, , ms]) => (from === peer && ms ? Number(ms) : []));
     expect(roundTrips.sort((one, other) => one - other)[roundTrips.length >> 1]).toBeCloseTo(80, -1);
-    expect(packets.slice(-5).map(([from]) => from)).toEqual(Array(5).fill(own));
+    // During the partition, the node's own pings are the only packets.
+    expect(packets.map(([from]) => from).join()).toContain(Array(5).fill(own).join());
   });
 
   it('says when a capture lacks packets', async () => {

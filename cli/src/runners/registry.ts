@@ -4,9 +4,11 @@ import { usageError } from '../basics/failure.ts';
 import { awsRunner } from './aws/runner.ts';
 import { DEFAULT_IMAGE, dockerRunner } from './docker/runner.ts';
 import type { RunnerFlags, StackFlags } from './interface/flags.ts';
+import type { RemoteSession } from './interface/run-options.ts';
 import type { Runner } from './interface/runner.ts';
 import { kubernetesRunner } from './kubernetes/runner.ts';
 import { processRunner } from './process/runner.ts';
+import { remoteRuns } from './shared/remote/remote-runner.ts';
 import { simRunner } from './sim/runner.ts';
 
 /** Register new runners here. A command's default is the first runner that supports it. */
@@ -84,4 +86,15 @@ export function chosenRunner<U extends Use>(use: U, flags: RunnerFlags): RunnerF
     throw usageError('--keep-data requires --runner process.');
   if (flags.capture && !chosen.abilities.captures) throw usageError('--capture requires --runner process.');
   return chosen;
+}
+
+/** The runner `name`, whose runs are performed by the control API of an open session. The session stays open after them. */
+export function runnerBehind({ api, url }: RemoteSession, name: string): Runner {
+  const shared: RemoteSession = { api, url, async start() {}, async end() {} };
+  const runs = remoteRuns(
+    0,
+    () => 0,
+    async () => shared,
+  );
+  return { ...chosenRunner('run', { runner: name }), runs };
 }

@@ -4,10 +4,8 @@
  */
 import * as z from 'zod';
 import { nameList, SlotName } from '../cluster/identity.ts';
-import { runsProgram } from '../cluster/kinds.ts';
 import { DiskConditions, LinkConditions, MAX_REMOTES, PathImpairments, Ports, SkewMs } from './conditions.ts';
 import { FaultId } from './fault-id.ts';
-import { faultKinds } from './kinds.ts';
 
 /** The name of the control API in a fault's node lists. */
 export const CONTROL_API_NODE = 'control-api';
@@ -261,11 +259,6 @@ export const faultKindNames = Fault.options.map(({ shape }) => shape.kind.value)
 export function otherSideOf(fault: Fault): FaultNode[] | undefined {
   if ('from' in fault) return fault.from;
   return 'with' in fault ? fault.with : undefined;
-}
-
-/** A warning if a run cannot see the whole effect of this fault. */
-export function unseenEffectOf({ kind, nodes }: Fault): string | undefined {
-  return nodes.some(runsProgram) ? faultKinds[kind].unseen : undefined;
 }
 
 export const cutsPower = (fault: object | undefined): boolean =>

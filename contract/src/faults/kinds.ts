@@ -2,6 +2,7 @@
  * The one definition of each kind of fault: its target, its end, its proof, its effect on a node and its words.
  * It imports no schemas, which keeps zod out of the dashboard.
  */
+import { runsProgram } from '../cluster/kinds.ts';
 import type { Fault } from './fault.ts';
 
 export type FaultKind = Fault['kind'];
@@ -137,6 +138,11 @@ export const faultWords = (fault: FaultFields): string => faultKinds[fault.kind]
 
 /** Completes "peer-1 is …" while the fault lasts. Undefined if the node goes on with its work. */
 export const stateDuring = (fault: FaultFields) => faultKinds[fault.kind].state?.(fault);
+
+/** A warning if a run cannot see the whole effect of this fault. */
+export function unseenEffectOf({ kind, nodes }: Fault): string | undefined {
+  return nodes.some(runsProgram) ? faultKinds[kind].unseen : undefined;
+}
 
 type KindOn<Target> = {
   [Kind in keyof typeof definitions]: (typeof definitions)[Kind]['actsOn'] extends Target ? Kind : never;

@@ -21,7 +21,7 @@ const judgesOfWholeRun: readonly Judge[] = [judgeScripts, judgeFaults, judgeTime
 const ask = (judges: readonly Judge[], evidence: RunEvidence) => judges.flatMap((judge) => judge(evidence));
 
 export const assess: Judge = (evidence) => [
-  ...(evidence.closed?.map((each) => withLateObservation(each, evidence)) ??
+  ...(evidence.closed?.map((each) => withLateObservation(each, evidence.observedByChecks)) ??
     ask(judgesOfExpectations, evidence)),
   ...ask(judgesOfWholeRun, evidence),
 ];

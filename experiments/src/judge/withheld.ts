@@ -5,7 +5,6 @@
 import { parseMetric, type Reason } from '@skep/contract';
 import type { NodeEvidence } from '../evidence/nodes.ts';
 import type { Assessment } from './assessment.ts';
-import type { RunEvidence } from './judge.ts';
 
 /** Whether a failure only lacks values, and none of its nodes could have had one. */
 export function isWithheld(reason: Reason, nodes: NodeEvidence): boolean {
@@ -24,7 +23,10 @@ function finishedInFault(slot: string, { histories, faults, maxAgeMs }: NodeEvid
 }
 
 /** The evidence for expectations closes before the checks, so a name that only a check observes comes too late. */
-export function withLateObservation(assessment: Assessment, { observedByChecks }: RunEvidence): Assessment {
+export function withLateObservation(
+  assessment: Assessment,
+  observedByChecks: ReadonlySet<string> | undefined,
+): Assessment {
   if (assessment.reason?.kind !== 'no-value') return assessment;
   const { group, name } = parseMetric(assessment.expectation);
   if (!observedByChecks?.has(`${group}.${name}`)) return assessment;

@@ -23,7 +23,6 @@ import {
   withProgramDefaults,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import type { StudyOptions } from './plan.ts';
 import { ScenarioError, ScenarioSource } from './scenario-source.ts';
 import type { Setting } from './variants.ts';
 
@@ -35,7 +34,7 @@ export function optionsForCluster(
   text: string,
   view: ClusterView,
   { runner, awaitsUpdate }: { readonly runner: string; readonly awaitsUpdate?: boolean | undefined },
-): Required<Pick<StudyOptions, 'target' | 'check' | 'runner'>> {
+): { target: RunTarget; check: (plan: ScenarioPlan) => ScenarioIssue[]; runner: string } {
   const target = { cluster: view.name, shape: shapeOf(view), ...(awaitsUpdate && { awaitsUpdate }) };
   const check = (plan: ScenarioPlan) => [
     ...differences(new ScenarioSource(text).value, view),

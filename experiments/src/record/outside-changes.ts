@@ -7,13 +7,25 @@ import {
   type Fault,
   isUpdating,
   type JournalEvent,
+  type RunAction,
   type RunTarget,
   runsProgram,
 } from '@skep/contract';
-import type { LoggedFault } from '../evidence/fault-log.ts';
-import type { Monitor } from './monitor.ts';
+import type { FaultLog, LoggedFault } from '../evidence/fault-log.ts';
+import type { Audit } from './audit.ts';
+import type { HealingWatch } from './healing-watch.ts';
 
 type UpdateEnd = Extract<JournalEvent, { kind: 'update-ended' }>['data'];
+
+/** The parts of the monitor that this module uses. */
+interface Monitor {
+  readonly view: ClusterView;
+  readonly audit: Audit;
+  readonly faults: FaultLog;
+  readonly healing: HealingWatch;
+  emit(action: RunAction, atMs: number): void;
+  trackDeparture(slot: string): void;
+}
 
 export class OutsideChanges {
   hasUpdateStarted = false;

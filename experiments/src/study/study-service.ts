@@ -264,7 +264,7 @@ export class StudyService {
     const message = 'The control API runs no setup. Remove this field, or start the study with `skep run`.';
     const check = (plan: ScenarioPlan) =>
       plan.setup === undefined
-        ? (ofCluster?.check(plan, '') ?? runnerLimits(plan, runner))
+        ? (ofCluster?.check(plan) ?? runnerLimits(plan, runner))
         : [{ path: ['setup'], message }];
     const options = {
       seed,

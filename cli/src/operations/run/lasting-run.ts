@@ -23,8 +23,7 @@ import { confirm } from '../../basics/terminal/confirm.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { localArchitecture } from '../../runners/interface/platform.ts';
 import type { RemoteSession } from '../../runners/interface/run-options.ts';
-import { chosenRunner, refuseStackFlags } from '../../runners/registry.ts';
-import { remoteRuns } from '../../runners/shared/remote/remote-runner.ts';
+import { chosenRunner, refuseStackFlags, runnerBehind } from '../../runners/registry.ts';
 import type { RunFlags } from '../assignment/assignment.ts';
 import { connect } from '../daemon/connect.ts';
 import { planFile, readScenario, reportingMistakes } from '../scenario/scenario-file.ts';
@@ -115,13 +114,7 @@ async function perform(
   if (reason !== undefined) throw new CliError('runs-not-possible', exitCodes.refused, printable(reason));
   await confirm(context, { text: 'Start it?', yes: flags.yes ?? false });
   await runSetup(context, file, plan.setup, server.architecture ?? localArchitecture);
-  const shared: RemoteSession = { api, url, async start() {}, async end() {} };
-  const runs = remoteRuns(
-    0,
-    () => 0,
-    async () => shared,
-  );
-  const runner = { ...chosenRunner('run', { runner: server.runner }), runs };
+  const runner = runnerBehind(session, server.runner);
   const path = join(out, bundleName({ scenario: study.name, seed, runner: runner.name }));
   return runSingle(context, { file, study, runs: study.runs, runner, path, flags });
 }
