@@ -261,10 +261,48 @@ function runnerTable(): string {
   ].join('\n');
 }
 
-/** A nested list of the fields of a schema, except for the top-level fields in `omitted`. */
-function fieldList(type: z.ZodType, omitted: readonly string[] = []): string {
+const below = (path: string, names: string) => names.split(' ').map((name) => `${path}.${name}`);
+
+/** The fields of a scenario that have their own section in scenario.md. The path of a kind of fault ends with that kind. */
+const programFields = [
+  ...below('cluster.groups', 'command image build files env user after ready stopGracePeriod scrape metrics'),
+  ...below('cluster.groups', 'minReady disk secrets maxUnavailable'),
+  ...below('cluster', 'usageMetrics powerCuts'),
+  'network.topology',
+  ...below('timeline.fault', 'stop move reset custom'),
+  ...['timeline.upgrade', 'workload', 'messages', 'waitFor'],
+];
+const bitTorrentFields = [
+  ...below(
+    'cluster',
+    'bootstrap index strategy reputation seedFor lease watchdog maxUnavailable upload download',
+  ),
+  ...below('cluster.groups', 'strategy params upload client attack identities subnets'),
+  ...['content', 'timeline.fault.clock', 'timeline.addContent'],
+  ...below('timeline.churn', 'abortAfter seedFor'),
+  ...below('expect', 'downloads healed lastFinisher invariants'),
+  ...['sim', 'sources'],
+];
+
+function scenarioSections(): Record<string, string> {
+  const { main, separate } = fieldList(Scenario, [...programFields, ...bitTorrentFields]);
+  const listOf = (paths: string[]) => {
+    const unknown = paths.find((path) => !separate.has(path));
+    if (unknown !== undefined)
+      throw new Error(`A scenario has no field ${unknown}. Remove it from tools/docs.ts.`);
+    return paths.map((path) => separate.get(path)).join('\n');
+  };
+  return {
+    scenario: main,
+    'program-fields': listOf(programFields),
+    'bittorrent-fields': listOf(bitTorrentFields),
+  };
+}
+
+/** A nested list of the fields of a schema. Each field in `apart` gets a list of its own instead, under its full path. */
+function fieldList(type: z.ZodType, apart: readonly string[]) {
   const root = z.toJSONSchema(type, { io: 'input' });
-  for (const name of omitted) delete root.properties![name];
+  const separate = new Map<string, string>();
   /** The name of the first field with each list of subfields. */
   const firstWith = new Map<string, string>();
 
@@ -272,40 +310,58 @@ function fieldList(type: z.ZodType, omitted: readonly string[] = []): string {
     return $ref === undefined ? schema : { ...resolve(root.$defs![$ref.split('/').at(-1)!]!), ...schema };
   }
 
-  function children(schema: Schema, indent: string): string[] {
+  function children(schema: Schema, indent: string, parent: string[]): string[] {
     const { properties, required, anyOf = [], oneOf = [], items, additionalProperties } = resolve(schema);
     if (properties === undefined && typeof additionalProperties === 'object') {
-      const entries = children(additionalProperties, `${indent}  `);
+      const entries = children(additionalProperties, `${indent}  `, parent);
       return entries.length === 0 ? [] : [`${indent}- Each entry has:`, ...entries];
     }
     if (properties === undefined) {
       // A field is not required if another form of the value can omit it.
       const forms = anyOf.map((form) => ({ ...form, required: [] }));
       return [...forms, ...oneOf, ...(items ? [items as Schema] : [])].flatMap((part) =>
-        children(part, indent),
+        children(part, indent, parent),
       );
     }
     // Node selectors occur in every fault, so scenario.md explains them once.
     if (['some', 'highest', 'lowest'].some((key) => key in properties)) return [];
-    return Object.entries(properties).flatMap(([name, property]) => {
+    const kind = properties.kind && resolve(properties.kind as Schema);
+    const ofKind = kind ? [...parent, String(kind.const)] : parent;
+    if (kind && indent !== '' && apart.includes(ofKind.join('.'))) {
+      separate.set(ofKind.join('.'), children(schema, '', parent).join('\n'));
+      return [];
+    }
+    return Object.entries(properties).flatMap(([key, property]) => {
+      const path = [...ofKind, key];
       const field = resolve(property as Schema);
-      const description = field.description?.replace(` ${NodeSelector.description}`, '');
-      if (name === 'kind') return wrap(`**${code(`kind: ${field.const}`)}**: ${description}`, `${indent}- `);
-      const own = 'kind' in properties ? `${indent}  ` : indent;
-      const facts = [required?.includes(name) && 'required', ...constraints(field)]
-        .filter(Boolean)
-        .join('; ');
-      const text = `${code(name)}${facts && ` (${facts})`}${description ? `: ${description}` : ''}`;
-      const subfields = children(field, `${own}  `);
-      const words = subfields.join(' ').replace('- Each entry has:', '').replace(/\s+/g, ' ').trim();
-      const first = firstWith.get(words);
-      if (first !== undefined) return wrap(`${text} It uses the fields of ${code(first)}.`, `${own}- `);
-      if (words !== '') firstWith.set(words, name);
-      return [wrap(text, `${own}- `), ...subfields];
+      if (key === 'kind') {
+        const owner = indent === '' ? `${code(parent.join('.'))} with ` : '';
+        return wrap(`${owner}**${code(`kind: ${field.const}`)}**: ${field.description}`, `${indent}- `);
+      }
+      const about = { field, path, isRequired: required?.includes(key) };
+      if (!apart.includes(path.join('.'))) return item(key, kind ? `${indent}  ` : indent, about);
+      separate.set(path.join('.'), item(path.join('.'), '', about).join('\n'));
+      return [];
     });
   }
 
-  return children(root, '').join('\n');
+  function item(
+    name: string,
+    indent: string,
+    { field, path, isRequired }: { field: Schema; path: string[]; isRequired?: boolean | undefined },
+  ): string[] {
+    const description = field.description?.replace(` ${NodeSelector.description}`, '');
+    const facts = [isRequired && 'required', ...constraints(field)].filter(Boolean).join('; ');
+    const text = `${code(name)}${facts && ` (${facts})`}${description ? `: ${description}` : ''}`;
+    const subfields = children(field, `${indent}  `, path);
+    const words = subfields.join(' ').replace('- Each entry has:', '').replace(/\s+/g, ' ').trim();
+    const first = firstWith.get(words);
+    if (first !== undefined) return [wrap(`${text} It uses the fields of ${code(first)}.`, `${indent}- `)];
+    if (words !== '') firstWith.set(words, name);
+    return [wrap(text, `${indent}- `), ...subfields];
+  }
+
+  return { main: children(root, '', []).join('\n'), separate };
 }
 
 function scenarioClusterFields(): string[] {
@@ -341,9 +397,9 @@ export async function renderReference(): Promise<Map<string, string>> {
     'run-metrics': metricList(runMetrics),
     runners: runnerTable(),
     'refused-fields': refusedFields(),
-    'cluster-spec': fieldList(ClusterFile, ['network', 'setup', 'sources', ...scenarioClusterFields()]),
+    'cluster-spec': fieldList(ClusterFile, ['network', 'setup', 'sources', ...scenarioClusterFields()]).main,
     'spec-changes': specChangeList(),
-    scenario: fieldList(Scenario),
+    ...scenarioSections(),
     ...Object.fromEntries(Object.entries(eventTables).map(([name, table]) => [name, eventList(table)])),
   };
   const fill = (_: string, start: string, name: string) => {

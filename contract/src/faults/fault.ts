@@ -59,7 +59,9 @@ const CrashFault = z
 
 const StopFault = z
   .strictObject({
-    kind: z.literal('stop').describe('Sends SIGTERM to all processes of a program, and SIGKILL after 10 s.'),
+    kind: z
+      .literal('stop')
+      .describe('Sends SIGTERM to all processes of a program, and SIGKILL after its `stopGracePeriod`.'),
     nodes: Slots,
     ...returnFields,
   })

@@ -1919,7 +1919,7 @@ class FaultRestart(TypedDict):
 class FaultStop(TypedDict):
     kind: Literal['stop']
     """
-    Sends SIGTERM to all processes of a program, and SIGKILL after 10 s.
+    Sends SIGTERM to all processes of a program, and SIGKILL after its `stopGracePeriod`.
     """
     nodes: list[SlotName]
     """
