@@ -104,6 +104,9 @@ batches. The update never takes the last copy of a torrent. If a new machine fai
 simulated update at the estimated speeds of EC2 replaced #rolled.replaced machines in #marked("update")[#calc.round(rolled.minutes)~minutes].
 #claim(rolled.state == "complete" and rolled.failedLookups == 0)[All #rolled.lookups lookups during that time found the file.]
 
+*Nodes with data.* A user's program keeps its disk, its address and its secrets when Skep replaces its machine. A scenario can also run
+on a deployed cluster, and wait for a rolling update. Its workload then shows whether that update loses acknowledged writes.
+
 *Tests on the nodes.* Every node can test its ring, its DHT, a transfer, its disk and its clock. A user can also send a script
 in shell, Python or TypeScript. The control API gives it to all nodes as a command, and collects one verdict. On AWS, the
 function `run-tests` starts both kinds of test.
