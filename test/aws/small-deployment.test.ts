@@ -1,16 +1,18 @@
 /** The gate's deployment on an emulated account (see README.md). */
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createNodeHost } from '@skep/host/node';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
+import * as z from 'zod';
 import { emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
 
 /** In lower case, this is also the name of the cluster. */
 const STACK = 'Hive';
 
-it('deploys, replaces a killed leader and destroys, within its permissions', {
+it('deploys, replaces a killed leader, keeps data through a second deployment and destroys', {
   timeout: 900_000,
 }, async () => {
   const host = createNodeHost();
@@ -30,9 +32,19 @@ it('deploys, replaces a killed leader and destroys, within its permissions', {
 
   await user.bootstrap();
   const spec = join(user.environment.HOME!, 'cluster.yaml');
-  writeFileSync(spec, '{ bootstrap: 3, peers: 0 }');
-  await aws('deploy', spec, ...user.context);
-  expect(user.machines()).toHaveLength(3);
+  async function deployVersion(version: number): Promise<void> {
+    writeFileSync(
+      join(user.environment.HOME!, 'app/Dockerfile'),
+      `FROM ${BASE_IMAGE}\nENV VERSION=${version}\n`,
+    );
+    await aws('deploy', spec, ...user.context);
+    expect(user.machines()).toHaveLength(4);
+  }
+  const command = 'printf $VERSION >>$SKEP_DATA/versions; echo ready; exec sleep 1d';
+  const app = { build: 'app', disk: '1GiB', command, ready: { log: 'ready' }, minReady: '1s' };
+  writeFileSync(spec, JSON.stringify({ bootstrap: 3, peers: 1, groups: { app } }));
+  mkdirSync(join(user.environment.HOME!, 'app'));
+  await deployVersion(1);
 
   const cluster = await DeployedCluster.of(user, host, STACK);
   const leader = await cluster.until('a leader', () => cluster.leader());
@@ -41,12 +53,25 @@ it('deploys, replaces a killed leader and destroys, within its permissions', {
   await cluster.replacement(leader);
   const nextLeader = await cluster.until('a new leader', () => cluster.leader());
   expect(nextLeader.term).toBeGreaterThan(leader.term);
-  expect(user.machines()).toHaveLength(3);
+  expect(user.machines()).toHaveLength(4);
   expect(user.machines()).not.toContain(killed.instanceId);
+
+  await deployVersion(2);
+  const script = { source: 'test $SKEP_SLOT != app-1 || test $(cat $SKEP_DATA/versions) = 12' };
+  const answer = await cluster.invoke(
+    cluster.outputs.RunTestsFunction!,
+    { cluster: 'hive', script },
+    z.unknown(),
+  );
+  expect(answer, JSON.stringify(answer)).toMatchObject({
+    ok: true,
+    results: expect.arrayContaining([expect.objectContaining({ slot: 'app-1', generation: 2 })]),
+  });
 
   await aws('destroy');
   expect(user.machines()).toEqual([]);
   expect(user.controlInstance()).toBeUndefined();
+  expect(user.account.front.volumes.all()).toEqual([]);
   expect(await cluster.resources()).toEqual([]);
 
   const { callers, denials } = user.account.front.permissions;
