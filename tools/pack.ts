@@ -1,23 +1,22 @@
 /**
- * The `prepack` and `postpack` hook of every package that users install. npm runs it in the package's folder.
+ * Builds the tarballs that users install: `npm run pack -- [--to FOLDER] [PACKAGE...]`. By default, all of them go to the root.
  *
- * Node does not run TypeScript below node_modules, so `prepare` writes JavaScript to `dist/package` and points
- * package.json there. The command and the constructs get a bundle, and a library gets its compiled modules. `restore`
- * undoes all this; `npm run postpack` also repairs a killed pack.
+ * Node does not run TypeScript below node_modules. So each package is assembled in a temporary folder, with JavaScript and its
+ * own package.json. The command and the constructs get a bundle, and a library gets its compiled modules.
  */
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,
-  existsSync,
   globSync,
   mkdirSync,
+  mkdtempSync,
   readFileSync,
-  renameSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import { buildCommand, external } from './build.ts';
 import { root, testCode } from './current-build.ts';
@@ -34,7 +33,7 @@ interface Workspace {
 }
 
 const OUTPUT = './dist/package/';
-const SAVED_MANIFEST = 'package.source.json';
+const PACKAGES = ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra'];
 /** Only the packed packages declare this. A clone installs its own Node, so npm's warnings would be wrong there. */
 const engines = { node: '>=24' };
 
@@ -49,24 +48,30 @@ const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
 const writeJson = (path: string, value: unknown) =>
   writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
 
-async function prepare(): Promise<void> {
-  const manifest: Workspace['manifest'] = readJson('package.json');
-  const { workspaces, dependencies } = resolveDependencies(manifest.name);
+/** Writes a package into the current folder. */
+async function assemble(name: string): Promise<void> {
+  const { workspaces, dependencies } = resolveDependencies(name);
+  const { folder, manifest } = [...workspaces][0]!;
   let fields: object;
-  if (manifest.bin) fields = await packCommand(manifest.bin, dependencies);
+  if (manifest.bin) fields = await packCommand(folder, manifest.bin, dependencies);
   else if (manifest.name === '@skep/infra') fields = await packConstructs(manifest, dependencies);
   else fields = packLibrary(manifest, workspaces);
   cpSync(join(root, 'LICENSE'), 'LICENSE');
-  cpSync('package.json', SAVED_MANIFEST);
-  writeJson('package.json', { ...manifest, engines, dependencies, ...fields, files: ['dist/package'] });
+  cpSync(join(folder, 'README.md'), 'README.md');
+  const files = ['dist/package'];
+  writeJson('package.json', { ...manifest, scripts: undefined, engines, dependencies, ...fields, files });
 }
 
 /** Returns the fields that change in package.json. The build contains most of the dependencies. */
-async function packCommand(bin: Record<string, string>, dependencies: Record<string, string>) {
+async function packCommand(
+  folder: string,
+  bin: Record<string, string>,
+  dependencies: Record<string, string>,
+) {
   // The AWS SDK's packages would be two thirds of an installation. A clone leaves them out of its build, to save time.
   const installed = external.filter((name) => name !== '@aws-sdk');
   await buildCommand(resolve(OUTPUT), { external: installed, mainFields: ['module', 'main'] });
-  cpSync('bin', `${OUTPUT}bin`, { recursive: true });
+  cpSync(join(folder, 'bin'), `${OUTPUT}bin`, { recursive: true });
   await addImageSource();
   const needed = Object.entries(dependencies).filter(([name]) => installed.includes(name));
   return { exports: {}, bin: compiledPaths(bin, OUTPUT), dependencies: Object.fromEntries(needed) };
@@ -104,8 +109,9 @@ async function packConstructs(
     compile(workspace, resolve(OUTPUT, 'node_modules', workspace.manifest.name), typesOnly);
   writeJson(join(OUTPUT, 'package.json'), { name, version, type: 'commonjs' });
   await build({
+    absWorkingDir: own!.folder,
     entryPoints: { index: 'lib/index.ts', app: 'bin/skep.ts' },
-    outdir: join(OUTPUT, 'lib'),
+    outdir: resolve(OUTPUT, 'lib'),
     bundle: true,
     platform: 'node',
     target: 'node22',
@@ -138,11 +144,6 @@ function forwardHost(folder: string, source: string): void {
   }
   const exports = { '.': './index.js', './*': './*/index.js' };
   writeJson(join(folder, 'package.json'), { type: 'module', exports });
-}
-
-function restore(): void {
-  if (existsSync(SAVED_MANIFEST)) renameSync(SAVED_MANIFEST, 'package.json');
-  for (const path of ['LICENSE', OUTPUT]) rmSync(path, { recursive: true, force: true });
 }
 
 /** Returns the workspaces that go into a package, and all their third-party dependencies. */
@@ -222,6 +223,25 @@ async function addImageSource(): Promise<void> {
   FileSystem.copyDirectory(root, source, sourceFilter(root));
 }
 
-if (process.cwd() === root) throw new Error('Run this script through npm, for example: npm pack -w skep');
-restore();
-if (process.argv[2] === 'prepare') await prepare();
+const { values, positionals } = parseArgs({ options: { to: { type: 'string' } }, allowPositionals: true });
+const destination = resolve(values.to ?? root);
+const unknown = positionals.find((name) => !PACKAGES.includes(name));
+if (unknown !== undefined) {
+  console.error(`There is no package ${unknown}. Choose from ${PACKAGES.join(', ')}.`);
+  process.exit(2);
+}
+for (const folder of [destination, join(root, 'dist')]) mkdirSync(folder, { recursive: true });
+for (const name of positionals.length > 0 ? positionals : PACKAGES) {
+  // TypeScript finds the types of the dependencies only below the root.
+  const staging = mkdtempSync(join(root, 'dist', 'pack-'));
+  try {
+    process.chdir(staging);
+    await assemble(name);
+    execFileSync('npm', ['pack', '--loglevel=error', '--pack-destination', destination], {
+      stdio: 'inherit',
+    });
+  } finally {
+    process.chdir(root);
+    rmSync(staging, { recursive: true });
+  }
+}

@@ -35,10 +35,7 @@ export function versionConflicts(tag: string): string[] {
 }
 
 const parts: Record<string, (version: string) => void> = {
-  npm: () => {
-    const workspaces = ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra'].map((name) => `-w=${name}`);
-    run('npm', 'pack', '--loglevel=error', '--pack-destination', OUTPUT, ...workspaces);
-  },
+  npm: () => run('npm', 'run', 'pack', '--', '--to', OUTPUT),
   python: () => run('python3', '-m', 'pip', 'wheel', '--no-deps', '--wheel-dir', OUTPUT, './bindings/python'),
   chart: () => {
     run('helm', 'lint', '--strict', 'charts/skep');

@@ -4,18 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  cpSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -30,12 +19,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const root = join(import.meta.dirname, '../..');
 const scratch = mkdtempSync(join(tmpdir(), 'skep-package-'));
-const clone = join(scratch, 'clone');
+const tarballs = join(scratch, 'tarballs');
 const project = join(scratch, 'project');
 /** A second project, which installs only the command. */
 const commandOnly = join(scratch, 'command-only');
 const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
-const workspaces: string[] = JSON.parse(read(root, 'package.json')).workspaces;
 
 const projectFiles = {
   'package.json': JSON.stringify({ type: 'module' }),
@@ -120,23 +108,7 @@ const skep = (...args: string[]) => run('npx', ['--no', '--', 'skep', ...args]);
 
 beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  // Packing rewrites package.json for a moment, so it runs in a copy that other tests do not use.
-  const rootFiles = [
-    ...globSync('*.json', { cwd: root }),
-    'Dockerfile',
-    '.dockerignore',
-    '.gitignore',
-    'LICENSE',
-  ];
-  for (const name of [...workspaces, 'tools', 'scenarios', 'charts', ...rootFiles]) {
-    cpSync(join(root, name), join(clone, name), {
-      recursive: true,
-      filter: (path) => !/\/(dist|node_modules|\.emulators)$/.test(path),
-    });
-  }
-  symlinkSync(join(root, 'node_modules'), join(clone, 'node_modules'));
-  const packages = ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra'];
-  await run('npm', ['pack', '--loglevel=error', ...packages.flatMap((name) => ['-w', name])], clone);
+  await run('npm', ['run', 'pack', '--', '--to', tarballs], root);
 
   mkdirSync(project, { recursive: true });
   for (const [name, content] of Object.entries(projectFiles)) writeFileSync(join(project, name), content);
@@ -144,10 +116,10 @@ beforeAll(async () => {
     (name) => `${name}@${JSON.parse(read(root, 'node_modules', name, 'package.json')).version}`,
   );
   const flags = ['--prefer-offline', '--no-audit', '--ignore-scripts', `--@skep:registry=${serverUrl()}`];
-  await run('npm', ['install', ...flags, ...globSync(join(clone, '*.tgz')), ...pinned]);
+  await run('npm', ['install', ...flags, ...globSync(join(tarballs, '*.tgz')), ...pinned]);
   mkdirSync(commandOnly);
   writeFileSync(join(commandOnly, 'package.json'), '{}');
-  await run('npm', ['install', ...flags, join(clone, `skep-${version}.tgz`)], commandOnly);
+  await run('npm', ['install', ...flags, join(tarballs, `skep-${version}.tgz`)], commandOnly);
 }, 600_000);
 
 afterAll(() => {
@@ -184,13 +156,6 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     const found = unwanted.filter((name) => installed.some((path) => path.endsWith(`node_modules/${name}`)));
     // The Docker runner needs dockerode, which depends on Node's types.
     expect(found).toEqual(['@types/node', 'dockerode']);
-  });
-
-  it('were packed without a lasting change to the workspaces', () => {
-    for (const folder of workspaces) {
-      expect(read(clone, folder, 'package.json')).toBe(read(root, folder, 'package.json'));
-      expect(existsSync(join(clone, folder, 'dist/package'))).toBe(false);
-    }
   });
 
   it.concurrent('have types that resolve', async () => {

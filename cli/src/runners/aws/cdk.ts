@@ -125,7 +125,7 @@ export function findCdk(): { program: string; appDirectory: string } {
     };
   } catch (cause) {
     const message = isInstalled
-      ? 'This command needs the CDK CLI and @skep/infra. Run `npm pack -w @skep/infra` in a clone of Skep, ' +
+      ? 'This command needs the CDK CLI and @skep/infra. Run `npm run pack -- @skep/infra` in a clone of Skep, ' +
         'then `npm install aws-cdk path/to/skep-infra-*.tgz` where you installed skep.'
       : 'The CDK CLI (aws-cdk) is not installed. Run `npm ci` in your clone of Skep.';
     throw new CliError('no-cdk', exitCodes.machine, message, { cause });
