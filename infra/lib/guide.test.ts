@@ -6,23 +6,28 @@ import { compileFunction } from 'node:vm';
 import { aws_ec2 as ec2, aws_ecr as ecr, aws_rds as rds, Stack } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { expect, it } from 'vitest';
+import { parse } from 'yaml';
 import { newApp } from '../testing/synthesis.ts';
 import { Cluster } from './cluster.ts';
 import { Network } from './network.ts';
 
+const read = (page: string) => readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8');
 const snippets = ['how-to/use-the-cdk.md', 'reference/aws-constructs.md'].flatMap((page) => {
-  const text = readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8');
-  return [...text.matchAll(/```ts\n(.*?)```/gs)].map(([, code], at) => [at + 1, page, code!] as const);
+  return [...read(page).matchAll(/```ts\n(.*?)```/gs)].map(([, code], at) => [at + 1, page, code!] as const);
 });
+
+/** The guide's store.yaml, with a folder that exists. */
+function readStoreFile(): string {
+  const folder = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'image-'));
+  writeFileSync(join(folder, 'Dockerfile'), 'FROM scratch');
+  const [, text] = /```yaml\n(.*?)```/s.exec(read('how-to/use-the-cdk.md'))!;
+  return text!.replace(/build: \w+/, `build: ${folder}`);
+}
 
 /** Turns a class, some properties or some statements into the body of a function that returns their stack. */
 function bodyOf(code: string): string {
   if (/^\w+:/.test(code)) return `new Cluster(this, 'Nodes', { ${code} }); return this;`;
-  const folder = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'image-'));
-  writeFileSync(join(folder, 'Dockerfile'), 'FROM scratch');
-  const script = stripTypeScriptTypes(code)
-    .replace(/^import .*|^export /gm, '')
-    .replace(/build: '\w+'/, `build: '${folder}'`);
+  const script = stripTypeScriptTypes(code).replace(/^import .*|^export /gm, '');
   const name = /^class (\w+)/m.exec(script)?.[1];
   return `${script}; return ${name ? `new ${name}(this.node.root, 'Own')` : 'this'};`;
 }
@@ -44,6 +49,8 @@ it.each(snippets)('synthesizes snippet %i of %s', { tags: ['slow'] }, (_at, _pag
     stack,
     repository,
     client,
+    parse,
+    readFileSync: readStoreFile,
   };
   const built = compileFunction(bodyOf(code), Object.keys(names)).apply(stack, Object.values(names));
   expect(Object.keys(Template.fromStack(built).findResources('Custom::SkepCluster'))).toHaveLength(1);

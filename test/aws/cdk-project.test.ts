@@ -5,18 +5,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createNodeHost } from '@skep/host/node';
+import { startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import * as z from 'zod';
 import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { pathOf } from '../../tools/aws-local/account/emulator.ts';
+import { untilPrinted } from '../cli/lasting-runs.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
-import { redisImage } from './redis-image.ts';
+import { etcdImage } from './redis-image.ts';
 
 const STEP_MS = 1_200_000;
-const STACK_FILE = 'lib/cache-stack.ts';
+const STACK_FILE = 'lib/store-stack.ts';
 const root = join(import.meta.dirname, '../..');
 const scratch = mkdtempSync(join(tmpdir(), 'skep-cdk-project-'));
-const project = join(scratch, 'cache');
+const project = join(scratch, 'store');
 const guide = readFileSync(join(root, 'docs/how-to/use-the-cdk.md'), 'utf8');
 const blocks = (language: string) =>
   guide
@@ -52,7 +54,7 @@ function edit(file: string, from: string, to: string): void {
 
 /** Checks that a script succeeds on all three nodes. */
 async function expectOnEachNode(source: string): Promise<void> {
-  const request = { cluster: 'cache', script: { source } };
+  const request = { cluster: 'store', script: { source } };
   const answer = await cluster.invoke(cluster.outputs.RunTestsFunction!, request, z.unknown());
   expect(answer, JSON.stringify(answer)).toMatchObject({
     ok: true,
@@ -62,19 +64,18 @@ async function expectOnEachNode(source: string): Promise<void> {
 
 beforeAll(async () => {
   mkdirSync(project);
-  // Packing rewrites package.json for a moment, so it runs in a copy. npm's scripts and npx prefer the project's own Node.
+  // npm's scripts and npx prefer the project's own Node.
   await shell(`
-    mkdir ../clone
-    (cd "$REPOSITORY" && git ls-files -z | tar --null -cT -) | tar -xC ../clone
-    ln -s "$REPOSITORY/node_modules" ../clone
-    (cd ../clone && npm pack --loglevel=error -w @skep/infra --pack-destination ..)
+    npm run --prefix "$REPOSITORY" pack -- --to ${scratch} @skep/infra
     "$REPOSITORY/node_modules/.bin/cdk" init app --language typescript --generate-only --no-notices
-    npm install --prefer-offline --no-audit ../skep-infra-*.tgz node@22
-    mkdir redis`);
+    npm install --prefer-offline --no-audit ../skep-infra-*.tgz yaml node@22
+    mkdir etcd`);
   user = await emulatedUser();
   await user.bootstrap();
-  write('redis/Dockerfile', blocks('dockerfile')[0]!.replace(/^FROM .*/, `FROM ${redisImage()}`));
-  write('redis/redis.conf', blocks('text')[0]!);
+  // Without a network, the image gets its packages from this computer.
+  write('etcd/Dockerfile', blocks('dockerfile')[0]!.replace(/^FROM .*\nRUN .*/, `FROM ${etcdImage()}`));
+  write('store.yaml', blocks('yaml')[0]!);
+  write('update.yaml', blocks('yaml')[1]!);
   write(STACK_FILE, blocks('ts')[0]!);
 }, STEP_MS);
 afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
@@ -90,20 +91,20 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
     const { dependencies } = JSON.parse(read('node_modules/@skep/infra/package.json'));
     expect(Object.keys(dependencies)).toEqual(['yaml', 'zod']);
     write(
-      'test/cache.test.ts',
+      'test/store.test.ts',
       `import type { GroupSpec } from '@skep/infra';
       import { App } from 'aws-cdk-lib';
       import { Template } from 'aws-cdk-lib/assertions';
-      import { CacheStack } from '../lib/cache-stack';
+      import { StoreStack } from '../lib/store-stack';
       // @ts-expect-error The types of a group must resolve.
       export const wrong: GroupSpec = { disk: 10 };
       test('declares a cluster', () => {
-        Template.fromStack(new CacheStack(new App({ outdir: '../out' }), 'Cache')).resourceCountIs('Custom::SkepCluster', 1);
+        Template.fromStack(new StoreStack(new App({ outdir: '../out' }), 'Store')).resourceCountIs('Custom::SkepCluster', 1);
       });`,
     );
     await shell('npm run build; npm test');
     await shell(
-      `${pathOf('cfn-lint')} --regions eu-central-1 --non-zero-exit-code error --template ../out/Cache.template.json`,
+      `${pathOf('cfn-lint')} --regions eu-central-1 --non-zero-exit-code error --template ../out/Store.template.json`,
     );
   });
 
@@ -111,26 +112,41 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
     edit(STACK_FILE, 'import', "import { MachineImage } from 'aws-cdk-lib/aws-ec2';\nimport");
     edit(STACK_FILE, "'Nodes', {", `'Nodes', { ${blocks('ts').at(-1)}`);
     await deploy();
-    cluster = await DeployedCluster.of(user, host, 'CacheStack');
-    await expectOnEachNode('redis-cli set colour blue && redis-cli config get maxmemory | grep -x 104857600');
+    cluster = await DeployedCluster.of(user, host, 'StoreStack');
+    await expectOnEachNode('etcdctl put colour blue');
+    const zones = user.account.front.volumes.all().map(({ request }) => request.AvailabilityZone);
+    expect(new Set(zones).size).toBe(3);
   });
 
-  it('keeps the machines and their data for a new env with a token', async () => {
+  it('keeps the machines for a new env with a token', async () => {
     const before = user.machines();
-    edit(STACK_FILE, "'notice'", "'verbose', REGION: this.region");
+    edit(STACK_FILE, 'new Cluster', 'cluster.groups.db.env = { REGION: this.region };\nnew Cluster');
     await deploy();
     expect(user.machines()).toEqual(before);
-    await expectOnEachNode(
-      `redis-cli get colour | grep -x blue && redis-cli config get loglevel | grep -x verbose && test "$REGION" = ${user.account.region}`,
-    );
+    await expectOnEachNode(`test "$REGION" = ${user.account.region}`);
   });
 
-  it('brings a changed program to each node, and keeps the control API', async () => {
+  it('brings a new image to each node, and loses no write', async () => {
     const { instanceId } = user.controlInstance()!;
-    edit('redis/redis.conf', '100mb', '200mb');
-    expect(await cdk('diff')).toMatch(/Custom::SkepCluster.*\.redis:.*\.image:/s);
+    const flags = [
+      '--cluster',
+      'store',
+      '--stack',
+      'StoreStack',
+      '--await-update',
+      '--yes',
+      '--out',
+      scratch,
+    ];
+    const run = startCli(['run', join(project, 'update.yaml'), ...flags], user.state, user.environment);
+    await untilPrinted(run, 'update-awaited');
+    edit('etcd/Dockerfile', '10000', '20000');
+    expect(await cdk('diff')).toMatch(/Custom::SkepCluster.*\.db:.*\.image:/s);
     await deploy();
-    await expectOnEachNode('redis-cli config get maxmemory | grep -x 209715200');
+    const { code, stdout, stderr } = await run.finished;
+    expect(code, stderr + stdout).toBe(0);
+    expect(stderr.match(/node-upgraded/g)).toHaveLength(3);
+    await expectOnEachNode('etcdctl get colour | grep -x blue && test $ETCD_SNAPSHOT_COUNT = 20000');
     expect(user.controlInstance()!.instanceId).toBe(instanceId);
   });
 

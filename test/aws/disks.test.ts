@@ -6,13 +6,12 @@ import { type Running, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import {
-  ETCD,
   expectEtcdToKeepItsKeys,
   expectToManageDisks,
   expectToProtectVolumes,
   openProject,
 } from '../cli/kept-data.ts';
-import { etcdWorkload, REDIS_COMMAND, redisWorkload, untilPrinted } from '../cli/lasting-runs.ts';
+import { REDIS_COMMAND, redisWorkload, untilPrinted } from '../cli/lasting-runs.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { etcdImage, redisImage } from './redis-image.ts';
 
@@ -44,24 +43,6 @@ function ownCluster() {
   return { deploy: (...args: string[]) => skep('up', ...args, '--api', api), skep, image: BASE_IMAGE };
 }
 
-/** Deploys version 1 of the group `db`, and then version 2 while a run waits for that update. */
-async function runAcrossUpdate(project: ReturnType<typeof openProject>, db: object, workload: object) {
-  async function deployVersion(version: number): Promise<void> {
-    const build = project.build('db', `ENV VERSION=${version}`);
-    expect(await project.apply({ db: { ...build, minReady: '3s', ...db } })).toMatch(/exit 0$/);
-  }
-  await deployVersion(1);
-  const file = join(project.folder, 'update.yaml');
-  writeFileSync(file, JSON.stringify({ name: 'update', workload, recovery: '10s' }));
-  const flags = ['--cluster', 'lab', '--await-update', '--yes', '--runner', 'aws', '--out', project.folder];
-  const run = start('run', file, ...flags);
-  await untilPrinted(run, 'update-awaited');
-  await deployVersion(2);
-  const { stdout, stderr } = await run.finished;
-  const record: RunRecord = JSON.parse(readFileSync(join(project.folder, 'update-1-aws/run.json'), 'utf8'));
-  return { record, text: stderr + stdout };
-}
-
 beforeAll(async () => {
   user = await emulatedUser();
   await user.bootstrap();
@@ -91,29 +72,25 @@ describe('on AWS', { timeout: STEP_MS }, () => {
     expect(volumes()).toEqual([]);
   });
 
-  it('a workload on etcd passes across the deployment of a new image', async () => {
-    const deploy = (...args: string[]) => deployStack(...args, '--context', 'cluster=true');
-    onTestFinished(() => deployEmptyStack('--context', 'replace=lab'), STEP_MS);
-    const project = openProject({ deploy, skep, spec: zones(), image: etcdImage() });
-    const ready = { command: 'etcdctl endpoint health', within: '3m' };
-    const db = { count: 3, disk: '1GiB', command: ETCD, ready };
-    const { record, text } = await runAcrossUpdate(project, db, etcdWorkload);
-    expect(record.verdict, text).toBe('passed');
-    expect(record.faults.map(({ kind, nodes }) => `${kind} ${nodes}`).toSorted()).toEqual(
-      [1, 2, 3].map((number) => `update db-${number}`),
-    );
-    expect((await project.cluster())!.nodes).toMatchObject(Array(3).fill({ generation: 2 }));
-  });
-
   it.each([
     ['1GiB', 'passed'],
     ['none', 'failed'],
   ])('across an update of one Redis with the disk %s, durable is %s', async (disk, outcome) => {
     const project = openProject({ ...ownCluster(), image: redisImage() });
-    const db = { disk, command: REDIS_COMMAND, ready: { tcp: 6379 } };
-    const { record, text } = await runAcrossUpdate(project, db, redisWorkload);
+    const db = { disk, command: REDIS_COMMAND, ready: { tcp: 6379 }, minReady: '3s' };
+    const deployVersion = (version: number) =>
+      project.apply({ db: { ...project.build('db', `ENV VERSION=${version}`), ...db } });
+    expect(await deployVersion(1)).toMatch(/exit 0$/);
+    const file = join(project.folder, 'update.yaml');
+    writeFileSync(file, JSON.stringify({ name: 'update', workload: redisWorkload, recovery: '10s' }));
+    const flags = ['--cluster', 'lab', '--await-update', '--yes', '--runner', 'aws', '--out', project.folder];
+    const run = start('run', file, ...flags);
+    await untilPrinted(run, 'update-awaited');
+    expect(await deployVersion(2)).toMatch(/exit 0$/);
+    const { stdout, stderr } = await run.finished;
+    const record: RunRecord = JSON.parse(readFileSync(join(project.folder, 'update-1-aws/run.json'), 'utf8'));
     const durable = record.expectations.find(({ expectation }) => expectation === 'durable');
-    expect([record.verdict, durable?.outcome], text).toEqual([outcome, outcome]);
+    expect([record.verdict, durable?.outcome], stderr + stdout).toEqual([outcome, outcome]);
   });
 
   it('a node leaves, returns and loses its disk', () =>

@@ -1,13 +1,6 @@
 /** Scenarios for `skep run --cluster`. The tests of all runners share this. */
 import type { Running } from 'skep/testing';
 
-export const etcdWorkload = {
-  nodes: 'db',
-  add: 'etcdctl put test/$SKEP_VALUE 1',
-  read: 'etcdctl get --prefix test/ --keys-only',
-  rate: 3,
-};
-
 export const redisWorkload = {
   nodes: 'db',
   add: 'redis-cli -e sadd test $SKEP_VALUE',

@@ -21,22 +21,26 @@ it("each variant of the README's ten-line scenario passes", { timeout: 240_000 }
   expect(stdout).toContain('All 3 runs passed');
 });
 
-it.each([...readme.matchAll(/```yaml\n(name: (.+?)\n.+?)```/gs)].map(([, text, name]) => [name!, text!]))(
-  "the README's scenario %s is valid as printed",
-  (_name, text) => {
-    expect(planStudy(text, { seed: '1', runner: 'process', version: '' }).runs).not.toEqual([]);
-  },
-);
+it.each(
+  [...readme.matchAll(/```yaml\n(name: (?!store\n)(.+?)\n.+?)```/gs)].map(([, text, name]) => [name!, text!]),
+)("the README's scenario %s is valid as printed", (_name, text) => {
+  expect(planStudy(text, { seed: '1', runner: 'process', version: '' }).runs).not.toEqual([]);
+});
 
 it("the README's hunt is the whole example that it runs", () => {
   const shown = /```yaml\n(name: redis.+?)```/s.exec(readme)![1]!;
   expect(parse(shown)).toEqual(parse(read('examples/redis-sentinel/hunt.yaml')));
 });
 
-it("the README's construct is that of the guide, which test/aws/cdk-project.test.ts deploys", () => {
+it("the README's etcd is that of the guide, which test/aws/cdk-project.test.ts deploys", () => {
   const linesOf = (text: string) => text.split('\n').map((line) => line.trim());
   const shown = /```ts\n(.+?)```/s.exec(readme)![1]!;
-  expect(linesOf(read('docs/how-to/use-the-cdk.md'))).toEqual(expect.arrayContaining(linesOf(shown)));
+  const guide = read('docs/how-to/use-the-cdk.md');
+  expect(linesOf(guide)).toEqual(expect.arrayContaining(linesOf(shown)));
+  const specIn = (text: string) => parse(/```yaml\n(name: store\n.+?)```/s.exec(text)![1]!);
+  const spec = specIn(readme);
+  spec.groups.db.command = expect.stringContaining(spec.groups.db.command.replace(' …', ''));
+  expect(specIn(guide)).toEqual(spec);
 });
 
 it("the guide's swarm is valid as printed, and is a part of the example that it runs", () => {
