@@ -76,7 +76,7 @@ function scenarioOf(image: string | undefined, isRestricted = false) {
       { at: '1s', upgrade: { nodes: ['app-6'], env: { VERSION: 'new' } } },
       { at: '1s', script: { nodes: 'app-6', command: `node -e "${fetchWeb}"` } },
       { at: '1s', join: { group: 'app' } },
-      ...(isRestricted ? [] : [{ ...whenBack, fault: { kind: 'partition', nodes: 'app-5', for: '3s' } }]),
+      ...(isRestricted ? [] : [{ ...whenBack, fault: { kind: 'partition', nodes: 'app-4', for: '3s' } }]),
       { ...whenBack, after: '1s', script: { nodes: 'app', command: listBeats } },
     ],
     limit: '2m',

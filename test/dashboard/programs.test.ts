@@ -54,7 +54,7 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   }
   await seesPrograms();
   const table = await skep('nodes');
-  expect(table).toMatch(/^app-2 .* app +ready +1 +delayMs 11 ms, open 7, isFirst 0, sentBytes /m);
+  expect(table).toMatch(/^app-2 .* app +ready +1 +\d+% of .* delayMs 11 ms, open 7, isFirst 0, sentBytes /m);
   expect(table + (await skep('status')).replace(/^dashboard.*/m, '')).not.toMatch(RING_WORDS);
   expect(await skep('events')).not.toMatch(RING_WORDS);
   await tab.click('Kill');
