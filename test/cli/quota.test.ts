@@ -16,7 +16,7 @@ it('fails with the reason at a full quota, and succeeds once there is room', asy
     rmSync(state, { recursive: true });
   });
   const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, async (request, remote) => {
-    await world.advance(100);
+    await world.advance(1_000);
     for (const machine of world.launcher.machines.values())
       await new FakeAgent(world, machine.request).serve();
     return world.api.handler(request, remote);

@@ -7,7 +7,7 @@ import { usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
-import { followUpdate, type UpdateTarget, updateFailure } from '../../operations/cluster/update.ts';
+import { failUpdate, followUpdate, type UpdateTarget } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { awaitingElection, parseInFileForm, selectNodes } from './selection.ts';
 
@@ -79,7 +79,7 @@ async function redeploy(context: Context, text: string | undefined, flags: Redep
     return;
   }
   const update = await followUpdate(context, target, begun, flags);
-  if (update.state !== (flags.cancel ? 'cancelled' : 'complete')) throw updateFailure(context, update);
+  if (update.state !== (flags.cancel ? 'cancelled' : 'complete')) await failUpdate(context, target, update);
   report(context, update);
 }
 

@@ -41,7 +41,7 @@ import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
 import { describeTroubles } from './live-state.ts';
-import { followUpdate, updateFailure } from './update.ts';
+import { failUpdate, followUpdate } from './update.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;
@@ -200,8 +200,9 @@ async function change(
   if (update === undefined) return plan;
   const ended = await followUpdate(context, { api, cluster }, update, { ...flags, cluster });
   if (ended.state === 'complete') return plan;
-  throw updateFailure(
+  return failUpdate(
     context,
+    { api, cluster },
     ended,
     ' Run this command again with a corrected spec, or with the earlier one to go back.',
   );

@@ -11,6 +11,7 @@ import {
 import { countOf } from '@skep/contract/words';
 import { shellCommand } from '@skep/experiments/shell-command';
 import { sleep } from '@skep/host/timing';
+import { refusalCheck } from '../../api/refusals.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, isTransient } from '../../basics/failure.ts';
@@ -90,15 +91,25 @@ function readUpdate(
   );
 }
 
-/** Prints the log of the failed machine, and returns the error that follows it. */
-export function updateFailure({ output }: Context, update: UpdateView, advice = ''): CliError {
+/** Throws the `CliError` of an update that has stopped. If its new machine has run, that machine's log comes first. */
+export async function failUpdate(
+  { output }: Context,
+  { api, cluster }: UpdateTarget,
+  update: UpdateView,
+  advice = '',
+): Promise<never> {
+  // If the runner has refused the machine, as at a full quota, the new version is not to blame.
+  const nodes = await api.listNodes({ params: { cluster } });
+  const retry = ' The update has stopped. Correct the cause, and run this command again.';
+  const checkRefusals = refusalCheck(api, cluster, () => {}, retry);
+  await checkRefusals(nodes.filter(({ reason }) => reason && update.message?.includes(reason)));
   const { log, ...withoutLog } = update;
   if (log !== undefined) {
     output.note('The log of the failed machine ends with:');
     for (const line of log.trimEnd().split('\n')) output.note(`  ${printable(line)}`);
   }
   const message = `${printable(describeStop(withoutLog))} It has left ${countOf(update.pending.length + update.toRemove.length, 'old machine')} alone.${advice}`;
-  return new CliError('update-stopped', exitCodes.failed, message, { details: { update } });
+  throw new CliError('update-stopped', exitCodes.failed, message, { details: { update } });
 }
 
 /** A command `skep nodes redeploy` that reaches the same cluster as the user's own command. */
