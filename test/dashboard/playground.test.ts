@@ -41,7 +41,9 @@ const fields = async () => new URLSearchParams(await tab.page.evaluate(() => loc
 /** Stops the run in the tab, and repeats it in Node from the URL alone. */
 async function expectSameRunInNode(): Promise<void> {
   await tab.page.keyboard.press('ArrowLeft');
-  await vi.waitFor(async () => expect((await fields()).has('t')).toBe(true), { timeout: 45_000 });
+  // The page writes its URL with a delay, and the link that the test has opened already has a time.
+  const names = async () => [...(await fields()).keys()];
+  await expect.poll(names, { timeout: 45_000 }).toEqual(expect.arrayContaining(['t', 'changes']));
   const [, minutes, seconds, hash] = /(\d+):([\d.]+): (\w+)/.exec(
     await tab.sees('.lesson p', 'Fingerprint'),
   )!;

@@ -2,13 +2,28 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** In a fresh clone, vitest knows no durations and sorts by size. These files take much longer than their size suggests. */
-const slowFiles =
-  /test\/(aws\/(builds|end-to-end|rolling-update)|packages\/python|api\/schemathesis|architecture\/imports)\.test\.ts$/;
+const slowFiles = [
+  'aws/disks',
+  'aws/declared-program',
+  'aws/rolling-update',
+  'aws/end-to-end',
+  'aws/builds',
+  'cli/program-examples',
+  'aws/cdk-project',
+  'containers/changed-spec',
+  'cli/messages',
+  'kernel/cluster',
+  'aws/secrets',
+  'aws/small-deployment',
+  'packages/python',
+  'architecture/imports',
+];
 
 export class SlowFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    const isSlow = ({ moduleId }: TestSpecification) => slowFiles.test(moduleId);
+    const isSlow = ({ moduleId }: TestSpecification) =>
+      slowFiles.some((name) => moduleId.endsWith(`/test/${name}.test.ts`));
     return [...sorted.filter(isSlow), ...sorted.filter((file) => !isSlow(file))];
   }
 }
