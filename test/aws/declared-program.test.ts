@@ -1,76 +1,58 @@
-/** `skep aws deploy` with a spec whose group has `build`, on an emulated account (see README.md). */
+/** `skep aws deploy` with a spec whose group has `build`. The tests share one emulated account (see README.md). */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startCli } from 'skep/testing';
-import { expect, it, onTestFinished } from 'vitest';
-import { emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { redisImage } from './redis-image.ts';
 
 const TEST_MS = 1_800_000;
+const BAD_COMMAND = 'redis-server --bogus';
+let user: EmulatedUser;
 
-async function newAccount() {
-  const user = await emulatedUser();
-  onTestFinished(async () => expect(await user.stop()).toEqual([]), TEST_MS);
-  await user.bootstrap();
-  const home = user.environment.HOME!;
-  const base = redisImage();
-  mkdirSync(join(home, 'redis'));
-  const deploy = (command: string, version: number) => {
-    const redis = { count: 2, build: 'redis', command, ready: { tcp: 6379 } };
-    writeFileSync(join(home, 'redis/Dockerfile'), `FROM ${base}\nENV VERSION=${version}\n`);
-    writeFileSync(join(home, 'cluster.yaml'), JSON.stringify({ groups: { redis } }));
-    return startCli(
-      ['aws', 'deploy', join(home, 'cluster.yaml'), '--yes', ...user.context],
-      user.state,
-      user.environment,
-    ).finished;
-  };
+const start = (...args: string[]) => startCli(args, user.state, user.environment);
+const deploy = (...args: string[]) => start('aws', 'deploy', ...args, ...user.context).finished;
 
-  return { user, deploy };
+async function skep(...args: string[]) {
+  const tunnel = start('aws', 'connect', '--json');
+  await tunnel.line();
+  const result = await start(...args).finished;
+  tunnel.child.kill('SIGINT');
+  await tunnel.finished;
+  return result;
 }
 
+beforeAll(async () => {
+  user = await emulatedUser();
+  await user.bootstrap();
+}, TEST_MS);
+afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
+afterAll(async () => expect((await user?.stop()) ?? []).toEqual([]), TEST_MS);
+
 it('a first deployment with a bad command fails with the log', { timeout: TEST_MS }, async () => {
-  const { user, deploy } = await newAccount();
-  const { code, stderr } = await deploy('redis-server --bogus', 1);
+  const home = user.environment.HOME!;
+  const redis = { count: 2, build: 'redis', command: BAD_COMMAND, ready: { tcp: 6379 } };
+  mkdirSync(join(home, 'redis'));
+  writeFileSync(join(home, 'redis/Dockerfile'), `FROM ${redisImage()}\n`);
+  writeFileSync(join(home, 'cluster.yaml'), JSON.stringify({ groups: { redis } }));
+  const { code, stderr } = await deploy(join(home, 'cluster.yaml'), '--yes');
   expect([code, stderr]).toEqual([1, expect.stringMatching(/keeps failing.*Bad directive/)]);
   expect(user.machines()).toEqual([]);
 });
 
-it('a bad command rolls back on the same machines', {
-  timeout: TEST_MS,
-}, async () => {
-  const { user, deploy } = await newAccount();
-  const first = await deploy('redis-server', 1);
-  expect(first.code, first.stderr).toBe(0);
-  const machines = user.machines();
-
-  const bad = await deploy('redis-server --bogus', 1);
-  expect(bad.stderr).toMatch(/command\n +restart +redis-1, redis-2 .*\n +control API +keeps running/);
-  expect(bad.stderr).toMatch(
-    /keeps failing.*Bad directive.*Updated and healthy: redis-1@1\..*has rolled the stack back/s,
-  );
-  expect(bad.code).toBe(1);
-
-  expect(user.machines()).toEqual(machines);
-  expect(user.account.front.permissions.denials).toEqual([]);
-});
-
-it('a cluster follows its spec', { timeout: TEST_MS }, async () => {
-  const { user } = await newAccount();
-  const start = (...args: string[]) => startCli(args, user.state, user.environment);
-  async function skep(...args: string[]) {
-    const tunnel = start('aws', 'connect', '--json');
-    await tunnel.line();
-    const result = await start(...args).finished;
-    tunnel.child.kill('SIGINT');
-    await tunnel.finished;
-    return result;
-  }
-  const deploy = (...args: string[]) => start('aws', 'deploy', ...args, ...user.context).finished;
-  await expectToFollowItsSpec({ deploy, skep, code: 'build', image: redisImage() });
+it('a cluster follows its spec, and rolls a bad command back', { timeout: TEST_MS }, async () => {
+  const changeGroup = await expectToFollowItsSpec({ deploy, skep, code: 'build', image: redisImage() });
   expect(JSON.parse((await skep('status', '--json')).stdout).clusters).toMatchObject([
     { owner: 'stack', specVersion: 3 },
   ]);
-  expect(user.machines()).toHaveLength(2);
+  const machines = user.machines();
+  expect(machines).toHaveLength(2);
+
+  const output = await changeGroup({ command: BAD_COMMAND });
+  expect(output).toMatch(/command\n +restart +db-1, db-2 .*\n +control API +keeps running/);
+  expect(output).toMatch(
+    /keeps failing.*Bad directive.*Updated and healthy: db-1@2\..*has rolled the stack back.*exit 1$/s,
+  );
+  expect(user.machines()).toEqual(machines);
 });

@@ -29,7 +29,8 @@ const scriptOf = (version: number) => `(
 exec redis-server --dir "$SKEP_DATA" --rdb-key-save-delay ${version === 1 ? 12_000_000 : 0}
 `;
 
-export async function expectToFollowItsSpec({ deploy, skep, code, image }: SpecRunner): Promise<void> {
+/** Returns a function that deploys the last spec with other fields for the group `db`, and gives the output and the exit code. */
+export async function expectToFollowItsSpec({ deploy, skep, code, image }: SpecRunner) {
   const folder = mkdtempSync(join(tmpdir(), 'skep-changed-spec-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   mkdirSync(join(folder, 'code'));
@@ -39,6 +40,7 @@ export async function expectToFollowItsSpec({ deploy, skep, code, image }: SpecR
     ...(version > 1 && { stopGracePeriod: '40s' }),
     command: 'exec sh code/serve.sh',
     ready: { log: `started v${version}` },
+    minReady: '3s',
   });
   async function apply(version: number, groups: object, ...options: string[]) {
     writeFileSync(join(folder, 'code/serve.sh'), scriptOf(version));
@@ -71,4 +73,5 @@ export async function expectToFollowItsSpec({ deploy, skep, code, image }: SpecR
   expect(await histories()).toHaveLength(3);
   expect(await apply(2, {}, '--yes')).toMatch(/exit 0$/);
   expect(await histories()).toEqual(updated);
+  return (fields: object) => apply(2, { db: { ...groupOf(2), count: 2, ...fields } }, '--yes');
 }

@@ -28,9 +28,9 @@ function newState() {
   };
 }
 
-it.each(['files', 'build'] as const)('a cluster with %s follows its spec', (code) =>
-  expectToFollowItsSpec({ ...newState(), code, image: redisImage() }),
-);
+it.each(['files', 'build'] as const)('a cluster with %s follows its spec', async (code) => {
+  await expectToFollowItsSpec({ ...newState(), code, image: redisImage() });
+});
 
 it('etcd keeps its keys', () => {
   const runner = { ...newState(), image: etcdImage() };
