@@ -58,6 +58,10 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'time to start, memory and processor time of idle nodes, compared with Mininet (needs root)',
     options: '[--nodes N,N] [--round-trip SCENARIO] [--against SKEP] [--json]',
   },
+  plan: {
+    description: 'time of a dry run that changes a cluster of 5,000 nodes',
+    options: '[--json]',
+  },
   verdicts: {
     description:
       'how often the verdict on correct and broken programs is wrong, on an idle and on a busy computer',

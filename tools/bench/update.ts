@@ -1,11 +1,7 @@
-/**
- * Measures a rolling update at EC2's estimated speeds, in the simulator. The results depend only on the options. It then
- * measures the real time of a dry run for a large cluster.
- */
+/** Measures a rolling update at EC2's estimated speeds, in the simulator. The results depend only on the options. */
 import { parseArgs } from 'node:util';
 import { isUpdating, runnerAbilities } from '@skep/contract';
 import { type Launcher, slotPorts } from '@skep/control-api';
-import { ADMIN_TOKEN, createWorld } from '@skep/control-api/testing';
 import type { Address } from '@skep/host';
 import { fromHex } from '@skep/host/bytes';
 import { createDht } from '@skep/p2p-core/discovery/dht';
@@ -13,8 +9,6 @@ import { fleetPresets, hasCopy, simulate, updateInvariants } from '@skep/sim';
 import { printRows } from './measure.ts';
 
 const GOAL_MINUTES = 40;
-const PLAN_NODES = 5_000;
-const GOAL_PLAN_MS = 1_000;
 const LOOKUP_INTERVAL_MS = 2_000;
 /** As `INSTANCE_JOIN_MS` in server/src/runner.ts. */
 const JOIN_TIMEOUT_MS = 300_000;
@@ -75,34 +69,3 @@ const minutes = (endedAtMs! - startedAtMs) / 60_000;
 if (message !== undefined) console.error(message);
 printRows([{ state, replaced: done.length, minutes, lookups: lookups.length, failedLookups }], values.json);
 if (state !== 'complete' || minutes >= GOAL_MINUTES || failedLookups > 0) process.exitCode = 1;
-
-/** The time from a dry run's request to its parsed answer, if the spec restarts, replaces, adds and removes nodes. */
-async function measurePlan() {
-  const control = await createWorld();
-  Object.assign(control.launcher, {
-    abilities: runnerAbilities.docker,
-    baseRevision: async () => ({ image: 'skep' }),
-  });
-  const group = { count: PLAN_NODES / 4, image: 'app:1' };
-  const put = (groups: Record<string, object>, dryRun: 'true' | 'false') =>
-    control
-      .client(ADMIN_TOKEN)
-      .applySpec({ params: { cluster: 'large' }, query: { dryRun }, body: { groups } });
-  await put({ a: group, b: group, c: group, d: group }, 'false');
-  await control.advance(1_000);
-  const beforeMs = performance.now();
-  const { plan } = await put(
-    { a: { ...group, command: 'new' }, b: { ...group, image: 'app:2' }, c: group, e: group },
-    'true',
-  );
-  const planMs = performance.now() - beforeMs;
-  return {
-    nodes: PLAN_NODES,
-    planned: [plan.add, plan.restart, plan.replace, plan.remove].flat().length,
-    planMs,
-  };
-}
-
-const planning = await measurePlan();
-printRows([planning], values.json);
-if (planning.planMs >= GOAL_PLAN_MS) process.exitCode = 1;
