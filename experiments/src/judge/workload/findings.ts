@@ -513,7 +513,7 @@ export function startProblem(
   const advice =
     most!.length === 0
       ? 'Check that add stores $SKEP_VALUE and fails after an error, and that read prints the values as plain text.'
-      : 'If replicas refuse reads, let read ask the primary.';
+      : 'Check that the nodes form one cluster. If replicas refuse reads, let read ask the primary.';
   const first = describeOperation(acknowledged[0]!, false);
   return `${slot} read no value that all nodes have. ${advice}\nThe command is: ${read}\n${lastOf('read', slot)}\nThe first ${first}`;
 }
