@@ -524,6 +524,11 @@ function checkExpiry(expiresAt: string): void {
 }
 
 function checkCluster(props: ClusterProps, spec: ClusterSpec | undefined): void {
+  const { node } = process.versions;
+  if (Number.parseInt(node, 10) < 22)
+    throw new Error(
+      `@skep/infra needs Node 22 or newer, but this is Node ${node}. Run the CDK with a newer one.`,
+    );
   if (props.image !== undefined && (props.baseImage || props.localBuild))
     throw new Error(
       `A prebuilt image is not built again. Remove ${props.localBuild ? 'localBuild' : 'baseImage'}.`,

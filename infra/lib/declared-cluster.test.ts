@@ -10,7 +10,7 @@ import * as kms from 'aws-cdk-lib/aws-kms';
 import * as rds from 'aws-cdk-lib/aws-rds';
 import { Secret } from 'aws-cdk-lib/aws-secretsmanager';
 import { AwsSolutionsChecks } from 'cdk-nag';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { newApp, resourcesOf } from '../testing/synthesis.ts';
 import { Cluster, type ClusterProps } from './cluster.ts';
 import type { GroupSpec } from './declared-cluster.ts';
@@ -141,6 +141,12 @@ it.each<[GroupSpec, string]>([
   expect(() => new Cluster(new Stack(newApp(), 'Test'), 'Bees', { cluster: { groups: { app } } })).toThrow(
     message,
   );
+});
+
+it('names the version of Node that it needs', () => {
+  vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...process.versions, node: '20.19.2' });
+  onTestFinished(() => void vi.restoreAllMocks());
+  expect(() => new Cluster(new Stack(newApp(), 'Test'), 'Bees')).toThrow(/needs Node 22.*Node 20\.19\.2/);
 });
 
 describe('groups with disks', () => {

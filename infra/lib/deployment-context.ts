@@ -3,6 +3,7 @@
  * The result does not depend on the clock or the AWS account.
  */
 
+import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import {
   buildFields,
@@ -136,15 +137,7 @@ export function readDeployment(
   const givenKeys = Object.keys(Settings.shape).filter((key) => key in own);
   const { stack, spec, cluster, bootstrap, index, peers, zones, instanceTypes, spot, network, ...rest } =
     given;
-  const fromFile = spec === undefined ? {} : readSpec(spec, readFile(spec));
-  for (const group of Object.values(fromFile.groups ?? {})) {
-    const { strategy } = group;
-    const build = group.build && buildFields(group.build);
-    if (build) group.build = { ...build, context: resolve(dirname(spec!), build.context) };
-    if (strategy === undefined) continue;
-    fromFile.sources ??= {};
-    fromFile.sources[strategy] ??= readFile(resolve(dirname(spec!), strategy));
-  }
+  const fromFile = spec === undefined ? {} : readClusterFile(spec, readFile);
   const placement = { ...fromFile.placement, ...defined({ zones, instanceTypes }) };
   const overridden = {
     ...fromFile,
@@ -196,13 +189,31 @@ function isWithinEdits(a: string, b: string, edits: number): boolean {
   return rest(1, 0) || rest(0, 1) || rest(1, 1) || (a[0] === b[1] && a[1] === b[0] && rest(2, 2));
 }
 
-/** Returns only the fields that the file sets, because the stack has its own defaults. */
-function readSpec(path: string, text: string): ClusterSpec {
-  const given = parseSpec(path, text);
+/**
+ * Reads a file for `skep up`, and returns the value for the property `cluster`. Paths in the file start at its folder. The
+ * result has only the top-level fields that the file sets, because a deployment has its own defaults.
+ * Throws if the file is invalid, and names the field.
+ */
+export function readClusterFile(
+  path: string,
+  readFile = (file: string) => readFileSync(file, 'utf8'),
+): ClusterSpec {
+  const given = parseSpec(path, readFile(path));
   const spec = checked(ClusterFile, withProgramDefaults(given), path);
   if (spec.setup !== undefined)
     throw new Error(`A deployment runs no setup. Run it yourself, and remove the field from ${path}.`);
-  return Object.fromEntries(Object.entries(spec).filter(([key]) => fileField(key).name in given));
+  const cluster: ClusterSpec = Object.fromEntries(
+    Object.entries(spec).filter(([key]) => fileField(key).name in given),
+  );
+  for (const group of Object.values(cluster.groups ?? {})) {
+    const { strategy } = group;
+    const build = group.build && buildFields(group.build);
+    if (build) group.build = { ...build, context: resolve(dirname(path), build.context) };
+    if (strategy === undefined) continue;
+    cluster.sources ??= {};
+    cluster.sources[strategy] ??= readFile(resolve(dirname(path), strategy));
+  }
+  return cluster;
 }
 
 function parseSpec(path: string, text: string): object {

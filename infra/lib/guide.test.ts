@@ -1,14 +1,14 @@
 /** Synthesizes each TypeScript snippet of the pages about the CDK. */
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import { aws_ec2 as ec2, aws_ecr as ecr, aws_rds as rds, Stack } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { expect, it } from 'vitest';
-import { parse } from 'yaml';
 import { newApp } from '../testing/synthesis.ts';
 import { Cluster } from './cluster.ts';
+import { readClusterFile } from './deployment-context.ts';
 import { Network } from './network.ts';
 
 const read = (page: string) => readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8');
@@ -16,12 +16,14 @@ const snippets = ['how-to/use-the-cdk.md', 'reference/aws-constructs.md'].flatMa
   return [...read(page).matchAll(/```ts\n(.*?)```/gs)].map(([, code], at) => [at + 1, page, code!] as const);
 });
 
-/** The guide's store.yaml, with a folder that exists. */
-function readStoreFile(): string {
-  const folder = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'image-'));
-  writeFileSync(join(folder, 'Dockerfile'), 'FROM scratch');
+/** Writes the guide's store.yaml and its image's folder, and reads that file. */
+function readStoreFile(name: string) {
+  const folder = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'project-'));
+  mkdirSync(join(folder, 'etcd'));
+  writeFileSync(join(folder, 'etcd/Dockerfile'), 'FROM scratch');
   const [, text] = /```yaml\n(.*?)```/s.exec(read('how-to/use-the-cdk.md'))!;
-  return text!.replace(/build: \w+/, `build: ${folder}`);
+  writeFileSync(join(folder, 'store.yaml'), text!);
+  return readClusterFile(join(folder, name));
 }
 
 /** Turns a class, some properties or some statements into the body of a function that returns their stack. */
@@ -49,8 +51,7 @@ it.each(snippets)('synthesizes snippet %i of %s', { tags: ['slow'] }, (_at, _pag
     stack,
     repository,
     client,
-    parse,
-    readFileSync: readStoreFile,
+    readClusterFile: readStoreFile,
   };
   const built = compileFunction(bodyOf(code), Object.keys(names)).apply(stack, Object.values(names));
   expect(Object.keys(Template.fromStack(built).findResources('Custom::SkepCluster'))).toHaveLength(1);

@@ -5,6 +5,7 @@ export type { DomainProps } from './control-load-balancer.ts';
 export { ControlPlane, type ControlPlaneProps } from './control-plane.ts';
 export { ControlState } from './control-state.ts';
 export type { ClusterSpec, EcrImage, GroupSpec } from './declared-cluster.ts';
+export { readClusterFile } from './deployment-context.ts';
 export { type FunctionName, Functions, type FunctionsProps } from './functions.ts';
 export { GroupBuilder, type GroupBuilderProps } from './group-builder.ts';
 export { ImageBuilder, type ImageBuilderProps } from './image-builder.ts';

@@ -68,7 +68,7 @@ beforeAll(async () => {
   await shell(`
     npm run --prefix "$REPOSITORY" pack -- --to ${scratch} @skep/infra
     "$REPOSITORY/node_modules/.bin/cdk" init app --language typescript --generate-only --no-notices
-    npm install --prefer-offline --no-audit ../skep-infra-*.tgz yaml node@22
+    npm install --prefer-offline --no-audit ../skep-infra-*.tgz node@22
     mkdir etcd`);
   user = await emulatedUser();
   await user.bootstrap();
@@ -120,7 +120,7 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
 
   it('keeps the machines for a new env with a token', async () => {
     const before = user.machines();
-    edit(STACK_FILE, 'new Cluster', 'cluster.groups.db.env = { REGION: this.region };\nnew Cluster');
+    edit(STACK_FILE, 'new Cluster', 'cluster.groups!.db!.env = { REGION: this.region };\nnew Cluster');
     await deploy();
     expect(user.machines()).toEqual(before);
     await expectOnEachNode(`test "$REGION" = ${user.account.region}`);
