@@ -16,13 +16,13 @@ const snippets = ['how-to/use-the-cdk.md', 'reference/aws-constructs.md'].flatMa
   return [...read(page).matchAll(/```ts\n(.*?)```/gs)].map(([, code], at) => [at + 1, page, code!] as const);
 });
 
-/** Writes the guide's store.yaml and its image's folder, and reads that file. */
+/** Writes the guide's store.yaml and its image's folder, and reads that file. It also gets a time, which has a unit only in files. */
 function readStoreFile(name: string) {
   const folder = mkdtempSync(join(process.env.SKEP_TEST_CDK_OUTPUT!, 'project-'));
   mkdirSync(join(folder, 'etcd'));
   writeFileSync(join(folder, 'etcd/Dockerfile'), 'FROM scratch');
   const [, text] = /```yaml\n(.*?)```/s.exec(read('how-to/use-the-cdk.md'))!;
-  writeFileSync(join(folder, 'store.yaml'), text!);
+  writeFileSync(join(folder, 'store.yaml'), `${text}    stopGracePeriod: 30s\n`);
   return readClusterFile(join(folder, name));
 }
 
