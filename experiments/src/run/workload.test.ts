@@ -6,13 +6,15 @@ import { historyOf } from '../testing/histories.ts';
 import { WorkloadRun } from './workload.ts';
 
 const slot = 'store-1';
-const text = historyOf(['1 1 add 1', '1 2 read 1'])
-  .map((entry) => `${JSON.stringify(entry)}\n`)
-  .join('');
+const textOf = (lines: string[]) =>
+  historyOf(lines)
+    .map((entry) => `${JSON.stringify(entry)}\n`)
+    .join('');
+const text = textOf(['1 1 add 1', '1 2 read 1']);
 const historyEvent = (text: string) => ({ kind: 'workload-history', slot, data: { text } });
 
 /** Starts a workload on a cluster whose journal has these events. */
-function prove(events: object[]): Promise<void> {
+function prove(events: object[], slots = [slot]): Promise<void> {
   let nowMs = 0;
   const subject: Pick<Subject, 'setWorkload' | 'readEvents'> = {
     setWorkload: async () => {},
@@ -29,7 +31,7 @@ function prove(events: object[]): Promise<void> {
       nowMs += ms;
     },
   });
-  return run.prepare({ nodes: [{ slot, group: 'store' }] } as ClusterView);
+  return run.prepare({ nodes: slots.map((slot) => ({ slot, group: 'store' })) } as ClusterView);
 }
 
 it('joins a line that arrives in two events', async () => {
@@ -45,4 +47,15 @@ it.each([
     name: 'InconclusiveRun',
     message: expect.stringContaining(reason),
   });
+});
+
+it.each([
+  ['no node reads the value', '1 2 read', 'Check that add stores $SKEP_VALUE'],
+  ['only one node reads the value', '1 2 read 1', 'Check that the nodes form one cluster'],
+])('says what to check if %s', async (_, read, advice) => {
+  const events = [
+    historyEvent(textOf(['1 1 add 1', read])),
+    { ...historyEvent(textOf(['2 2 read'])), slot: 'store-2' },
+  ];
+  await expect(prove(events, [slot, 'store-2'])).rejects.toThrow(advice);
 });
