@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util';
 import { isUpdating, runnerAbilities } from '@skep/contract';
 import { type Launcher, slotPorts } from '@skep/control-api';
+import { updateView } from '@skep/control-api/decisions';
 import type { Address } from '@skep/host';
 import { fromHex } from '@skep/host/bytes';
 import { createDht } from '@skep/p2p-core/discovery/dht';
@@ -64,7 +65,7 @@ while (isUpdating(ledger.update)) {
   await simulation.pass(LOOKUP_INTERVAL_MS);
 }
 const failedLookups = (await world.complete(Promise.all(lookups))).filter((found) => !found).length;
-const { state, message, done, startedAtMs, endedAtMs } = ledger.update!;
+const { state, message, done, startedAtMs, endedAtMs } = updateView(ledger.update!);
 const minutes = (endedAtMs! - startedAtMs) / 60_000;
 if (message !== undefined) console.error(message);
 printRows([{ state, replaced: done.length, minutes, lookups: lookups.length, failedLookups }], values.json);

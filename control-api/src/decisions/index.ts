@@ -13,4 +13,5 @@ export * from './join.ts';
 export * from './machine-life.ts';
 export * from './report.ts';
 export * from './rows.ts';
+export { inPhase, recordsOf, withRecords } from './updates/records.ts';
 export { runningCluster, updateView } from './updates/update-row.ts';

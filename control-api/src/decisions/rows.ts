@@ -165,10 +165,41 @@ export interface RedeploymentRow extends Omit<RedeploymentView, 'askedBy'> {
   readonly askedBy: Actor;
 }
 
+/** The facts about a node that last through the phases of a rolling update. */
+export interface NodeFacts {
+  /** Its program has not been ready since the update began. Such programs get the new version together. */
+  readonly notReady?: true | undefined;
+  /** Its old program was running, so the new one must not exit, even with 0. */
+  readonly isServer?: true | undefined;
+  /** Its new machine has died after it had become healthy. */
+  readonly diedOnce?: true | undefined;
+  /** See `PlannedChange`. */
+  readonly givenUp?: true | undefined;
+  /** An operator has added the node, and the spec now counts it. */
+  readonly toAdopt?: true | undefined;
+  /**
+   * It is among the latest removed nodes, until they are gone and the rest of their pool has stayed ready for a while.
+   * This is no phase, because a rollback takes over the wait, and may add the node again meanwhile.
+   */
+  readonly inRemovalBatch?: true | undefined;
+  /** The generations whose programs did not end within `stopGracePeriod`. */
+  readonly killed?: readonly number[] | undefined;
+}
+
+/** The phase of a node in a rolling update. updates/progress.ts has the diagram. */
+export type NodePhase =
+  | { readonly phase: 'idle' | 'to-remove' | 'removed' }
+  | { readonly phase: 'to-add'; readonly group: string }
+  | { readonly phase: 'pending'; readonly generation: number }
+  | StartingMachine
+  | { readonly phase: 'done'; readonly generation: number };
+
+export type NodeRecord = { readonly slot: string } & NodePhase & NodeFacts;
+
 /** A new machine that a rolling update watches until it is healthy. */
 export interface StartingMachine {
-  /** For example `peer-1@2`. */
-  readonly name: string;
+  readonly phase: 'starting';
+  readonly generation: number;
   /** Set if only the program restarts. */
   readonly isRestart?: true;
   /** Set for a program that was not ready before its update. Other groups do not wait for it. */
@@ -191,35 +222,43 @@ export interface StartingMachine {
 }
 
 /** The cluster's latest rolling update. */
-export interface UpdateRow extends Omit<UpdateView, 'starting' | 'toAdd'> {
+export interface UpdateRow
+  extends Pick<UpdateView, 'id' | 'state' | 'startedAtMs' | 'endedAtMs' | 'warnings' | 'message' | 'log'> {
   /** Whether it updates every outdated node. Otherwise it replaces only the selected ones, or none. */
   readonly takesOutdated: boolean;
-  /** See `PlannedChange`. */
-  readonly givenUp: readonly string[];
   /** Missing if a spec has started the update. */
   readonly request?: NewUpdate;
-  readonly starting: readonly StartingMachine[];
-  /** The pending slots whose programs have not been ready since the update began. They get the new version together. */
-  readonly notReady: readonly string[];
-  /** The updated slots whose old programs were running. Their new ones must not exit, even with 0. */
-  readonly servers: readonly string[];
-  /** Slots whose new machine has died after it had become healthy. */
-  readonly diedOnce: readonly string[];
-  /** The slots that the update must still add. See `PlannedChange`. */
-  readonly additions: Readonly<Record<string, readonly string[]>>;
-  /** The `batch` of those slots. */
+  /**
+   * One `NodeRecord` for each node. Use updates/records.ts to read and change them. Each slot has an index into
+   * `records`, and equal records are stored once, so that 10,000 nodes fit into this row.
+   */
+  readonly nodes: {
+    readonly slots: Readonly<Record<string, number>>;
+    readonly records: readonly (NodePhase & NodeFacts)[];
+  };
+  /** The `batch` of the slots that the update adds. */
   readonly batch?: number;
   /** The groups that get their new nodes before all other work, because the group may need those for its quorum. */
   readonly firstGroups: readonly string[];
-  readonly toAdopt: readonly string[];
-  /** The latest removed slots, until they are gone and the rest of their pool has stayed ready for a while. */
-  readonly leaving: readonly string[];
-  /** The start of that time. */
+  /** Since when the rest of a pool has been ready without the nodes that are `inRemovalBatch`. */
   readonly survivedSinceMs?: number;
   /** When the update last made progress, or stopped. */
   readonly changedAtMs: number;
-  /** Set if the update has stopped by itself. `machine` is the one that did not become healthy. */
-  readonly failure?: { readonly machine?: string; readonly isOfProgram?: boolean };
+  /** Set if the update has stopped by itself. */
+  readonly failure?: UpdateFailure;
+}
+
+export interface UpdateFailure {
+  /**
+   * - `machine`, `program`: a new machine or its program did not become healthy.
+   * - `removal`: an operator has removed a new node that was not ready.
+   * - `data`: the update would lose data.
+   * - `deadline`: the update has waited too long for its next step.
+   */
+  readonly cause: 'machine' | 'program' | 'removal' | 'data' | 'deadline';
+  readonly message: string;
+  /** For the first two causes: the name of that machine. */
+  readonly machine?: string;
 }
 
 export interface TorrentRow {

@@ -16,11 +16,12 @@ import { answerOf, type ClusterState, put } from '../decisions/decision.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { UpdateRow } from '../decisions/rows.ts';
 import { type Applied, type ApplyRequest, decideApply } from '../decisions/updates/apply.ts';
-import { decideUpdateOutdated, decideUpdateSelected, slotsOf } from '../decisions/updates/requests.ts';
+import { inPhase, recordsOf } from '../decisions/updates/records.ts';
+import { decideUpdateOutdated, decideUpdateSelected } from '../decisions/updates/requests.ts';
 import { decideGrow } from '../decisions/updates/resize.ts';
 import type { Addition, StepInput } from '../decisions/updates/situation.ts';
 import { decideFailUpdate, decideUpdateStep } from '../decisions/updates/step.ts';
-import { slotOfMachine } from '../decisions/updates/update-row.ts';
+import { slotsOf } from '../decisions/updates/update-row.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import type { Healing } from './healing.ts';
 
@@ -85,7 +86,8 @@ export class Updates {
       slots === undefined
         ? decideUpdateOutdated(state, request, now)
         : decideUpdateSelected(state, request, slots, now);
-    const newMachines = () => answerOf(decide(record, clusters.now()))?.pending.map(slotOfMachine) ?? [];
+    const newMachines = () =>
+      slotsOf(inPhase(recordsOf(answerOf(decide(record, clusters.now()))), 'pending'));
     return secrets.check(record.about.spec, newMachines, () => clusters.transact(record, decide));
   }
 

@@ -9,7 +9,7 @@ import {
   runsProgram,
 } from '@skep/contract';
 import type { Launcher } from '@skep/control-api';
-import type { Tables } from '@skep/control-api/decisions';
+import { inPhase, recordsOf, type Tables, withRecords } from '@skep/control-api/decisions';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ignoreRefusal, Lab, params } from './lab.ts';
@@ -312,7 +312,10 @@ const healWithNewestSpec: Bug = ({ slots, redeployments }, { specVersion, spec }
   if (slots && redeployments && spec.groups![prefixOf(slots.slot)]) Object.assign(slots, { specVersion });
 };
 const forgetRemovals: Bug = ({ update }) => {
-  if (update?.removed.length) Object.assign(update, { toRemove: [] });
+  const records = recordsOf(update);
+  if (update === undefined || inPhase(records, 'removed').length === 0) return;
+  const forgotten = inPhase(records, 'to-remove').map((record) => ({ ...record, phase: 'idle' as const }));
+  Object.assign(update, withRecords(update, forgotten));
 };
 
 it.each([

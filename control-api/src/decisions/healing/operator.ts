@@ -13,6 +13,7 @@ import { diskDeletion } from '../disks.ts';
 import { forceStops } from '../machine-life.ts';
 import { withCurrentSpec } from '../programs.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
+import { recordOf, withRecords } from '../updates/records.ts';
 import { type RedeploymentInput, replace } from './redeployment.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
 
@@ -108,9 +109,9 @@ export function decideRedeployNode(
   const replaced = replace(state, slotForRedeployment(state, slot), machine, { ...input, ...by }, now);
   const changes = [...replaced.changes];
   if (input.deletesDisk) changes.push(diskDeletion(slot, now), put.disk({ slot: slot.slot }));
-  const { update } = state;
+  const record = state.update && recordOf(state.update, slot.slot);
   // This is how an operator says that the program may exit from now on.
-  if (machine.state !== 'dead' && update?.servers.includes(slot.slot))
-    changes.push(put.update({ ...update, servers: update.servers.filter((other) => other !== slot.slot) }));
+  if (machine.state !== 'dead' && record?.isServer)
+    changes.push(put.update(withRecords(state.update!, [{ ...record, isServer: undefined }])));
   return { ...replaced, changes };
 }

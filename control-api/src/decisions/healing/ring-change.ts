@@ -59,6 +59,7 @@ import {
 import { diskDeletion, getsDisk } from '../disks.ts';
 import { type AboutRow, machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
 import { rewire } from '../topology.ts';
+import { inPhase, recordsOf } from '../updates/records.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
 
 type Member = RingConfiguration['members'][number];
@@ -116,7 +117,7 @@ export function decideAddNode(
 
 /** Also avoids the names that a running update will add. */
 function unusedName({ about, update }: ClusterState, pool: string): string {
-  const planned = isUpdating(update) ? Object.values(update!.additions).flat() : [];
+  const planned = isUpdating(update) ? inPhase(recordsOf(update), 'to-add').map(({ slot }) => slot) : [];
   const numbers = planned.filter((slot) => prefixOf(slot) === pool).map(numberOf);
   return `${pool}-${Math.max(about.lastNumbers[pool] ?? 0, ...numbers) + 1}`;
 }

@@ -25,11 +25,12 @@ import {
   remove,
 } from '../decision.ts';
 import { torrentRoster } from '../healing/ring-change.ts';
-import type { AboutRow, UpdateRow } from '../rows.ts';
+import type { AboutRow, NodeRecord, UpdateRow } from '../rows.ts';
 import { firstEdgesFor } from '../topology.ts';
 import { isFailing, type JudgedNode, judgeNodes, poolOf, type Reports } from './health.ts';
-import { begin, refuseDeleting, slotsOf } from './requests.ts';
-import { runningCluster, slotOfMachine, watched } from './update-row.ts';
+import { inPhase, recordsOf, watched } from './records.ts';
+import { begin, refuseDeleting } from './requests.ts';
+import { runningCluster, slotsOf } from './update-row.ts';
 
 export interface ApplyRequest extends Declaration {
   /** The `specVersion` for which the caller has seen the plan. */
@@ -167,32 +168,35 @@ function startUpdate(
     ({ slot, machine }) => runsProgram(slot.slot) && !slot.held && !machine.hasServed,
   );
   const starting = notReady.slice(0, MAX_STARTING).map(({ machine }) => watched(machine, now));
-  const fields = {
+  const toAdd = Object.entries(additions).flatMap(([group, slots]) =>
+    slots.map((slot): NodeRecord => ({ slot, phase: 'to-add', group })),
+  );
+  const toRemove = plan.remove.map((slot): NodeRecord => ({ slot, phase: 'to-remove' }));
+  const inRemovalBatch = slotsOf(recordsOf(last).filter((record) => record.inRemovalBatch));
+  const work = {
     takesOutdated: rollingUpdate,
-    givenUp,
-    additions,
     firstGroups,
-    toAdopt: plan.adopt,
-    toRemove: plan.remove,
-    leaving: last?.leaving ?? [],
+    others: [...(isFirstDeployment && rollingUpdate ? starting : []), ...toAdd, ...toRemove],
+    facts: { inRemovalBatch, givenUp, toAdopt: plan.adopt },
     ...(plan.add.length > 0 && { batch: about.lastBatch + 1 }),
-    ...(isFirstDeployment && rollingUpdate && { starting }),
   };
-  const begun = begin(state, slotsOf([...plan.replace, ...plan.restart]), fields, now);
+  const begun = begin(state, slotsOf([...plan.replace, ...plan.restart]), work, now);
+  const isWatching = inPhase(recordsOf(begun.answer), 'starting').length > 0;
   const isOperatorUpdating = isUpdating(last) && last?.request !== undefined;
   // A failed update stays visible until a later one has ended.
-  const hasLeftovers = (last !== undefined && last.state !== 'complete') || begun.answer.starting.length > 0;
+  const hasLeftovers = (last !== undefined && last.state !== 'complete') || isWatching;
   return hasWork(plan) || (hasLeftovers && !isOperatorUpdating) ? begun : { answer: undefined };
 }
 
 /** Whether the plan is the rest of a running update, so that a repeated request only follows that. */
 function isPerforming(update: UpdateRow | undefined, plan: ClusterPlan): boolean {
   if (update?.state !== 'running' || update.request !== undefined || plan.changed.length > 0) return false;
-  const lists: [planned: readonly string[], open: readonly string[]][] = [
-    [slotsOf([...plan.replace, ...plan.restart]), update.pending.map(slotOfMachine)],
-    [plan.add, Object.values(update.additions).flat()],
-    [plan.adopt, update.toAdopt],
-    [plan.remove, update.toRemove],
+  const records = recordsOf(update);
+  const lists: [planned: readonly string[], open: readonly NodeRecord[]][] = [
+    [slotsOf([...plan.replace, ...plan.restart]), inPhase(records, 'pending')],
+    [plan.add, inPhase(records, 'to-add')],
+    [plan.adopt, records.filter(({ toAdopt }) => toAdopt)],
+    [plan.remove, inPhase(records, 'to-remove')],
   ];
-  return lists.every(([planned, open]) => planned.toSorted().join() === open.toSorted().join());
+  return lists.every(([planned, open]) => planned.toSorted().join() === slotsOf(open).sort().join());
 }

@@ -13,6 +13,7 @@ import {
 } from '@skep/contract';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decision.ts';
 import type { MachineRow, SlotRow, TorrentRow } from '../rows.ts';
+import { recordOf } from './records.ts';
 
 /** The reports that this process has received from a cluster's machines. */
 export interface Reports {
@@ -73,7 +74,6 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
   const maxSilentMs =
     reporting.length * 2 > nodes.length ? state.about.spec.graceMs + RECONNECT_MS : Infinity;
   const available = availableTorrents(state, nodes);
-  const servers = serversOf(state);
   const judge = (node: HeardNode): Judgement => {
     const { slot, machine, report, silentMs } = node;
     if (machine.state !== 'serving') return { health: 'down', status: describeStart(node) };
@@ -84,16 +84,18 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
       return report!.index?.isCaughtUp
         ? ready
         : { health: 'unhealthy', status: 'has not copied the index yet' };
-    return isTorrentPeer(slot.slot) ? judgePeer(state, node, available) : judgeProgram(node, servers);
+    return isTorrentPeer(slot.slot) ? judgePeer(state, node, available) : judgeProgram(state, node);
   };
   return nodes.map((node) => ({ ...node, ...judge(node) }));
 }
 
-/** The slots whose exit with 0 is no success. An old program counts if the new version has a check, which may need that node. */
-function serversOf({ about, machines, update }: ClusterState): ReadonlySet<string> {
-  if (update === undefined || update.state === 'complete') return new Set();
-  const needed = update.pending.filter((name) => about.spec.groups?.[prefixOf(name)]?.ready);
-  return new Set([...update.servers, ...needed.flatMap((name) => machines.get(name)?.slot ?? [])]);
+/** Whether an exit with 0 is no success. An old program counts if the new version has a check, which may need that node. */
+function mustKeepRunning({ about, machines, update }: ClusterState, slot: string): boolean {
+  if (update === undefined || update.state === 'complete') return false;
+  const record = recordOf(update, slot);
+  if (record.isServer) return true;
+  const isOld = record.phase === 'pending' && machines.has(formatMachineId(record));
+  return isOld && Boolean(about.spec.groups?.[prefixOf(slot)]?.ready);
 }
 
 const ready: Judgement = { health: 'ready', status: 'must serve for a while' };
@@ -142,13 +144,13 @@ function judgeMember({ ring }: ClusterState, node: HeardNode, reporting: readonl
 }
 
 /** An update is stricter than `healthOf`. One failed check makes it wait, and an exit can be a failure. */
-function judgeProgram({ machine, report }: HeardNode, servers: ReadonlySet<string>): Judgement {
+function judgeProgram(state: ClusterState, { machine, report }: HeardNode): Judgement {
   const { program } = report!;
   const health = healthOf({ ...machine, program, heardAgoMs: 0 });
   const reason = inBrackets(program?.waitsFor);
   if (health !== 'healthy')
     return { health: 'unhealthy', status: `${health === 'failed' ? 'has' : 'is'} ${health}${reason}` };
-  if (program?.state === 'exited' && servers.has(machine.slot))
+  if (program?.state === 'exited' && mustKeepRunning(state, machine.slot))
     return { health: 'unhealthy', status: 'has exited' };
   return reason === '' ? ready : { health: 'unknown', status: `has failed its latest check${reason}` };
 }

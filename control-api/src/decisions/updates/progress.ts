@@ -1,10 +1,27 @@
-/** Moves the machines of a rolling update between its lists, and notices if a new one fails. */
+/**
+ * Moves the nodes of a rolling update between their phases, and notices if a new machine fails.
+ *
+ *                                     to-add
+ *                                        | added*
+ *          outdated          updated*    v      stays ready
+ *   idle ----------> pending --------> starting -----------> done
+ *        <----------         or healed          <-----------
+ *         up to date                            fails or dies
+ *
+ *              removed*
+ *   to-remove ---------> removed
+ *
+ * The steps in step.ts and resize.ts make the moves with a star. This file follows the changes that the update has
+ * not made itself. A newer revision also sends a starting or done node back to pending. A node that an operator
+ * removes becomes idle.
+ */
 import {
   formatMachineId,
   formatTime,
   isUpdating,
   MAX_STARTING,
   memberOf,
+  prefixOf,
   programGroups,
   programTimesOf,
   runsProgram,
@@ -19,9 +36,10 @@ import {
   readyWithinOf,
   stopGraceOf,
 } from '../decision.ts';
-import type { MachineRow, SlotRow, StartingMachine, UpdateRow } from '../rows.ts';
-import { isFailing, isWellSince, type JudgedNode, poolOf } from './health.ts';
-import { remedyOf, slotChanges, slotOfMachine, staysEmpty, stopped, watched } from './update-row.ts';
+import type { MachineRow, NodeRecord, SlotRow, UpdateFailure, UpdateRow } from '../rows.ts';
+import { isFailing, isWellSince, type JudgedNode } from './health.ts';
+import { enter, inPhase, pack, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
+import { remedyOf, slotChanges, staysEmpty, stopped } from './update-row.ts';
 
 export interface Timing {
   /** How long a new machine must be ready to count as healthy. */
@@ -36,50 +54,117 @@ export interface Timing {
 /** One instance in hundreds fails to boot, even with a good image. So a new machine gets a second attempt. */
 const MAX_FAILED_STARTS = 2;
 
-/** Returns the update with its lists brought up to date. It is `stopping` if a new machine has failed. */
+type Starting = RecordIn<'starting'>;
+
+/** Returns the update with its records brought up to date. It is `stopping` if a new machine has failed. */
 export function withProgress(
   state: ClusterState,
   update: UpdateRow,
   nodes: readonly JudgedNode[],
   timing: Timing,
 ): UpdateRow {
-  const sorted = withCurrentMachines(state, update, nodes, timing.now);
+  const { now } = timing;
   const bySlot = new Map(nodes.map((node) => [node.slot.slot, node]));
+  const absent = recordsOf(update).filter(({ slot }) => !bySlot.has(slot));
+  const present = nodes.map((node) => nextRecord({ state, update, node, now }));
+  // After an outage, healing may have replaced more machines than one row can hold. The update then judges a part of them.
+  const starting = inPhase(present, 'starting');
+  const unwatched = starting.splice(2 * MAX_STARTING).map(idle);
+  const records = [...absent.map(nextOfAbsent), ...present, ...unwatched];
+  const fail = (failure: UpdateFailure) => stopped({ ...update, nodes: pack(records) }, failure, now);
+
   // Otherwise the removal of a node with a bad version would let that version reach the next one.
-  const lost = update.starting.find(
-    (entry) => !bySlot.has(slotOfMachine(entry.name)) && isSuspect(entry, timing),
-  );
-  if (lost !== undefined)
-    return stopped(
-      sorted,
-      `${lost.name} was removed while it was not ready, so its version may be bad.`,
-      timing.now,
-    );
-  const starting: StartingMachine[] = [];
-  const done = [...sorted.done];
-  const warnings = new Set(sorted.warnings);
-  for (const before of sorted.starting) {
-    const node = afterRestart(before, bySlot.get(slotOfMachine(before.name))!);
-    const entry = withSignsOfLife(before, node, timing);
-    const failure = failureOf(state, entry, node, timing);
-    if (failure !== undefined) {
-      const isOfProgram = failure === programFailure(state, entry, node, timing);
-      return stopped(sorted, failure, timing.now, { machine: entry.name, isOfProgram });
-    }
-    const { readySinceMs = Infinity } = entry;
-    const minReadyMs = watchTimeOf(state, entry, timing);
-    const hasServed =
-      timing.now - readySinceMs >= minReadyMs && node.passedAtMs >= readySinceMs + minReadyMs / 2;
-    if (node.health === 'ready' && hasServed) done.push(entry.name);
-    else starting.push(entry);
+  const lost = inPhase(absent, 'starting').find((entry) => isSuspect(entry, timing));
+  if (lost !== undefined) {
+    const message = `${formatMachineId(lost)} was removed while it was not ready, so its version may be bad.`;
+    return fail({ cause: 'removal', message });
+  }
+  const judged: NodeRecord[] = [];
+  const warnings = new Set(update.warnings);
+  for (const before of starting) {
+    const node = afterRestart(before, bySlot.get(before.slot)!);
+    const next = judgeStarting(state, withSignsOfLife(before, node, timing), node, timing);
+    if ('cause' in next) return fail(next);
+    judged.push(next);
     const warning = diskWarning(state, node);
     if (warning !== undefined && warnings.size < MAX_WARNINGS) warnings.add(warning);
   }
-  const changedAtMs = starting.length < sorted.starting.length ? timing.now : update.changedAtMs;
-  const notReady = update.notReady.filter(
-    (slot) => bySlot.has(slot) && !isWellSince(bySlot.get(slot)!, update.startedAtMs),
-  );
-  return { ...sorted, starting, done, notReady, warnings: [...warnings], changedAtMs };
+  const changedAtMs = inPhase(judged, 'done').length > 0 ? now : update.changedAtMs;
+  const checked = [...records, ...judged].map((record) => {
+    const node = bySlot.get(record.slot);
+    const isOver = record.notReady && (node === undefined || isWellSince(node, update.startedAtMs));
+    return isOver ? { ...record, notReady: undefined } : record;
+  });
+  return { ...update, nodes: pack(checked), warnings: [...warnings], changedAtMs };
+}
+
+interface Observation {
+  readonly state: ClusterState;
+  readonly update: UpdateRow;
+  readonly node: JudgedNode;
+  readonly now: number;
+}
+
+function nextRecord(seen: Observation): NodeRecord {
+  const { state, update, node } = seen;
+  const record = recordOf(update, node.slot.slot);
+  if (record.phase === 'to-remove') return record;
+  if (remedyOf(state, update, node.machine) !== undefined) return pending(record, node);
+  if (record.phase === 'pending') return nextOfPending(record, seen);
+  if (record.phase === 'starting') return nextOfStarting(record, seen);
+  if (record.phase === 'done') return nextOfDone(record, seen);
+  return record;
+}
+
+/** The machine is not outdated, but an operator may have selected it, or its slot may be empty. */
+function nextOfPending(record: RecordIn<'pending'>, { state, update, node, now }: Observation): NodeRecord {
+  const { slot, machine } = node;
+  const isHealed = machine.generation !== record.generation;
+  // Healing keeps a slot's settings, so a healed machine may still need its replacement.
+  const isDue = !isHealed || slotChanges(state, slot).length > 0;
+  if (isDue && (!update.takesOutdated || staysEmpty(state, slot, machine))) return pending(record, node);
+  return isHealed || machine.state !== 'serving' ? enter(record, watched(machine, now)) : idle(record);
+}
+
+/** The failure of an older revision says nothing about the current one. */
+function nextOfStarting(record: Starting, { state, update, node, now }: Observation): NodeRecord {
+  const machine = state.machines.get(formatMachineId(record));
+  const isOfOldRevision = machine !== undefined && remedyOf(state, update, machine) !== undefined;
+  return isOfOldRevision ? enter(record, watched(node.machine, now)) : record;
+}
+
+function nextOfDone(record: RecordIn<'done'>, { node, now }: Observation): NodeRecord {
+  const isAlive = node.machine.generation === record.generation;
+  if (isAlive && !(runsProgram(record.slot) && isFailing(node))) return record;
+  const next = enter(record, watched(node.machine, now));
+  if (isAlive) return { ...next, wasHealthy: true };
+  // One death may be an accident, so the next machine must only prove itself. After a second one, watching the dead
+  // machine fails the update.
+  return record.diedOnce ? { ...next, generation: record.generation } : { ...next, diedOnce: true };
+}
+
+/** The slot does not exist, or is leaving. */
+function nextOfAbsent(record: NodeRecord): NodeRecord {
+  return record.phase === 'to-add' || record.phase === 'removed' ? record : idle(record);
+}
+
+const idle = (record: NodeRecord): NodeRecord => enter(record, { slot: record.slot, phase: 'idle' });
+const pending = (record: NodeRecord, { machine: { slot, generation } }: JudgedNode) =>
+  enter(record, { slot, phase: 'pending', generation });
+
+function judgeStarting(
+  state: ClusterState,
+  entry: Starting,
+  node: JudgedNode,
+  timing: Timing,
+): NodeRecord | UpdateFailure {
+  const failure = failureOf(state, entry, node, timing);
+  if (failure !== undefined) return { ...failure, machine: formatMachineId(entry) };
+  const { slot, generation, readySinceMs = Infinity } = entry;
+  const minReadyMs = watchTimeOf(state, entry, timing);
+  const hasServed =
+    timing.now - readySinceMs >= minReadyMs && node.passedAtMs >= readySinceMs + minReadyMs / 2;
+  return node.health === 'ready' && hasServed ? enter(entry, { slot, phase: 'done', generation }) : entry;
 }
 
 /** The update's row must stay small. */
@@ -92,13 +177,16 @@ function diskWarning({ disks }: ClusterState, { slot: { slot }, report }: Judged
 }
 
 /** How long a new node must stay ready. */
-function watchTimeOf({ about }: ClusterState, entry: StartingMachine, timing: Timing): number {
-  return Math.max(entry.minReadyMs ?? 0, about.spec.groups?.[poolOf(entry)]?.minReadyMs ?? timing.minReadyMs);
+function watchTimeOf({ about }: ClusterState, entry: Starting, timing: Timing): number {
+  return Math.max(
+    entry.minReadyMs ?? 0,
+    about.spec.groups?.[prefixOf(entry.slot)]?.minReadyMs ?? timing.minReadyMs,
+  );
 }
 
 /** Whether a new program has had some time, and is not ready. */
-function isSuspect({ name, sinceMs, readySinceMs }: StartingMachine, { now, minReadyMs }: Timing): boolean {
-  return runsProgram(name) && readySinceMs === undefined && now - sinceMs > minReadyMs;
+function isSuspect({ slot, sinceMs, readySinceMs }: Starting, { now, minReadyMs }: Timing): boolean {
+  return runsProgram(slot) && readySinceMs === undefined && now - sinceMs > minReadyMs;
 }
 
 /** The longest time for which a program must prove itself again after a crash. */
@@ -112,98 +200,42 @@ export function followProgram(
   now: number,
 ): Change[] {
   if (update === undefined || !isUpdating(update) || update.failure) return [];
-  const name = formatMachineId(machine);
   let next = update;
   for (const { kind, data } of events) {
-    if (kind === 'program-killed' && !next.killed.includes(name))
-      next = { ...next, killed: [...next.killed, name] };
+    if (kind === 'program-killed') next = afterKill(next, machine);
     if (kind === 'program-failed') next = afterCrash(next, machine, firstLineOf(data.message), now);
   }
   return next === update ? [] : [put.update(next)];
 }
 
+function afterKill(update: UpdateRow, { slot, generation }: MachineRow): UpdateRow {
+  const { killed = [], ...record } = recordOf(update, slot);
+  if (killed.includes(generation)) return update;
+  return withRecords(update, [{ ...record, killed: [...killed, generation] }]);
+}
+
 /** One crash of a healthy node may be an accident. The program must then run for longer than it has before that crash. */
 function afterCrash(update: UpdateRow, machine: MachineRow, reason: string, now: number): UpdateRow {
-  const name = formatMachineId(machine);
-  const entry = update.starting.find((each) => each.name === name);
-  if (entry?.minReadyMs !== undefined)
-    return stopped(update, `The new program on ${name} keeps failing. ${reason}`, now, {
-      machine: name,
-      isOfProgram: true,
-    });
-  if (!update.done.includes(name) && !entry?.wasHealthy) return update;
+  const record = recordOf(update, machine.slot);
+  if (record.phase !== 'starting' && record.phase !== 'done') return update;
+  if (record.generation !== machine.generation) return update;
+  if (record.phase === 'starting' && record.minReadyMs !== undefined) {
+    const name = formatMachineId(machine);
+    const message = `The new program on ${name} keeps failing. ${reason}`;
+    return stopped(update, { cause: 'program', message, machine: name }, now);
+  }
+  if (record.phase === 'starting' && !record.wasHealthy) return update;
   const minReadyMs = Math.min(MAX_WATCH_MS, 2 * (now - update.startedAtMs));
-  const others = update.starting.filter((each) => each !== entry);
-  return {
-    ...update,
-    done: update.done.filter((each) => each !== name),
-    starting: [...others, { ...watched(machine, now), minReadyMs }],
-  };
+  return withRecords(update, [enter(record, { ...watched(machine, now), minReadyMs })]);
 }
 
 /** Until a program has restarted, its health says nothing about its new settings. */
-function afterRestart({ isRestart }: StartingMachine, node: JudgedNode): JudgedNode {
+function afterRestart({ isRestart }: Starting, node: JudgedNode): JudgedNode {
   if (!isRestart || node.report?.program?.specVersion === node.slot.specVersion) return node;
   return { ...node, report: undefined, health: 'unknown', status: 'has not restarted its program' };
 }
 
-/** Follows the changes that the update has not made itself: healing, removed slots and a newer revision. */
-function withCurrentMachines(
-  state: ClusterState,
-  update: UpdateRow,
-  nodes: readonly JudgedNode[],
-  now: number,
-): UpdateRow {
-  const wasPending = new Map(update.pending.map((name) => [slotOfMachine(name), name]));
-  const wasStarting = new Map(update.starting.map((entry) => [slotOfMachine(entry.name), entry]));
-  const wasDone = new Map(update.done.map((name) => [slotOfMachine(name), name]));
-  const removed = new Set(update.toRemove);
-  const needsUpdate = (machine: MachineRow | undefined) =>
-    machine !== undefined && remedyOf(state, update, machine) !== undefined;
-  const pending: string[] = [];
-  const starting: StartingMachine[] = [];
-  const done: string[] = [];
-  const diedOnce = [...update.diedOnce];
-  const sort = (node: JudgedNode): void => {
-    const { slot: row, machine, name } = node;
-    const { slot } = row;
-    const entry = wasStarting.get(slot);
-    const old = wasPending.get(slot);
-    const finished = wasDone.get(slot);
-    // Healing keeps a slot's settings, so a healed machine may still need its replacement.
-    const isDue = old === name || (old !== undefined && slotChanges(state, row).length > 0);
-    const isSelected = isDue && (!update.takesOutdated || staysEmpty(state, row, machine));
-    if (isSelected || needsUpdate(machine)) {
-      pending.push(name);
-    } else if (entry !== undefined) {
-      // The failure of an older revision says nothing about the current one.
-      const isOfOldRevision = needsUpdate(state.machines.get(entry.name));
-      starting.push(isOfOldRevision ? watched(machine, now) : entry);
-    } else if (old !== undefined) {
-      // Healing has replaced the old machine, or its revision is the current one again.
-      if (old !== name || machine.state !== 'serving') starting.push(watched(machine, now));
-    } else if (finished === name && runsProgram(slot) && isFailing(node)) {
-      starting.push({ ...watched(machine, now), wasHealthy: true });
-    } else if (finished === name) {
-      done.push(name);
-    } else if (finished !== undefined) {
-      // One death may be an accident, so the next machine must only prove itself. After a second one, watching the dead
-      // machine fails the update.
-      starting.push({ ...watched(machine, now), name: diedOnce.includes(slot) ? finished : name });
-      diedOnce.push(slot);
-    }
-  };
-  for (const node of nodes) if (!removed.has(node.slot.slot)) sort(node);
-  const toRemove = nodes.map(({ slot }) => slot.slot).filter((slot) => removed.has(slot));
-  // After an outage, healing may have replaced more machines than one row can list. The update then judges a part of them.
-  return { ...update, pending, starting: starting.slice(0, 2 * MAX_STARTING), done, diedOnce, toRemove };
-}
-
-function withSignsOfLife(
-  entry: StartingMachine,
-  { health, report }: JudgedNode,
-  timing: Timing,
-): StartingMachine {
+function withSignsOfLife(entry: Starting, { health, report }: JudgedNode, timing: Timing): Starting {
   const firstProgramStart = entry.firstProgramStart ?? report?.program?.starts;
   const { readySinceMs = timing.now, ...notReady } = { ...entry, ...defined({ firstProgramStart }) };
   if (health === 'ready') {
@@ -223,29 +255,30 @@ const MAX_RESTARTS = 5;
 
 function failureOf(
   state: ClusterState,
-  entry: StartingMachine,
+  entry: Starting,
   node: JudgedNode,
   timing: Timing,
-): string | undefined {
+): UpdateFailure | undefined {
   const { machine, slot } = node;
-  const { name, isRestart } = entry;
-  const subject = isRestart || entry.wasHealthy ? name : `The new machine ${name}`;
+  const name = formatMachineId(entry);
+  const subject = entry.isRestart || entry.wasHealthy ? name : `The new machine ${name}`;
+  const ofMachine = (problem: string) => ({ cause: 'machine', message: `${subject} ${problem}` }) as const;
   if (node.name !== name || machine.state === 'dead') {
     const reason = state.machines.get(name)?.reason ?? state.redeployments.get(node.name)?.reason;
-    return `${subject} has ended (${reason}).`;
+    return ofMachine(`has ended (${reason}).`);
   }
-  if (slot.held) return `${subject} could not start (${machine.reason}).`;
+  if (slot.held) return ofMachine(`could not start (${machine.reason}).`);
   const { count = 0, reason } = machine.failedStarts ?? {};
-  if (count - entry.failedStarts >= MAX_FAILED_STARTS) return `${subject} could not start (${reason}).`;
+  if (count - entry.failedStarts >= MAX_FAILED_STARTS) return ofMachine(`could not start (${reason}).`);
   const ofProgram = programFailure(state, entry, node, timing);
-  if (ofProgram !== undefined) return ofProgram;
+  if (ofProgram !== undefined) return { cause: 'program', message: ofProgram };
   // The deadline is for the machine. The old program may also need time to stop, and the new one to become ready.
   const programMs = runsProgram(name)
     ? stopGraceOf(state, slot) + startTimeOf(state, slot) + watchTimeOf(state, entry, timing)
     : 0;
   const limit = { ...timing, deadlineMs: timing.deadlineMs + programMs };
   if (node.health === 'ready' || !isLate(entry.sinceMs, limit)) return undefined;
-  return `${subject} did not become healthy within ${formatTime(limit.deadlineMs)}. It ${node.status}.`;
+  return ofMachine(`did not become healthy within ${formatTime(limit.deadlineMs)}. It ${node.status}.`);
 }
 
 /** A group with `after` may have to wait for each other group. */
@@ -257,13 +290,13 @@ function startTimeOf(state: ClusterState, slot: SlotRow): number {
 
 function programFailure(
   state: ClusterState,
-  entry: StartingMachine,
+  entry: Starting,
   node: JudgedNode,
   { now }: Timing,
 ): string | undefined {
   const program = node.report?.program;
   if (program === undefined) return undefined;
-  const subject = `The new program on ${entry.name}`;
+  const subject = `The new program on ${formatMachineId(entry)}`;
   if (program.starts - (entry.firstProgramStart ?? Infinity) >= MAX_RESTARTS)
     return `${subject} keeps failing.`;
   if (program.state === 'failed' && state.about.spec.restart === 'never')

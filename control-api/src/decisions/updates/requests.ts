@@ -1,6 +1,5 @@
 /** Starts and cancels rolling updates. A cluster has one update at a time. */
 import {
-  formatMachineId,
   isUpdating,
   MAX_STARTING,
   type NewUpdate,
@@ -18,9 +17,9 @@ import {
   type Refused,
   refuse,
 } from '../decision.ts';
-import type { StartingMachine, UpdateRow } from '../rows.ts';
-import { poolOf } from './health.ts';
-import { runningCluster, slotOfMachine, watched, withUndoneOverride } from './update-row.ts';
+import type { NodeFacts, NodeRecord, UpdateRow } from '../rows.ts';
+import { enter, inPhase, pack, type RecordIn, recordsOf, watched } from './records.ts';
+import { runningCluster, slotsOf, withUndoneOverride } from './update-row.ts';
 
 /** Replaces the outdated machines. If an update does that already, answers with that one. */
 export function decideUpdateOutdated(
@@ -72,52 +71,65 @@ function conflictOf({ about, update }: ClusterState, request: NewUpdate): Decisi
   );
 }
 
+export interface Work
+  extends Partial<Pick<UpdateRow, 'takesOutdated' | 'request' | 'batch' | 'firstGroups'>> {
+  /** The nodes to add, to watch and to remove. */
+  readonly others?: readonly NodeRecord[];
+  /** The slots that start with each of these facts. */
+  readonly facts?: Partial<Record<Exclude<keyof NodeFacts, 'killed'>, readonly string[]>>;
+}
+
 /** Starts an update that restarts or replaces `slots`. It takes over from a running one. */
 export function begin(
   state: ClusterState,
   slots: readonly string[],
-  fields: Partial<UpdateRow>,
+  { others = [], facts, ...fields }: Work,
   now: number,
 ): Decided<UpdateRow> {
-  const { takesOutdated = false, toRemove = [], additions = {} } = fields;
-  const planned = new Set([...slots, ...toRemove]);
-  const last = state.update?.state === 'complete' ? undefined : state.update;
-  const unproven = takesOutdated ? unprovenMachines(state, last, planned, now) : [];
+  const planned = new Set([...slots, ...slotsOf(inPhase(others, 'to-remove'))]);
+  const last = state.update?.state === 'complete' ? [] : recordsOf(state.update);
+  const unproven = fields.takesOutdated ? unprovenMachines(state, last, planned, now) : [];
   // The version of those machines may be the reason why the rest of their group is not ready. It must not spread as a repair.
-  const doubted = new Set(unproven.map(poolOf));
-  const wasNotReady = new Set(last?.notReady);
+  const doubted = new Set(slotsOf(unproven).map(prefixOf));
+  const wasNotReady = new Set(slotsOf(last.filter(({ notReady }) => notReady)));
   const notReady = slots.filter(
     (slot) => runsProgram(slot) && (!doubted.has(prefixOf(slot)) || wasNotReady.has(slot)),
   );
+  const known = idleRecords({
+    ...facts,
+    notReady,
+    isServer: slotsOf(last.filter(({ isServer }) => isServer)),
+  });
+  const pending = slots.map(
+    (slot): NodeRecord => ({ slot, phase: 'pending', generation: state.slots.get(slot)!.generation }),
+  );
+  const records = [...unproven, ...others, ...pending].map((record) => enter(known.get(record.slot), record));
   const update: UpdateRow = {
     id: (state.update?.id ?? 0) + 1,
     state: 'running',
     startedAtMs: now,
     changedAtMs: now,
-    takesOutdated,
-    pending: slots.map((slot) => formatMachineId(state.slots.get(slot)!)),
-    starting: unproven,
-    done: [],
-    notReady,
-    servers: last?.servers ?? [],
-    killed: [],
-    diedOnce: [],
+    takesOutdated: false,
+    nodes: pack([...known.values(), ...records]),
     warnings: [],
-    givenUp: [],
-    additions,
     firstGroups: [],
-    toAdopt: [],
-    toRemove,
-    removed: [],
-    leaving: [],
     ...fields,
   };
-  const machines = planned.size + Object.values(additions).flat().length;
+  const machines = planned.size + inPhase(others, 'to-add').length;
   return {
     answer: update,
     changes: [put.update(update)],
     events: [{ kind: 'update-started', data: { update: update.id, machines } }],
   };
+}
+
+/** By slot: a record that has only the slot's facts. */
+function idleRecords(facts: NonNullable<Work['facts']>): Map<string, NodeRecord> {
+  const records = new Map<string, NodeRecord>();
+  for (const [fact, slots] of Object.entries(facts)) {
+    for (const slot of slots) records.set(slot, { slot, phase: 'idle', ...records.get(slot), [fact]: true });
+  }
+  return records;
 }
 
 /**
@@ -126,18 +138,17 @@ export function begin(
  */
 function unprovenMachines(
   state: ClusterState,
-  last: UpdateRow | undefined,
+  last: readonly NodeRecord[],
   planned: ReadonlySet<string>,
   now: number,
-): StartingMachine[] {
-  const { starting = [], done = [] } = last ?? {};
-  const programs = done.filter(runsProgram).slice(0, MAX_STARTING);
-  const entries: Omit<StartingMachine, 'sinceMs' | 'failedStarts'>[] = [
-    ...starting,
-    ...programs.map((name) => ({ name })),
+): NodeRecord[] {
+  const programs = slotsOf(inPhase(last, 'done')).filter(runsProgram).slice(0, MAX_STARTING);
+  const entries: Pick<RecordIn<'starting'>, 'slot' | 'isRestart' | 'wasDown' | 'minReadyMs'>[] = [
+    ...inPhase(last, 'starting'),
+    ...programs.map((slot) => ({ slot })),
   ];
-  return entries.flatMap(({ name, isRestart, wasDown, minReadyMs }) => {
-    const slot = state.slots.get(slotOfMachine(name));
+  return entries.flatMap(({ slot: name, isRestart, wasDown, minReadyMs }) => {
+    const slot = state.slots.get(name);
     if (slot === undefined || slot.held || slot.leaving || planned.has(slot.slot)) return [];
     return { ...watched(currentMachine(state, slot), now), ...defined({ isRestart, wasDown, minReadyMs }) };
   });
@@ -150,8 +161,6 @@ export function decideCancelUpdate({ about, update }: ClusterState): Decision<Up
   const stopping: UpdateRow = { ...update, state: 'stopping' };
   return { answer: stopping, changes: [put.update(stopping)] };
 }
-
-export const slotsOf = (nodes: readonly { slot: string }[]): string[] => nodes.map(({ slot }) => slot);
 
 export function refuseDeleting(name: string): Refused {
   return refuse('cluster-deleting', `${name} is being deleted, so it cannot be updated`);

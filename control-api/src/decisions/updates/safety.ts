@@ -2,6 +2,7 @@
 import type { ClusterState } from '../decision.ts';
 import type { TorrentRow, UpdateRow } from '../rows.ts';
 import { holdingOf, isAssigned, isComplete, isUp, type JudgedNode } from './health.ts';
+import { recordOf } from './records.ts';
 
 /** A smaller ring has no majority without one of its voters, so no update could keep it. */
 const MIN_VOTERS = 3;
@@ -37,7 +38,7 @@ export function countCopies(
   nodes: readonly JudgedNode[],
   update: UpdateRow,
 ): Copies[] {
-  const starting = new Set(update.starting.map(({ name }) => name));
+  const isStarting = ({ slot }: JudgedNode) => recordOf(update, slot.slot).phase === 'starting';
   return [...torrents.values()]
     .filter(({ isKept }) => !isKept)
     .map((torrent) => {
@@ -45,7 +46,7 @@ export function countCopies(
       const holders = new Set(
         assigned.filter((node) => node.silentMs === undefined && isComplete(holdingOf(node, torrent))),
       );
-      const missing = assigned.filter((node) => starting.has(node.name) && !holders.has(node)).length;
+      const missing = assigned.filter((node) => isStarting(node) && !holders.has(node)).length;
       return { torrent, assigned, holders, missing };
     });
 }
@@ -73,14 +74,13 @@ function mayHavePieces(node: JudgedNode, torrent: TorrentRow): boolean {
 
 /** Explains why the update could only finish by deleting the last copy of a torrent. It then stops as early as possible. */
 export function lastCopyRefusal(copies: readonly Copies[], update: UpdateRow): string | undefined {
-  const pending = new Set(update.pending);
-  const removed = new Set(update.toRemove);
-  const isRemoved = ({ slot }: JudgedNode) => removed.has(slot.slot);
+  const isPending = ({ slot }: JudgedNode) => recordOf(update, slot.slot).phase === 'pending';
+  const isRemoved = ({ slot }: JudgedNode) => recordOf(update, slot.slot).phase === 'to-remove';
   for (const { torrent, assigned, holders } of copies) {
     const [holder] = holders;
     const canSpread = !torrent.settings?.stopped && assigned.length > 1 && !assigned.every(isRemoved);
     const mayKeepCopy = (node: JudgedNode) =>
-      mayHavePieces(node, torrent) && !pending.has(node.name) && !isRemoved(node);
+      mayHavePieces(node, torrent) && !isPending(node) && !isRemoved(node);
     if (holder === undefined || canSpread || assigned.some(mayKeepCopy)) continue;
     const addPeer =
       torrent.leeches === 'all' ? 'Add a peer with `skep nodes add`' : 'Give the torrent another leech';

@@ -1,7 +1,7 @@
 /** The facts from which a rolling update chooses its next step. */
 import type { Abilities } from '@skep/contract';
 import type { ClusterState, Decided } from '../decision.ts';
-import type { UpdateRow } from '../rows.ts';
+import type { NodeRecord, UpdateRow } from '../rows.ts';
 import type { JudgedNode, Reports } from './health.ts';
 import type { Timing } from './progress.ts';
 import type { Copies } from './safety.ts';
@@ -17,6 +17,8 @@ export interface StepInput extends Pick<Timing, 'minReadyMs' | 'deadlineMs'> {
 export interface Situation {
   readonly state: ClusterState;
   readonly update: UpdateRow;
+  /** The records of `update`. */
+  readonly records: readonly NodeRecord[];
   readonly nodes: readonly JudgedNode[];
   /** The nodes that the update must remove. */
   readonly surplus: readonly JudgedNode[];
@@ -27,10 +29,9 @@ export interface Situation {
   readonly now: number;
 }
 
-/** A slot to add, and its key in `UpdateRow.additions`. */
 export interface Addition {
   readonly slot: string;
-  readonly key: string;
+  readonly group: string;
 }
 
 /** `again`: another step may be possible at once. An addition: the caller must find its addresses, and call `decideGrow`. */

@@ -25,7 +25,7 @@ import { type ClusterState, type Decided, put, storedSpecs } from '../decision.t
 import { isHeld } from '../healing/lease.ts';
 import { replace } from '../healing/redeployment.ts';
 import { withCurrentSpec } from '../programs.ts';
-import type { StartingMachine, UpdateRow } from '../rows.ts';
+import type { UpdateRow } from '../rows.ts';
 import {
   describeNode,
   hasNothingToLose,
@@ -38,6 +38,7 @@ import {
   poolOf,
 } from './health.ts';
 import { isLate, withProgress } from './progress.ts';
+import { enter, inPhase, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { addNext, adoptNext, growNext, removeNext, removeUseless, withFinishedRemovals } from './resize.ts';
 import { countCopies, lastCopyRefusal, riskToRing, riskToTorrents } from './safety.ts';
 import {
@@ -48,7 +49,7 @@ import {
   type Step,
   type StepInput,
 } from './situation.ts';
-import { ended, isAdded, remedyOf, save, slotOfMachine, staysEmpty, stopped, watched } from './update-row.ts';
+import { ended, isAdded, remedyOf, save, staysEmpty, stopped } from './update-row.ts';
 
 export function decideUpdateStep(state: ClusterState, input: StepInput, now: number): Decided<Next> {
   const stored = state.update;
@@ -59,20 +60,20 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const sorted = withProgress(state, stored, nodes, timing);
   if (sorted.failure) return save(state, sorted);
   const copies = input.abilities?.losesDisks ? countCopies(state, nodes, sorted) : [];
-  const toRemove = new Set(sorted.toRemove);
   const { surplus = [], staying = [] } = Object.groupBy(nodes, ({ slot }) =>
-    toRemove.has(slot.slot) ? 'surplus' : 'staying',
+    recordOf(sorted, slot.slot).phase === 'to-remove' ? 'surplus' : 'staying',
   );
   const facts = { state, nodes, surplus, staying, copies, input, now };
-  const update = withFinishedRemovals({ ...facts, update: sorted });
-  const situation = { ...facts, update };
+  const situation = withFinishedRemovals({ ...facts, update: sorted, records: recordsOf(sorted) });
+  const { update, records } = situation;
   const isRunning = update.state === 'running';
   const refusal = isRunning ? (lastCopyRefusal(copies, update) ?? dataRefusal(situation)) : undefined;
-  if (refusal !== undefined) return save(state, stopped(update, refusal, now));
+  if (refusal !== undefined) return save(state, stopped(update, { cause: 'data', message: refusal }, now));
 
   const step = isRunning ? nextStep(situation) : undefined;
   if (typeof step === 'object') return step;
-  const awaited = nodes.find(({ name }) => name === update.starting[0]?.name);
+  const [starting] = inPhase(records, 'starting');
+  const awaited = nodes.find(({ slot }) => slot.slot === starting?.slot);
   if (awaited !== undefined) return save(state, { ...update, message: describeNode(awaited) });
   if (step === undefined) return ended(update, isRunning ? 'complete' : 'cancelled', now);
   // The update may be waiting for a program that stops, or for one that catches up after healing.
@@ -81,18 +82,17 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const deadlineMs = input.deadlineMs + readyMs + stopMs;
   if (!isLate(update.changedAtMs, { ...timing, deadlineMs }))
     return save(state, { ...update, message: step });
-  return save(
-    state,
-    stopped(update, `The update could not go on for ${formatTime(deadlineMs)}. ${step}`, now),
-  );
+  const message = `The update could not go on for ${formatTime(deadlineMs)}. ${step}`;
+  return save(state, stopped(update, { cause: 'deadline', message }, now));
 }
 
 /** Protects the data that a program keeps in a `VOLUME` of its image, because that would end with the machine. */
 function dataRefusal({ state, update, nodes }: Situation): string | undefined {
-  for (const { slot, machine, name } of nodes) {
+  for (const { slot, machine } of nodes) {
     const imageVolume = machine.emptyData?.imageVolume;
-    if (imageVolume === undefined || !isUp(machine) || update.givenUp.includes(slot.slot)) continue;
-    if (update.pending.includes(name) && remedyOf(state, update, machine) !== 'restart')
+    if (imageVolume === undefined || !isUp(machine)) continue;
+    const { phase, givenUp } = recordOf(update, slot.slot);
+    if (phase === 'pending' && !givenUp && remedyOf(state, update, machine) !== 'restart')
       return misplacedDataRefusal(slot.slot, imageVolume);
   }
   return undefined;
@@ -109,13 +109,12 @@ function nextStep(situation: Situation): Step {
 }
 
 function updateNext(situation: Situation): Step {
-  const { update, nodes } = situation;
-  const names = new Set(update.pending);
+  const { update, records, nodes } = situation;
   const byPool = Map.groupBy(
-    nodes.filter(({ name }) => names.has(name)),
+    nodes.filter(({ slot }) => recordOf(update, slot.slot).phase === 'pending'),
     poolOf,
   );
-  for (const [pool, pending] of update.starting.length < MAX_STARTING ? byPool : []) {
+  for (const [pool, pending] of inPhase(records, 'starting').length < MAX_STARTING ? byPool : []) {
     const failing = nextFailing(situation, pool, pending);
     if (failing !== undefined) return updateNode(situation, failing);
   }
@@ -138,17 +137,17 @@ function nextFailing(
   const hasRoom = roomIn(situation, pool) > 0;
   const failing = pending.filter((node) => isFailing(node) && !riskOf(situation, node));
   if (!runsProgram(pool)) return failing.find((node) => hasRoom || hasNothingToLose(node));
-  const notReady = new Set(update.notReady);
+  const hasNotBeenReady = ({ slot }: JudgedNode) => recordOf(update, slot.slot).notReady;
   // Wait for the open checks. Afterwards, nobody could tell whether a node has failed before the new version or because of it.
   const hasOpenCheck = (node: JudgedNode) =>
-    notReady.has(node.slot.slot) && !isFailing(node) && node.silentMs === undefined;
+    hasNotBeenReady(node) && !isFailing(node) && node.silentMs === undefined;
   if (pending.some(hasOpenCheck)) return undefined;
   const group = staying.filter((node) => poolOf(node) === pool);
   const isUntouched = group.length === pending.length;
   const isMostlyWell = group.filter(isWell).length * 2 > group.length;
   return failing.find((node) => {
     if (hasNothingToLose(node)) return true;
-    if (!notReady.has(node.slot.slot)) return hasRoom && (isUntouched || isMostlyWell);
+    if (!hasNotBeenReady(node)) return hasRoom && (isUntouched || isMostlyWell);
     const keepsData =
       state.disks.has(node.slot.slot) ||
       !isUp(node.machine) ||
@@ -158,9 +157,9 @@ function nextFailing(
 }
 
 function updateInPool(situation: Situation, pool: string, candidates: readonly JudgedNode[]): Step {
-  const { state, update } = situation;
-  const mustWait = update.starting.some((entry) =>
-    poolOf(entry) === pool ? isAdded(state, update, entry) : !entry.wasDown,
+  const { state, update, records } = situation;
+  const mustWait = inPhase(records, 'starting').some((entry) =>
+    prefixOf(entry.slot) === pool ? isAdded(state, update, entry) : !entry.wasDown,
   );
   if (mustWait || roomIn(situation, pool) < 1) return MACHINES_START;
   const trouble = troubleOf(situation, pool);
@@ -173,29 +172,32 @@ function updateInPool(situation: Situation, pool: string, candidates: readonly J
 }
 
 /** How many more machines of a pool the update may replace now. */
-function roomIn({ state, update, nodes }: Situation, pool: string): number {
+function roomIn({ state, update, records, nodes }: Situation, pool: string): number {
   const size = nodes.filter((node) => poolOf(node) === pool).length;
-  const isProven = update.done.some((name) => prefixOf(name) === pool && !isAdded(state, update, { name }));
-  const limit = isProven ? batchSize(state.about.spec, pool, size, update.request?.maxUnavailable) : 1;
   // A node that the update has added was never available, and it may need the old nodes to become ready.
-  return (
-    limit - update.starting.filter((entry) => poolOf(entry) === pool && !isAdded(state, update, entry)).length
-  );
+  const counts = (record: { slot: string }) =>
+    prefixOf(record.slot) === pool && !isAdded(state, update, record);
+  const isProven = inPhase(records, 'done').some(counts);
+  const limit = isProven ? batchSize(state.about.spec, pool, size, update.request?.maxUnavailable) : 1;
+  return limit - inPhase(records, 'starting').filter(counts).length;
 }
 
 /** Explains why the healthy machines of a pool must wait. A slot of Skep's own that stays empty on purpose is no reason. */
-function troubleOf({ state, update, nodes, staying, now }: Situation, pool: string): string | undefined {
+function troubleOf(
+  { state, update, records, nodes, staying, now }: Situation,
+  pool: string,
+): string | undefined {
   const { spec } = state.about;
   const leaving = state.slots.values().find((row) => row.leaving && prefixOf(row.slot) === pool);
   if (leaving !== undefined) return `${leaving.slot} is leaving.`;
-  const starting = new Set(update.starting.map(({ name }) => name));
   const troubled = staying.find((node) => {
-    if (starting.has(node.name) || isWellSince(node, update.startedAtMs)) return false;
+    if (isWellSince(node, update.startedAtMs)) return false;
+    if (recordOf(update, node.slot.slot).phase === 'starting') return false;
     return runsProgram(node.name) ? poolOf(node) === pool : !staysEmpty(state, node.slot, node.machine);
   });
   if (troubled !== undefined && isWell(troubled)) return `The nodes of ${pool} must pass their checks.`;
   if (troubled !== undefined && runsProgram(troubled.name)) {
-    const next = slotOfMachine(update.pending.find((name) => prefixOf(name) === pool)!);
+    const next = inPhase(records, 'pending').find(({ slot }) => prefixOf(slot) === pool)!.slot;
     return `The group must heal first: ${describeNode(troubled)} To go on anyway, redeploy ${next} with --force.`;
   }
   if (troubled !== undefined) return `The cluster must heal first: ${describeNode(troubled)}`;
@@ -217,21 +219,17 @@ function updateNode(situation: Situation, node: JudgedNode): Decided<Next> {
   const { changes = [], events } = isRestart
     ? { changes: [put.slot(slot)], events: [] }
     : replaceNode(situation, { ...node, slot });
-  const entry: StartingMachine = {
+  const entry: RecordIn<'starting'> = {
     ...watched(isRestart ? machine : { slot: slot.slot, generation: slot.generation + 1 }, now),
     ...(isRestart && { isRestart }),
     ...(runsProgram(slot.slot) && isFailing(node) && { wasDown: true }),
   };
   const wasRunning = ['ready', 'unready', 'paused'].includes(node.report?.program?.state ?? '');
-  const pending = update.pending.filter((name) => name !== node.name);
-  const next = defined({
-    ...update,
-    servers: wasRunning ? [...new Set([...update.servers, slot.slot])] : update.servers,
-    pending,
-    starting: [...update.starting, entry],
-    message: undefined,
-    changedAtMs: now,
-  });
+  const record = {
+    ...enter(recordOf(update, slot.slot), entry),
+    ...(wasRunning && { isServer: true as const }),
+  };
+  const next = defined({ ...withRecords(update, [record]), message: undefined, changedAtMs: now });
   return { answer: 'again', changes: [...changes, put.update(next)], guards: ['lease', 'ring'], events };
 }
 
@@ -252,12 +250,11 @@ function replaceNode({ state, update, input, now }: Situation, node: JudgedNode)
  * An update is not complete while one of its new machines is unhealthy again. It also waits for open launches, because those may
  * still return a machine of an old revision.
  */
-function awaitLastMachines({ update, staying }: Situation): Step {
-  if (update.starting.length > 0) return MACHINES_START;
-  const done = new Set(update.done);
+function awaitLastMachines({ update, records, staying }: Situation): Step {
+  if (inPhase(records, 'starting').length > 0) return MACHINES_START;
   const awaited = staying.find((node) => {
     const { slot, machine } = node;
-    if (done.has(node.name) || slot.batch === update.batch) return !isWell(node);
+    if (recordOf(update, slot.slot).phase === 'done' || slot.batch === update.batch) return !isWell(node);
     const isLaunching = machine.name === undefined && machine.state !== 'dead' && !slot.held;
     return isLaunching && update.takesOutdated;
   });

@@ -13,11 +13,11 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import { type ClusterState, currentMachine, type Decided, inSlotOrder, put, specOf } from '../decision.ts';
 import { torrentRoster } from '../healing/ring-change.ts';
-import type { MachineRow, SlotRow, StartingMachine, UpdateRow } from '../rows.ts';
+import type { MachineRow, SlotRow, UpdateFailure, UpdateRow } from '../rows.ts';
 import { isUp } from './health.ts';
+import { inPhase, recordsOf } from './records.ts';
 
-/** The slot in a machine's name, such as `peer-1` in `peer-1@2`. */
-export const slotOfMachine = (name: string): string => name.split('@')[0]!;
+export const slotsOf = (nodes: readonly { slot: string }[]): string[] => nodes.map(({ slot }) => slot);
 
 /** Whether the slot has no machine, and healing will not bring one. */
 export function staysEmpty({ about }: ClusterState, slot: SlotRow, machine: MachineRow): boolean {
@@ -69,27 +69,14 @@ export function remedyOf(state: ClusterState, update: UpdateRow, machine: Machin
   return remedyFor(slotChanges(state, state.slots.get(machine.slot)!, machine));
 }
 
-/** The entry of a machine that must become healthy from now on. */
-export function watched(
-  machine: Pick<MachineRow, 'slot' | 'generation' | 'failedStarts'>,
-  now: number,
-): StartingMachine {
-  return { name: formatMachineId(machine), sinceMs: now, failedStarts: machine.failedStarts?.count ?? 0 };
-}
-
-/** Whether the update has added the slot of this machine. */
-export function isAdded({ slots }: ClusterState, { batch }: UpdateRow, { name }: { name: string }): boolean {
-  return slots.get(slotOfMachine(name))!.batch === batch;
+/** Whether the update has added this slot. */
+export function isAdded({ slots }: ClusterState, { batch }: UpdateRow, { slot }: { slot: string }): boolean {
+  return slots.get(slot)!.batch === batch;
 }
 
 /** The update after a failure. It ends once the control API has read the log of the failed machine. */
-export function stopped(
-  update: UpdateRow,
-  message: string,
-  now: number,
-  failure: UpdateRow['failure'] = {},
-): UpdateRow {
-  return { ...update, state: 'stopping', failure, message, changedAtMs: now };
+export function stopped(update: UpdateRow, failure: UpdateFailure, now: number): UpdateRow {
+  return { ...update, state: 'stopping', failure, message: failure.message, changedAtMs: now };
 }
 
 /** Most steps only wait, and need no commit. */
@@ -104,7 +91,8 @@ export function ended(
   now: number,
 ): Decided<undefined> {
   const message = state === 'failed' ? update.message : undefined;
-  const program = state === 'failed' && update.failure?.isOfProgram ? update.failure.machine : undefined;
+  const program =
+    state === 'failed' && update.failure?.cause === 'program' ? update.failure.machine : undefined;
   return {
     answer: undefined,
     changes: [put.update(defined({ ...update, state, message, endedAtMs: now }))],
@@ -113,34 +101,22 @@ export function ended(
 }
 
 export function updateView(row: UpdateRow): UpdateView {
-  const {
-    id,
-    state,
-    startedAtMs,
-    endedAtMs,
-    pending,
-    done,
-    toRemove,
-    removed,
-    killed,
-    warnings,
-    message,
-    log,
-  } = row;
-  const starting = row.starting.map(({ name }) => name);
-  const toAdd = Object.values(row.additions).flat();
+  const { id, state, startedAtMs, endedAtMs, warnings, message, log } = row;
+  const records = recordsOf(row);
   return {
     id,
     state,
     startedAtMs,
     endedAtMs,
-    pending,
-    starting,
-    done,
-    toAdd,
-    toRemove,
-    removed,
-    killed,
+    pending: inPhase(records, 'pending').map(formatMachineId),
+    starting: inPhase(records, 'starting').map(formatMachineId),
+    done: inPhase(records, 'done').map(formatMachineId),
+    toAdd: slotsOf(inPhase(records, 'to-add')),
+    toRemove: slotsOf(inPhase(records, 'to-remove')),
+    removed: slotsOf(inPhase(records, 'removed')),
+    killed: records.flatMap(({ slot, killed = [] }) =>
+      killed.map((generation) => formatMachineId({ slot, generation })),
+    ),
     warnings,
     message,
     log,
