@@ -9,7 +9,7 @@ import Corestore from 'corestore';
 const SILENCE_MS = 8_000;
 const index = Number(process.env.SKEP_INDEX);
 // The first node creates the autobase. The others join it at their first start.
-const joins = index > 0 && process.env.SKEP_GENERATION === '1';
+const joins = index > 0 && process.env.SKEP_INCARNATION === '1';
 
 /** Returns the key of the autobase. With a writer's key, the first node also adds that writer. */
 async function askFirstNode(writerKey = '') {

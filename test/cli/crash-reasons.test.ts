@@ -64,7 +64,7 @@ it.each(crashes)(
   async ({ file, source, setup, command, reason }) => {
     const folder = mkdtempSync(join(tmpdir(), 'skep-crash-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
-    const app = { command: `[ $SKEP_GENERATION = 2 ] || sleep 99; ${command}` };
+    const app = { command: `[ $SKEP_INCARNATION = 2 ] || sleep 99; ${command}` };
     const timeline = [{ at: '0s', fault: { kind: 'restart', nodes: 'app', disk: 'keep' } }];
     const scenario = { name: 'crash', setup, cluster: { groups: { app } }, timeline, for: '40s' };
     writeFileSync(join(folder, file), source);

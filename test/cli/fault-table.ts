@@ -77,7 +77,7 @@ export async function expectFaultsToReachPrograms(run: (args: string[]) => Promi
       { at: '29s', fault: { kind: 'custom', name: 'failpoint', nodes: 'app-2', for: '2s', ...failpoint } },
       {
         at: 'end',
-        script: { nodes: 'app-2', command: 'test -e $SKEP_DATA/ended && test $SKEP_GENERATION = 2' },
+        script: { nodes: 'app-2', command: 'test -e $SKEP_DATA/ended && test $SKEP_INCARNATION = 2' },
       },
     ],
     expect: {

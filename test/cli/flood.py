@@ -31,7 +31,7 @@ def publish() -> None:
         time.sleep(0.1)
     for number in range(int(os.environ["MESSAGES"])):
         time.sleep(float(os.environ["PAUSE"]))
-        spread("sent", f"{os.environ['SKEP_GENERATION']}-{number}")
+        spread("sent", f"{os.environ['SKEP_INCARNATION']}-{number}")
 
 
 print("listening", flush=True)

@@ -129,8 +129,8 @@ describe('a custom fault', () => {
   it('excuses one exit, and restarts the program only after its start command', async () => {
     const start = `${arm}; sleep 2; touch $SKEP_DATA/prepared`;
     const app = { ...fragile().app };
-    app.command = `test $SKEP_GENERATION = 1 || test -e $SKEP_DATA/prepared || exit 7; ${app.command}`;
-    const timeline = [custom({ start, exits: true }), { at: 'end', script: 'test $SKEP_GENERATION = 2' }];
+    app.command = `test $SKEP_INCARNATION = 1 || test -e $SKEP_DATA/prepared || exit 7; ${app.command}`;
+    const timeline = [custom({ start, exits: true }), { at: 'end', script: 'test $SKEP_INCARNATION = 2' }];
     const { code, said } = await perform('run', { app }, { timeline });
     expect(code, said).toBe(0);
   });

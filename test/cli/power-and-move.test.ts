@@ -208,7 +208,7 @@ describe('a move', { timeout: 180_000 }, () => {
     const oldAddress = await inNode('server-1', 'echo $SKEP_ADDRESS');
     await inject({ kind: 'move', nodes: 'server-1' });
     await expectLog('caller-1', /broken: TimeoutError.*connected to 10\.78\.1\.1/s);
-    expect(await inNode('server-1', 'echo $SKEP_ADDRESS $SKEP_GENERATION')).toBe('10.78.1.1 1');
+    expect(await inNode('server-1', 'echo $SKEP_ADDRESS $SKEP_INCARNATION')).toBe('10.78.1.1 1');
     expect(await inNode('caller-1', 'cat $SKEP_NODES')).toContain('10.78.1.1');
     expect(await inNode('caller-1', tryConnection(oldAddress))).toContain('timed out');
 
@@ -228,7 +228,7 @@ describe('a move', { timeout: 180_000 }, () => {
     await expectLog('server-1', 'node-moved');
     await inject({ kind: 'restart', nodes: 'server-1', disk: 'keep' });
     await expectLog('caller-1', 'connected to 10.78.1.1');
-    expect(await inNode('server-1', 'echo $SKEP_ADDRESS $SKEP_GENERATION')).toBe('10.78.1.1 2');
+    expect(await inNode('server-1', 'echo $SKEP_ADDRESS $SKEP_INCARNATION')).toBe('10.78.1.1 2');
     const received = async () => (await nodeOf('caller-1')).traffic.receivedBytes;
     const before = await received();
     await expect.poll(received, PATIENCE).toBeGreaterThan(before + 1_000);

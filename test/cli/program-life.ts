@@ -22,15 +22,15 @@ const daemon = String.raw`
 say() { echo "{\"event\": \"$*\"}"; }
 trap 'sleep 0.5; echo >>"$data/saved"; say saved; exit' TERM
 echo >>"$data/starts"; touch "$data/saved"
-say "start $generation of $(uname -n): starts $(wc -l <"$data/starts"), saved $(wc -l <"$data/saved"), $version"
+say "start $incarnation of $(uname -n): starts $(wc -l <"$data/starts"), saved $(wc -l <"$data/saved"), $version"
 echo '{"metrics": {"up": 1}}'
 last=$(date +%s)
 while :; do
   now=$(date +%s); [ $((now - last)) -lt 3 ] || say woke; last=$now
-  echo "$generation" >>"$data/beats"; sleep 0.2
+  echo "$incarnation" >>"$data/beats"; sleep 0.2
 done`;
 const detach =
-  'setsid env -i PATH="$PATH" data="$SKEP_DATA" generation=$SKEP_GENERATION version=$VERSION sh -c "$DAEMON" &';
+  'setsid env -i PATH="$PATH" data="$SKEP_DATA" incarnation=$SKEP_INCARNATION version=$VERSION sh -c "$DAEMON" &';
 
 /** Listens at the ports that Skep's own nodes use, at one that needs root, and at a Unix socket. */
 const server = `
@@ -40,7 +40,7 @@ for (const at of [80, 6881, 6882, 6883, SKEP_DATA + '/a-socket-with-a-long-name.
 const fetchWeb = `fetch('http://web-1/').then((answer) => answer.text()).then(console.log)`;
 
 /**
- * Prints the generations that have beaten, in order and without repeats, and whether one still beats. It fails
+ * Prints the incarnations that have beaten, in order and without repeats, and whether one still beats. It fails
  * the run if a name does not resolve, also on the node that is cut off. app-7 joins later than the others.
  */
 const listBeats = `getent hosts app-2 app-7 web-1 >/dev/null || exit

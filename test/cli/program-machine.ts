@@ -48,7 +48,7 @@ const server = `import http.server, os
 class Page(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(200); self.end_headers()
-        self.wfile.write(f"start {os.environ['SKEP_GENERATION']}".encode().ljust(300_000))
+        self.wfile.write(f"start {os.environ['SKEP_INCARNATION']}".encode().ljust(300_000))
 page = http.server.ThreadingHTTPServer(('127.0.0.1', 80), Page)
 print('I serve'); page.serve_forever()`;
 

@@ -32,12 +32,12 @@ it('gives each node its identity, and selects, restarts and judges nodes by thei
   writeFileSync(
     at('app.mjs'),
     `import { readFileSync } from 'node:fs';
-    const { SKEP_INDEX, SKEP_GENERATION, SKEP_NODES, SKEP_SEED, SKEP_SLOT, WHERE } = process.env;
+    const { SKEP_INDEX, SKEP_INCARNATION, SKEP_NODES, SKEP_SEED, SKEP_SLOT, WHERE } = process.env;
     console.log('I am', SKEP_SLOT, 'at', WHERE, 'with seed', SKEP_SEED);
     setInterval(() => {
       const nodes = JSON.parse(readFileSync(SKEP_NODES, 'utf8')).length;
       const rank = Number(SKEP_INDEX === '1');
-      console.log(JSON.stringify({ metrics: { rank, nodes, generation: Number(SKEP_GENERATION) } }));
+      console.log(JSON.stringify({ metrics: { rank, nodes, incarnation: Number(SKEP_INCARNATION) } }));
     }, 100);`,
   );
   const app = {
@@ -52,12 +52,12 @@ it('gives each node its identity, and selects, restarts and judges nodes by thei
         when: { metric: 'app.rank.max', atLeast: 1 },
         fault: { kind: 'crash', nodes: { highest: 'app.rank' }, for: '100ms' },
       },
-      { when: { metric: 'app.generation', of: 'app-2', atLeast: 2 }, join: { group: 'app' } },
+      { when: { metric: 'app.incarnation', of: 'app-2', atLeast: 2 }, join: { group: 'app' } },
     ],
     expect: {
       metrics: [
         { metric: 'app.nodes.sum', atLeast: 9, within: '45s' },
-        { metric: 'app.generation.sum', atLeast: 4, atMost: 4 },
+        { metric: 'app.incarnation.sum', atLeast: 4, atMost: 4 },
       ],
     },
   });
@@ -75,10 +75,10 @@ it('gives tags, regions and the start to all nodes, also after a restart or a jo
     at('tags.mjs'),
     `import { existsSync, readFileSync } from 'node:fs';
     import { setTimeout } from 'node:timers/promises';
-    const { SKEP_GENERATION, SKEP_NODES, SKEP_REGION, SKEP_SLOT, SKEP_START } = process.env;
+    const { SKEP_INCARNATION, SKEP_NODES, SKEP_REGION, SKEP_SLOT, SKEP_START } = process.env;
     const ids = () => JSON.parse(readFileSync(SKEP_NODES, 'utf8')).flatMap(({ tags }) => tags.id ?? []).join();
     console.log('first', SKEP_REGION, existsSync(SKEP_START), ids());
-    console.log(JSON.stringify({ tags: SKEP_GENERATION === '1' ? { id: SKEP_SLOT } : { again: 'yes' } }));
+    console.log(JSON.stringify({ tags: SKEP_INCARNATION === '1' ? { id: SKEP_SLOT } : { again: 'yes' } }));
     while (!existsSync(SKEP_START)) await setTimeout(5);
     console.log('started', ids());
     setInterval(() => console.log(JSON.stringify({ metrics: { known: ids().split(',').length } })), 100);`,
@@ -172,7 +172,7 @@ it('takes the ready text from a JSON line, also if the program then exits', asyn
 
 it('fails a run whose program cannot start again after its last fault', async () => {
   const app = {
-    command: '[ $SKEP_GENERATION = 1 ] || { sleep 2; exit 4; }; echo up; sleep 60',
+    command: '[ $SKEP_INCARNATION = 1 ] || { sleep 2; exit 4; }; echo up; sleep 60',
     ready: { log: 'up' },
   };
   const timeline = [{ at: '0s', fault: { kind: 'crash', nodes: 'app', for: '2s' } }];
@@ -207,13 +207,36 @@ it('mixes programs with BitTorrent peers, and pauses a program for longer than t
 });
 
 it('starts a program that fails again, in a cluster from skep up', async () => {
-  const command = 'echo start $SKEP_GENERATION; sleep 2; exit 1';
+  const command = 'echo start $SKEP_INCARNATION; sleep 2; exit 1';
   writeFileSync(at('live.yaml'), JSON.stringify({ name: 'live', groups: { app: { command } } }));
   const skep = (...args: string[]) => runCli(args, at('live'));
   onTestFinished(async () => void (await skep('down', 'live')));
   expect(await skep('up', at('live.yaml'))).toMatchObject({ code: 0 });
   const log = async () => (await skep('logs', 'app-1')).stdout;
   await expect.poll(log, { timeout: 30_000, interval: 1_000 }).toMatch(/start 1.*start 2/s);
+});
+
+it('gives each start of a program a higher incarnation, and counts machines apart from it', async () => {
+  const command = 'echo $SKEP_GENERATION $SKEP_INCARNATION >> incarnations; exec sleep 600';
+  writeFileSync(at('incarnations'), '');
+  writeFileSync(at('rising.yaml'), JSON.stringify({ name: 'rising', groups: { app: { command } } }));
+  const skep = (...args: string[]) => runCli(args, at('rising'));
+  const starts = () => readFileSync(at('incarnations'), 'utf8').split('\n').slice(0, -1);
+  onTestFinished(async () => void (await skep('down')));
+  expect(await skep('up', at('rising.yaml'))).toMatchObject({ code: 0 });
+  const steps = [
+    ['fault', '{ kind: restart, nodes: app-1, disk: keep }'],
+    ['fault', '{ kind: restart, nodes: app-1, disk: lose }'],
+    ['kill', 'app-1'],
+    ['nodes', 'redeploy', 'app-1', '--empty-disk', '--yes'],
+  ];
+  for (const [index, step] of steps.entries()) {
+    expect(await skep(...step)).toMatchObject({ code: 0 });
+    await expect.poll(starts, { timeout: 60_000 }).toHaveLength(index + 2);
+  }
+  expect(starts()).toEqual(['1 1', '1 2', '1 3', '2 1000001', '3 2000001']);
+  const nodes = async () => JSON.parse((await skep('nodes', '--json')).stdout);
+  await expect.poll(nodes, { timeout: 60_000 }).toMatchObject([{ generation: 3, program: { starts: 1 } }]);
 });
 
 it('refuses programs in the simulator, and content that they would not download', async () => {

@@ -43,7 +43,7 @@ for number in itertools.count():
     # Before the start, empty lines keep the connections alive.
     message = ""
     if os.path.exists(os.environ["SKEP_START"]):
-        message = f"{me}/{os.environ['SKEP_GENERATION']}/{number}"
+        message = f"{me}/{os.environ['SKEP_INCARNATION']}/{number}"
         say(sent=message)
     for link in list(subscribers):
         try:

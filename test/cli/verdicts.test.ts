@@ -11,7 +11,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const python = join(import.meta.dirname, '../../bindings/python/.venv/bin/python');
 const prelude = `import json, os, signal, sys, time
 say = lambda **values: print(json.dumps({"metrics": values}))
-number, start = int(os.environ["SKEP_INDEX"]) + 1, int(os.environ["SKEP_GENERATION"])`;
+number, start = int(os.environ["SKEP_INDEX"]) + 1, int(os.environ["SKEP_INCARNATION"])`;
 
 /** Values expire, so a program must print now and then. */
 const keepPrinting = 'while True: say(alive=1); time.sleep(0.5)';

@@ -54,7 +54,7 @@ describe.concurrent('a workload', { timeout: 300_000 }, () => {
     });
 
     it('finds a node that never adds again', async () => {
-      const add = '[ $SKEP_GENERATION = 1 ] && bash ask.sh 127.0.0.1 $SKEP_VALUE';
+      const add = '[ $SKEP_INCARNATION = 1 ] && bash ask.sh 127.0.0.1 $SKEP_VALUE';
       const { failed, said } = await test({ workload: { add } });
       expect(failed, said).toEqual(['recovers']);
       expect(said).toMatch(/store-1 acknowledged no add .* but store-2 did/);

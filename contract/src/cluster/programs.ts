@@ -290,11 +290,23 @@ const NodeLoad = z
   .meta({ id: 'NodeLoad' });
 export type NodeLoad = z.infer<typeof NodeLoad>;
 
+/** A program starts fewer times than this on one machine. */
+export const INCARNATIONS_PER_MACHINE = 1_000_000;
+
+/**
+ * The value of `SKEP_INCARNATION`: a number that rises with each start of a node's program. `start` counts from 1 on each
+ * machine. A machine can die before it reports a start, so its successor cannot know where to continue. Each
+ * generation therefore has its own range of numbers, and no start has to wait for the control API.
+ */
+export function incarnationOf(generation: number, start: number): number {
+  return (generation - 1) * INCARNATIONS_PER_MACHINE + start;
+}
+
 export const ProgramStatus = z
   .object({
     state: ProgramState,
-    starts: z.int().min(0).describe('The number of the latest start, as in `SKEP_GENERATION`.'),
-    specVersion: z.int().optional().describe('The version of the spec with which that start began.'),
+    starts: z.int().min(0).describe('How often the program has started on this machine.'),
+    specVersion: z.int().optional().describe('The version of the spec with which the latest start began.'),
     container: z
       .string()
       .regex(/^program-\d{1,3}$/)

@@ -73,6 +73,9 @@ function rawText({ slot, generation, kind, data }: StoryEvent): string {
   return [...(slot ? [`${slot}@${generation}`] : []), kind, ...facts].join(' ');
 }
 
+/** `start` counts from 1 on each machine of a node. */
+const isFirstStart = ({ generation = 1 }: StoryEvent, start: number) => generation === 1 && start === 1;
+
 function wordsOf(event: StoryEvent, context: Context): Words | undefined {
   const { kind, slot, generation, data, atMs } = event;
   switch (kind) {
@@ -140,7 +143,7 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
     case 'program-event':
       return ['ok', `${slot} reports: ${data.message}`];
     case 'program-ready':
-      return data.start > 1 ? ['ok', `The program of ${slot} is ready again.`] : undefined;
+      return isFirstStart(event, data.start) ? undefined : ['ok', `The program of ${slot} is ready again.`];
     case 'program-unready':
       return ['doubt', `The program of ${slot} is not ready: ${data.reason}`];
     case 'program-killed':

@@ -47,7 +47,7 @@ export interface DeliveryEvidence extends MessageEvidence {
 export const WANTED_MESSAGES = 10;
 
 const REMEDY =
-  'A sender must flush each line, and must not repeat its ids after a restart: put $SKEP_SLOT and $SKEP_GENERATION into them.';
+  'A sender must flush each line, and must not repeat its ids after a restart: put $SKEP_SLOT and $SKEP_INCARNATION into them.';
 const time = (ms: number) => formatMetric(ms, 'ms');
 
 export class Ledger {

@@ -28,7 +28,7 @@ export interface NodeState {
 
 /** One node at one sample. */
 export interface Reading extends NodeState, Pick<NodeHistory, 'printedAtMs' | 'metricsAtMs'> {
-  /** Numbers the starts of its program or its machine. */
+  /** The incarnation of its program. Other nodes start once on each machine, so they use its generation. */
   readonly start: number;
   /** Set while its program is not ready yet. */
   readonly isStarting?: boolean;

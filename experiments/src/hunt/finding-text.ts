@@ -72,8 +72,9 @@ const faultNames: Record<HuntFaultKind, string> = {
 const variables: Record<string, string> = {
   SKEP_ADDRESS: "the node's IP address",
   SKEP_DATA: "the node's data folder, which is empty at first",
-  SKEP_GENERATION: '1 at the first start of the program, 2 at the second, and so on',
+  SKEP_GENERATION: "1 on the node's first machine, 2 on its second, and so on",
   SKEP_GROUP: "the name of the node's group",
+  SKEP_INCARNATION: '1 at the first start of the program, and higher at each later start',
   SKEP_INDEX: "the node's position in its group, from 0",
   SKEP_NEIGHBOURS: 'the addresses of the nodes that it can reach',
   SKEP_NODES: 'the path of a JSON file with the name, the group and the address of each node',

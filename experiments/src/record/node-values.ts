@@ -1,5 +1,6 @@
 /** Collects what programs and strategies report about themselves: their latest readings and their histories. */
 import {
+  incarnationOf,
   isProgram,
   isRunning,
   lastMetricsOf,
@@ -61,7 +62,7 @@ export class NodeValues {
       const machineLife = isOut ? 'down' : 'running';
       const life = isProgram(settings) ? programLives[program?.state ?? 'starting'] : machineLife;
       const before = this.#readings.get(slot);
-      const start = program?.starts ?? generation;
+      const start = isProgram(settings) ? incarnationOf(generation, program?.starts ?? 1) : generation;
       const isOverdue = heardAgoMs !== undefined && this.#audit.isSilent(node);
       const reading: Reading = {
         slot,

@@ -9,7 +9,7 @@ type NewFault = Pick<ProgramFault, 'kind'> & Partial<ProgramFault>;
 
 /** A program on a virtual clock. It throws as soon as the machine asks for something that is unsafe. */
 class World {
-  readonly life = new ProgramLife({ firstStart: 1, scrapeEveryMs: 500 });
+  readonly life = new ProgramLife({ scrapeEveryMs: 500 });
   /** The tasks, events and failures so far, each with its time. */
   readonly log: string[] = [];
   nowMs = 0;

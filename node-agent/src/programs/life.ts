@@ -98,8 +98,6 @@ interface Work {
 type HoldingFault = ProgramFault & { readonly sinceMs?: number };
 
 export interface LifeOptions {
-  /** The number of the first start. */
-  readonly firstStart: number;
   readonly scrapeEveryMs: number;
 }
 
@@ -126,9 +124,9 @@ export class ProgramLife {
   #fetchedVersion: number | undefined;
   #closing: { readonly graceMs: number; isDone: boolean } | undefined;
 
-  constructor({ firstStart, scrapeEveryMs }: LifeOptions) {
+  constructor({ scrapeEveryMs }: LifeOptions) {
     this.#scrapeEveryMs = scrapeEveryMs;
-    this.#history = { start: firstStart - 1, failures: 0, hasBeenReady: false };
+    this.#history = { start: 0, failures: 0, hasBeenReady: false };
   }
 
   /** Handles one input. Afterwards, the caller must set its timer to `wakeAtMs`. */
@@ -158,7 +156,7 @@ export class ProgramLife {
     return phase.name === 'running' && phase.pausedAtMs !== undefined ? 'paused' : phase.state;
   }
 
-  /** The number of the latest start. */
+  /** The number of the latest start on this machine. It is 0 before the first. */
   get start(): number {
     return this.#history.start;
   }

@@ -24,7 +24,7 @@ export class Machine {
   readonly slot: string;
   /** The settings of the program's latest start. The image is that of the machine. */
   started: RunProgram | undefined;
-  readonly #life = new ProgramLife({ firstStart: 1, scrapeEveryMs: 1_000 });
+  readonly #life = new ProgramLife({ scrapeEveryMs: 1_000 });
   #command: RunProgram | undefined;
   #hasJoined = false;
   #events: AgentEvent[] = [];

@@ -12,7 +12,7 @@ import time
 
 BUG = os.environ.get("BUG")
 NODE = os.environ["SKEP_SLOT"]
-HAS_RESTARTED = os.environ["SKEP_GENERATION"] != "1"
+HAS_RESTARTED = os.environ["SKEP_INCARNATION"] != "1"
 PATH = os.environ["SKEP_DATA"] + "/values"
 lock = threading.Lock()
 cache = ""

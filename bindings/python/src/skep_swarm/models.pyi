@@ -636,11 +636,11 @@ class ProgramStatus(TypedDict):
     """
     starts: int
     """
-    The number of the latest start, as in `SKEP_GENERATION`.
+    How often the program has started on this machine.
     """
     specVersion: NotRequired[int]
     """
-    The version of the spec with which that start began.
+    The version of the spec with which the latest start began.
     """
     container: NotRequired[str]
     """

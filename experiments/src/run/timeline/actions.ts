@@ -5,6 +5,7 @@ import {
   type Fault,
   groupingOf,
   imageOfUpgrade,
+  incarnationOf,
   type JoinPlan,
   type NodeSelector,
   resolveNodes,
@@ -121,7 +122,10 @@ async function upgrade(plan: UpgradePlan, run: ActionContext): Promise<void> {
   const { monitor, subject } = run;
   const { nodes, command, env } = plan;
   const change = { command, env, image: imageOfUpgrade(plan, run.plan.builds) };
-  const programOf = (slot: string) => monitor.view.nodes.find((node) => node.slot === slot)?.program;
+  const latestStartOf = (slot: string) => {
+    const { generation = 1, program } = monitor.view.nodes.find((node) => node.slot === slot) ?? {};
+    return { incarnation: incarnationOf(generation, program?.starts ?? 0), state: program?.state };
+  };
   await monitor.poll();
   const slots = resolveNodes(nodes, swarmOf(monitor), run.draw, run.label);
   // A `join` that follows at once must already get the new version, so this change cannot wait for the background.
@@ -131,7 +135,7 @@ async function upgrade(plan: UpgradePlan, run: ActionContext): Promise<void> {
     for (const slot of slots) {
       await subject.changeProgram(slot, change);
       await monitor.poll();
-      const startsBefore = programOf(slot)?.starts ?? 0;
+      const before = latestStartOf(slot);
       const fault: Fault = { kind: 'stop', nodes: [slot], forMs: 1 };
       const logged = monitor.trackFault(fault, 'upgrade');
       if (slot === slots.at(-1)) await run.onFault(logged, run);
@@ -139,8 +143,8 @@ async function upgrade(plan: UpgradePlan, run: ActionContext): Promise<void> {
       for (let isReady = false; !isReady && !monitor.audit.departed.has(slot); ) {
         await run.sleep(UPGRADE_POLL_MS);
         await monitor.poll();
-        const { starts = 0, state } = programOf(slot) ?? {};
-        isReady = starts > startsBefore && (state === 'ready' || state === 'exited');
+        const { incarnation, state } = latestStartOf(slot);
+        isReady = incarnation > before.incarnation && (state === 'ready' || state === 'exited');
       }
       const tookMs = Math.round(monitor.now() - logged.atMs);
       monitor.emit({ kind: 'node-upgraded', data: { slot, tookMs } });
