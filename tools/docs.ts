@@ -50,7 +50,7 @@ function helpTexts(parent: Command, prefix: string): { name: string; help: strin
     const chunks: string[] = [];
     command.configureOutput({ writeOut: (text) => chunks.push(text), getOutHelpWidth: () => WIDTH });
     command.outputHelp();
-    return [{ name, help: chunks.join('').replace(EXIT_CODE_HELP, '') }, ...helpTexts(command, name)];
+    return [{ name, help: chunks.join('') }, ...helpTexts(command, name)];
   });
 }
 

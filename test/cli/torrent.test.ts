@@ -234,14 +234,15 @@ describe('torrent create and show', () => {
 });
 
 describe('usage', () => {
-  it('--help shows the usage and the exit statuses', async () => {
+  it('--help shows the usage, and only the main help lists the exit statuses', async () => {
     const commands = [['demo'], ['up'], ['kill'], ['torrent', 'create'], ['seed'], ['get']];
     const helps = await Promise.all(commands.map((command) => run(...command, '--help')));
     for (const help of helps) {
       expect(help.code).toBe(0);
       expect(help.stdout).toMatch(/Usage: skep .+/);
-      expect(help.stdout).toContain('Exit status:');
+      expect(help.stdout).not.toContain('Exit status:');
     }
+    expect((await run('--help')).stdout).toContain('Exit status:');
   });
 
   it.each([

@@ -1,4 +1,4 @@
-/** The exit statuses of `skep`, and their description in --help. */
+/** The exit statuses of `skep`, and their description in the main help. */
 
 export const exitCodes = {
   ok: 0,

@@ -4,7 +4,7 @@ import { installing } from '@skep/linux/computer';
 import { Argument, Command, InvalidArgumentError } from 'commander';
 import { timeOption } from '../basics/arguments.ts';
 import type { Perform } from '../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../basics/exit-codes.ts';
+import { exitCodes } from '../basics/exit-codes.ts';
 import { usageError } from '../basics/failure.ts';
 import { withAccountOptions } from '../runners/aws/flags.ts';
 import type { AwsFlags, RunnerFlags } from '../runners/interface/flags.ts';
@@ -44,8 +44,7 @@ export function doctorCommand(perform: Perform): Command {
       'after',
       '\nThe exit status is 1 if a named runner or client is not ready. Without names, only sim and process count.' +
         '\nIf you name aws, the command also asks AWS whether the default cluster fits into your account.' +
-        '\n`skep aws deploy` checks your own cluster before it asks for confirmation.' +
-        `\n${EXIT_CODE_HELP}`,
+        '\n`skep aws deploy` checks your own cluster before it asks for confirmation.',
     )
     .action((names: string[], flags: DoctorFlags) =>
       perform(flags, async (context) => {

@@ -8,7 +8,7 @@ import { isOffline } from '@skep/host/node';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { collected, parseHostAndPort, parseInteger } from '../basics/arguments.ts';
 import type { Context, Perform } from '../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../basics/exit-codes.ts';
+import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../basics/failure.ts';
 import { runService } from '../operations/service/run.ts';
 import {
@@ -42,8 +42,7 @@ export function serviceCommand(perform: Perform): Command {
       .command(name)
       .description(description)
       .addArgument(new Argument('<kind>', 'the service').choices(serviceKinds))
-      .option('--json', 'print the result as JSON')
-      .addHelpText('after', EXIT_CODE_HELP);
+      .option('--json', 'print the result as JSON');
   const userOption = () => new Option('--user', 'use a user unit, which does not need root');
 
   withServiceOptions(subcommand('install', 'Install and start a service, or change its options'))

@@ -3,7 +3,7 @@ import { sleep } from '@skep/host/timing';
 import { Command } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { within } from '../../basics/timing.ts';
@@ -26,7 +26,6 @@ export function buildCommand(perform: Perform): Command {
     .description('Build the container image of an AWS deployment, unless it already exists')
     .option('--wait', 'follow the build log until the build finishes')
     .addOption(timeOption('--timeout', 'maximum time to wait for the build', { byDefault: '30m' }))
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: BuildFlags) => perform(flags, (context) => build(context, flags)));
 }
 

@@ -6,7 +6,6 @@ import { Command } from 'commander';
 import { shareApi, sharedTokenFile, unshareApi } from '../../api/shared-apis.ts';
 import { parsePort, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
 import { resolveDeployment } from '../../runners/aws/deployment.ts';
@@ -28,7 +27,7 @@ export function connectCommand(perform: Perform): Command {
     .addOption(timeOption('--timeout', 'maximum time to wait for the control API', { byDefault: '2m' }))
     .addHelpText(
       'after',
-      `\nRuns until you press Ctrl-C. Requires the AWS CLI and its Session Manager plugin.\n${EXIT_CODE_HELP}`,
+      '\nRuns until you press Ctrl-C. Requires the AWS CLI and its Session Manager plugin.',
     )
     .action((flags: ConnectFlags) => perform(flags, (context) => runTunnel(context, flags)));
 }

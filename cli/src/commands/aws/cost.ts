@@ -1,7 +1,6 @@
 import { Command } from 'commander';
 import { absolutePath, parseSize, parseTimeToLive } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { readSpec } from '../../operations/scenario/spec-file.ts';
 import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
 import { costOf } from '../../runners/aws/cost/cost.ts';
@@ -32,10 +31,7 @@ export function costCommand(perform: Perform): Command {
     )
     .option('--load-balancer', 'include a load balancer for the control API')
     .option('--context <key=value>', 'CDK context value, such as volumeGiB=200; repeatable', parseContext)
-    .addHelpText(
-      'after',
-      `\nThe estimate uses a built-in price table and does not contact AWS.\n${EXIT_CODE_HELP}`,
-    )
+    .addHelpText('after', '\nThe estimate uses a built-in price table and does not contact AWS.')
     .action((specPath: string | undefined, flags: CostFlags) =>
       perform(flags, async (context) => {
         const { spec } = await readSpec(context, specPath, {}, 'aws');

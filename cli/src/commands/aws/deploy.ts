@@ -4,7 +4,7 @@ import { version } from '@skep/host/version';
 import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
@@ -52,7 +52,6 @@ export function deployCommand(perform: Perform): Command {
     .option('--local-build', "build all images with this computer's Docker engine instead of CodeBuild")
     .option('--context <key=value>', 'CDK context value, such as spot=true; repeatable', parseContext)
     .option('-y, --yes', 'do not ask for confirmation')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((specPath: string | undefined, flags: DeployFlags) =>
       perform(flags, (context) => deploy(context, specPath, flags)),
     );

@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import { absolutePath, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, describeFailure, notFoundError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
@@ -39,7 +39,6 @@ export function destroyCommand(perform: Perform): Command {
         byDefault: '10m',
       }),
     )
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: DestroyFlags) => perform(flags, (context) => destroy(context, flags)));
 }
 

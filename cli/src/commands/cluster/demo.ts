@@ -2,7 +2,6 @@
 import { Command, Option } from 'commander';
 import { absolutePath, collected, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { describeFailure } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { Interrupted } from '../../basics/terminal/interrupts.ts';
@@ -40,7 +39,7 @@ export function demoCommand(perform: Perform): Command {
     .option('--keep', 'keep the logs on disk')
     .option('-y, --yes', 'AWS only: accept the cost without confirmation')
     .option('--json', 'print the result as JSON; progress goes to standard error')
-    .addHelpText('after', AWS_HELP + EXIT_CODE_HELP)
+    .addHelpText('after', AWS_HELP)
     .action(({ context: values = [], ...flags }: Omit<DemoFlags, 'context'> & { context?: string[] }) =>
       perform(flags, (context) =>
         demonstrate(

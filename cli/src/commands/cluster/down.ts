@@ -7,7 +7,6 @@ import { deleteCluster } from '../../api/delete-cluster.ts';
 import { readDaemonRecord } from '../../api/records.ts';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { describeDisk } from '../../operations/cluster/live-state.ts';
@@ -30,7 +29,6 @@ export function downCommand(perform: Perform): Command {
       timeOption('--timeout', 'maximum time to wait for the deletion (default: `stopGracePeriod` plus 2m)'),
     )
     .option('-y, --yes', 'do not ask before deleting the disks of programs on AWS or Kubernetes')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((named: string | undefined, flags: DownFlags) =>
       perform(flags, (context) => down(context, named, flags)),
     );

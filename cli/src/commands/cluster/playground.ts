@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { absolutePath, parsePort } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { aborted } from '../../basics/timing.ts';
 import { playgroundFiles, servePlayground } from '../../operations/playground/playground-server.ts';
@@ -15,7 +14,6 @@ export function playgroundCommand(perform: Perform): Command {
     .option('--build <dir>', 'write the static site to this folder instead of serving it', absolutePath)
     .option('--port <port>', 'local port to serve it on; 0 picks a free one', parsePort, 0)
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: { build?: string; port: number; json?: boolean }) =>
       perform(flags, async ({ host, output, interrupts }) => {
         if (flags.build === undefined) {

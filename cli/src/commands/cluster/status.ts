@@ -4,7 +4,6 @@ import { countOf } from '@skep/contract/words';
 import { sleep } from '@skep/host/timing';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { formatBytes } from '../../basics/terminal/format.ts';
 import {
@@ -30,7 +29,6 @@ export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
     .description('Show the nodes, the leader, the faults and the metrics of each cluster')
     .argument('[name]', 'show only this cluster')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((name: string | undefined, flags: ApiFlags) =>
       perform(flags, async (context) => {
         if (flags.api === undefined) warnIfDiskIsFull(context);

@@ -1,7 +1,6 @@
 import { Command } from 'commander';
 import { absolutePath, collected, parseInteger, parseRate, timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { type UpFlags, up } from '../../operations/cluster/up.ts';
 import { withApiOptions } from '../../operations/daemon/connect.ts';
 import { DEFAULT_CLUSTER_NAME } from '../../operations/scenario/spec-file.ts';
@@ -42,7 +41,7 @@ export function upCommand(perform: Perform): Command {
         'maximum time to wait for all nodes to start (default: `ready.within` plus 2m, 20m on Kubernetes or 15m on AWS; none for an update)',
       ),
     )
-    .addHelpText('after', `${UP_HELP}${EXIT_CODE_HELP}`)
+    .addHelpText('after', UP_HELP)
     .action((specPath: string | undefined, flags: UpFlags) =>
       perform(flags, (context) => up(context, specPath, flags)),
     );

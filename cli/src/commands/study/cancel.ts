@@ -1,7 +1,6 @@
 import { hasEnded } from '@skep/contract';
 import { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { until } from '../../basics/timing.ts';
 import { type ApiFlags, connect, withApiOptions } from '../../operations/daemon/connect.ts';
 
@@ -12,7 +11,6 @@ export function cancelCommand(perform: Perform): Command {
   return withApiOptions(new Command('cancel'))
     .description('Cancel a run or a study that a control API performs, and wait for its cleanup')
     .argument('<id>', 'id of the study, as `skep run` has printed it')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((study: string, flags: ApiFlags) =>
       perform(flags, async (context) => {
         const { host, interrupts, output } = context;

@@ -5,7 +5,7 @@ import { HostError } from '@skep/host';
 import { Command, Option } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { planFile, runnerIssues } from '../../operations/scenario/scenario-file.ts';
 import type { RunnerFlags } from '../../runners/interface/flags.ts';
@@ -19,7 +19,7 @@ export function checkCommand(perform: Perform): Command {
     .addOption(new Option('--runner <name>', 'also check that this runner can run them').choices(runners))
     .option('--image <name>', 'with --runner docker, the image that must contain the clients')
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', `\nExits with 0 if all files are valid, and 1 if any is not.\n${EXIT_CODE_HELP}`)
+    .addHelpText('after', '\nExits with 0 if all files are valid, and 1 if any is not.')
     .action((paths: string[], flags: RunnerFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
         const files = [];

@@ -4,7 +4,7 @@ import { bundleFiles } from '@skep/contract';
 import { Command } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { notFoundError, usageError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { type Comparison, compareLines, type Difference } from '../../operations/scenario/line-diff.ts';
@@ -25,10 +25,7 @@ export function diffCommand(perform: Perform): Command {
     .argument('<a>', 'trace file from `skep run --trace`, or bundle folder', absolutePath)
     .argument('<b>', 'trace or bundle to compare it with', absolutePath)
     .option('--json', 'print the result as JSON')
-    .addHelpText(
-      'after',
-      `\nThe exit status is 0 if they are identical, 1 if they differ.\n${EXIT_CODE_HELP}`,
-    )
+    .addHelpText('after', '\nThe exit status is 0 if they are identical, 1 if they differ.')
     .action((a: string, b: string, flags: DiffFlags) => perform(flags, (context) => diff(context, a, b)));
 }
 

@@ -2,7 +2,6 @@ import { basename } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath, parseInteger, parseTime } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { withResultFiles } from '../../basics/result-files.ts';
 import {
   DEFAULT_HOURS_PER_NODE,
@@ -55,7 +54,7 @@ export function huntCommand(perform: Perform): Command {
     .option('--junit <file>', 'also write the result as JUnit XML', absolutePath)
     .addOption(markdownOption())
     .option('--json', 'print the result as JSON; progress goes to standard error')
-    .addHelpText('after', `${HELP}\n${EXIT_CODE_HELP}`)
+    .addHelpText('after', HELP)
     .addOption(new Option('--cluster <name>').hideHelp().argParser(refuseCluster))
     .action((file: string, flags: HuntFlags) =>
       perform(flags, (context) =>

@@ -5,7 +5,6 @@ import { StudyFolder } from '@skep/experiments/study';
 import { Command, Option } from 'commander';
 import { absolutePath, collected } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { studyName } from '../../operations/assignment/assignment.ts';
 import { saving } from '../../operations/run/saving.ts';
 import { concludeStudy } from '../../operations/study/conclusion.ts';
@@ -26,7 +25,7 @@ export function mergeCommand(perform: Perform): Command {
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      `\nExits with 0 if the study passed, 1 if it failed, and 9 if runs are missing or inconclusive.\n${EXIT_CODE_HELP}`,
+      '\nExits with 0 if the study passed, 1 if it failed, and 9 if runs are missing or inconclusive.',
     )
     .action((paths: string[], flags: { out: string; json?: boolean }) =>
       perform(flags, async ({ output }) => {

@@ -2,7 +2,7 @@ import type { Host } from '@skep/p2p-core';
 import { Command, InvalidArgumentError } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { usageError } from '../../basics/failure.ts';
 import { builtFile } from '../../basics/programs.ts';
 
@@ -71,7 +71,7 @@ export function newCommand(perform: Perform): Command {
     new Command(name)
       .description(description)
       .option('--json', 'print the result as JSON')
-      .addHelpText('after', `\nIt never overwrites a file.\n${EXIT_CODE_HELP}`);
+      .addHelpText('after', '\nIt never overwrites a file.');
   const strategy = subcommand(
     'strategy',
     'Write a working strategy, NAME.ts, and a scenario that compares it with textbook BitTorrent, NAME.yaml',

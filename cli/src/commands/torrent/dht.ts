@@ -13,7 +13,7 @@ import {
   timeOption,
 } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { aborted } from '../../basics/timing.ts';
 import { type SessionFlags, withDht } from '../../operations/torrent/dht-session.ts';
@@ -76,7 +76,7 @@ export function dhtCommand(perform: Perform): Command {
       .addOption(timeOption('--timeout', 'stop after this time', { byDefault: '30s' }));
   const dht = new Command('dht').description('Query the DHT');
   for (const command of [lookup, get, put, ping])
-    dht.addCommand(command.option('--json', 'print the result as JSON').addHelpText('after', EXIT_CODE_HELP));
+    dht.addCommand(command.option('--json', 'print the result as JSON'));
   return dht;
 }
 

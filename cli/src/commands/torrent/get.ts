@@ -1,7 +1,6 @@
 import { Command } from 'commander';
 import { absolutePath, collected, timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { type GetFlags, get } from '../../operations/torrent/get.ts';
 import { watchDisk } from '../../operations/torrent/slow-disk.ts';
 import { withNodeOptions } from './torrent-options.ts';
@@ -19,7 +18,6 @@ export function getCommand(perform: Perform): Command {
     .option('--overwrite', 'replace existing files that differ; parts that match are kept')
     .option('--seed', 'keep seeding after the download, until Ctrl-C')
     .addOption(timeOption('--timeout', 'fail if the download takes longer than this', { max: '365d' }))
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((texts: string[], flags: GetFlags) =>
       perform(flags, (context) => get(watchDisk(context), texts, flags)),
     );

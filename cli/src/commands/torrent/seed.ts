@@ -5,7 +5,7 @@ import { formatMagnet, type Metainfo, magnetOf, sizeOf } from '@skep/p2p-core/me
 import { Command } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { formatBytes, printable } from '../../basics/terminal/format.ts';
@@ -27,7 +27,6 @@ export function seedCommand(perform: Perform): Command {
     .description('Share a file or folder until you press Ctrl-C')
     .argument('<path>', 'file or folder', absolutePath)
     .option('--torrent <file>', 'use this .torrent file instead of creating a new torrent', absolutePath)
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((path: string, flags: SeedFlags) =>
       perform(flags, (context) => seed(watchDisk(context), path, flags)),
     );

@@ -5,7 +5,7 @@ import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/d
 import { Command } from 'commander';
 import { collected, parseTracker, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { usageError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { warnOfProxy } from '../../operations/torrent/proxy-warning.ts';
@@ -26,7 +26,6 @@ export function scrapeCommand(perform: Perform): Command {
     .option('--tracker <url>', 'also ask this tracker; repeatable', collected(parseTracker))
     .addOption(timeOption('--timeout', 'time to wait for each tracker', { byDefault: '10s', max: '10m' }))
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((text: string, flags: ScrapeFlags) =>
       perform(flags, (context) => scrapeAll(context, text, flags)),
     );

@@ -22,7 +22,7 @@ import {
 } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { realPath } from '../../basics/exact-names.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { formatBytes, printable } from '../../basics/terminal/format.ts';
@@ -78,7 +78,6 @@ export function torrentCommand(perform: Perform): Command {
     .option('--comment <text>', 'comment to include')
     .option('--force', 'overwrite an existing output file')
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((path: string, flags: CreateFlags) =>
       perform(flags, (context) => createTorrent(watchDisk(context), path, flags)),
     );
@@ -86,7 +85,6 @@ export function torrentCommand(perform: Perform): Command {
     .description('Show the details of a .torrent file or magnet link')
     .argument('<torrent>', '.torrent file, its URL, or a magnet link')
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((text: string, flags: { json?: boolean }) =>
       perform(flags, (context) => showTorrent(context, text)),
     );

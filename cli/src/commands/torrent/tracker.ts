@@ -6,7 +6,6 @@ import { startTracker } from '@skep/p2p-core/discovery/tracker';
 import { Command } from 'commander';
 import { collected, parsePort, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { aborted } from '../../basics/timing.ts';
 import { infoHashOf, readTorrentSource } from '../../operations/torrent/torrent-source.ts';
 import { parseIpLiteral } from './torrent-options.ts';
@@ -34,7 +33,6 @@ export function trackerCommand(perform: Perform): Command {
       collected(String),
     )
     .option('--json', 'print the result as JSON')
-    .addHelpText('after', EXIT_CODE_HELP)
     .action((flags: TrackerFlags) => perform(flags, (context) => serve(context, flags)));
 }
 

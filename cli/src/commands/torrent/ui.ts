@@ -6,7 +6,6 @@ import { apiClient } from '../../api/client.ts';
 import type { RunnerChoice } from '../../api/runner-choice.ts';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { EXIT_CODE_HELP } from '../../basics/exit-codes.ts';
 import { writePrivately } from '../../basics/private-files.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
@@ -54,15 +53,13 @@ export function uiCommand(perform: Perform): Command {
       parseRatio,
     );
   withLimitOptions(ui).optionsGroup('Network options, which last until --stop:');
-  return withNetworkOptions(ui)
-    .addHelpText('after', EXIT_CODE_HELP)
-    .action((flags: UiFlags, command: Command) =>
-      perform(flags, async (context) => {
-        const directory = join(stateDirectory(context.env), 'ui');
-        const setsNetwork = networkFlags.some((name) => command.getOptionValueSource(name) === 'cli');
-        await (flags.stop ? stop(context, directory) : start(context, directory, flags, setsNetwork));
-      }),
-    );
+  return withNetworkOptions(ui).action((flags: UiFlags, command: Command) =>
+    perform(flags, async (context) => {
+      const directory = join(stateDirectory(context.env), 'ui');
+      const setsNetwork = networkFlags.some((name) => command.getOptionValueSource(name) === 'cli');
+      await (flags.stop ? stop(context, directory) : start(context, directory, flags, setsNetwork));
+    }),
+  );
 }
 
 /** The settings of a daemon that runs a seedbox. */

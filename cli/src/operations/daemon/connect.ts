@@ -8,7 +8,7 @@ import { readDaemonRecord } from '../../api/records.ts';
 import { readSharedApis } from '../../api/shared-apis.ts';
 import { absolutePath, parseHttpUrl } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
-import { EXIT_CODE_HELP, exitCodes } from '../../basics/exit-codes.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { isWanted, readRunner, restartDaemon, usableDaemon } from './daemon.ts';
@@ -47,11 +47,11 @@ export function withApiOptions(command: Command): Command {
     .option('--json', 'print the result as JSON');
 }
 
-/** Creates a command with --cluster and the API options. `help` comes before the list of exit statuses. */
+/** Creates a command with --cluster and the API options. `help` follows the list of options. */
 export function clusterCommand(name: string, help = ''): Command {
   const command = new Command(name)
     .option('-c, --cluster <name>', 'cluster name; optional if there is only one cluster')
-    .addHelpText('after', help + EXIT_CODE_HELP);
+    .addHelpText('after', help);
   return withApiOptions(command);
 }
 
