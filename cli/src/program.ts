@@ -19,6 +19,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     fetch: async () => (await import('./commands/cluster/fetch.ts')).fetchCommand,
     status: async () => (await import('./commands/cluster/status.ts')).statusCommand,
     nodes: async () => (await import('./commands/cluster/nodes.ts')).nodesCommand,
+    update: async () => (await import('./commands/cluster/update.ts')).updateCommand,
     kill: async () => (await import('./commands/cluster/kill.ts')).killCommand,
     fault: async () => (await import('./commands/cluster/fault.ts')).faultCommand,
     logs: async () => (await import('./commands/cluster/logs.ts')).logsCommand,

@@ -62,6 +62,37 @@ it('`skep up` mentions a crash that a restart has hidden', async () => {
   });
 });
 
+it('`skep update` shows and cancels a rolling update, and says if there is none', async () => {
+  const { skep, json, fileWith } = newState();
+  // The new version becomes ready only when the test has cancelled the update.
+  const ready = { command: 'test $VERSION = 1 || test -e $SKEP_DATA/go' };
+  const version = (VERSION: string) =>
+    fileWith({ app: { count: 2, command: 'exec sleep 1d', env: { VERSION }, ready, minReady: '1s' } });
+  await json('up', version('1'));
+  for (const command of ['status', 'cancel'])
+    expect(await skep('update', command)).toMatchObject({
+      code: 3,
+      stderr: expect.stringContaining('has had no rolling update. To start one'),
+    });
+
+  expect((await skep('up', version('2'), '--timeout', '1s')).stderr).toContain(
+    '`skep update cancel --cluster',
+  );
+  const status = async () => (await skep('update', 'status')).stdout;
+  await expect
+    .poll(status, { timeout: 60_000 })
+    .toMatch(/update 1 is running\. 0 of 2.*starting +app-.*to update +app-/s);
+  const cancelling = skep('update', 'cancel');
+  await expect.poll(status, { timeout: 60_000 }).toContain('is stopping');
+  for (const node of ['app-1', 'app-2']) await skep('exec', node, 'touch $SKEP_DATA/go');
+  expect(await cancelling).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('Cancelled rolling update 1. It has left 1 old machine alone.'),
+  });
+  expect(await json('update', 'status')).toMatchObject({ id: 1, state: 'cancelled' });
+  expect((await skep('update', 'cancel')).stdout).toContain('has already ended');
+});
+
 it('an option changes only its own field, and a dry run nothing', async () => {
   const { json } = newState();
   const options = ['--name', 'lab', '--bootstrap', '1', '--peers', '1', '--upload-limit', '1M'];

@@ -80,7 +80,7 @@ describe('invalid arguments', () => {
     [['fault', '{kind: [}'], /neither YAML nor JSON/],
     [['fault', 'cancel', 'x'], /whole number from 1/],
     [['nodes', 'add', '--role', 'queen'], /Allowed choices are bootstrap, index, peer/],
-    [['nodes', 'redeploy'], /Name the nodes, or use either --outdated or --cancel/],
+    [['nodes', 'redeploy'], /Either name the nodes, or use --outdated/],
     [['nodes', 'redeployments', 'cancel'], /missing required argument 'id'/],
     [['aws', 'cost', '--ttl', '5'], /--ttl .* Write a time with its unit/],
     [['aws', 'cost', '--region', 'Frankfurt'], /Use a region name such as eu-central-1/],

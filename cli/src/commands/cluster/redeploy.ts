@@ -1,20 +1,23 @@
-/** `skep nodes redeploy` starts, follows and cancels a rolling update. */
-import { isUpdating, MaxUnavailable, NodeSelector, type UpdateView } from '@skep/contract';
-import { countOf, shortList } from '@skep/contract/words';
+/** `skep nodes redeploy` starts and follows a rolling update. */
+import { MaxUnavailable, NodeSelector } from '@skep/contract';
+import { shortList } from '@skep/contract/words';
 import { type Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
-import { formatDuration } from '../../basics/terminal/format.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
-import { failUpdate, followUpdate, type UpdateTarget } from '../../operations/cluster/update.ts';
+import {
+  failUpdate,
+  followUpdate,
+  reportUpdate,
+  type UpdateTarget,
+} from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { awaitingElection, parseInFileForm, selectNodes } from './selection.ts';
 
 interface RedeployFlags extends ClusterFlags {
   readonly outdated?: true;
   readonly maxUnavailable?: string;
-  readonly cancel?: true;
   readonly force?: true;
   readonly emptyDisk?: true;
   readonly yes?: true;
@@ -26,6 +29,7 @@ const REDEPLOY_HELP = `
   skep nodes redeploy peer-1
   skep nodes redeploy peer --max-unavailable 50%
 The control API performs the update, so it goes on after Ctrl-C. Repeat the command to follow it again.
+To stop it, run \`skep update cancel\`.
 `;
 
 export function redeployCommand(perform: Perform): Command {
@@ -35,21 +39,16 @@ export function redeployCommand(perform: Perform): Command {
     .option('--outdated', 'replace the machines that have an old revision')
     .option('--max-unavailable <count>', 'number or share of peers, and of each program, to replace at once')
     .addOption(
-      new Option('--cancel', 'cancel the running update, and wait for its open replacements').conflicts(
-        'maxUnavailable',
-      ),
-    )
-    .addOption(
       new Option(
         '--force',
         'replace the nodes at once and do not wait for the new ones, even if that loses data',
-      ).conflicts(['outdated', 'cancel', 'maxUnavailable']),
+      ).conflicts(['outdated', 'maxUnavailable']),
     )
     .addOption(
       new Option(
         '--empty-disk',
         'like --force, but also delete the disks of these programs, with their data',
-      ).conflicts(['outdated', 'cancel', 'maxUnavailable']),
+      ).conflicts(['outdated', 'maxUnavailable']),
     )
     .option('-y, --yes', 'do not ask before --empty-disk deletes data')
     .action((text: string | undefined, flags: RedeployFlags) =>
@@ -58,8 +57,8 @@ export function redeployCommand(perform: Perform): Command {
 }
 
 async function redeploy(context: Context, text: string | undefined, flags: RedeployFlags): Promise<void> {
-  if ([text, flags.outdated, flags.cancel].filter((each) => each !== undefined).length !== 1)
-    throw usageError('Name the nodes, or use either --outdated or --cancel. See --help.');
+  if ((text === undefined) === (flags.outdated === undefined))
+    throw usageError('Either name the nodes, or use --outdated. See --help.');
   if (flags.yes && !flags.emptyDisk)
     throw usageError('Only --empty-disk asks for confirmation. Remove --yes.');
   const nodes = text === undefined ? undefined : parseInFileForm(NodeSelector, text, 'selector');
@@ -70,17 +69,12 @@ async function redeploy(context: Context, text: string | undefined, flags: Redep
   const target = await connectToCluster(context, flags);
   if (flags.force || flags.emptyDisk) return replaceAtOnce(context, target, nodes!, flags);
   const params = { cluster: target.cluster };
-  const begun = await (flags.cancel
-    ? target.api.cancelUpdate({ params })
-    : awaitingElection(context, () => target.api.startUpdate({ params, body: { nodes, maxUnavailable } })));
-  if (!isUpdating(begun)) {
-    context.output.result(begun);
-    context.output.line(`Rolling update ${begun.id} has already ended. Its state is ${begun.state}.`);
-    return;
-  }
+  const begun = await awaitingElection(context, () =>
+    target.api.startUpdate({ params, body: { nodes, maxUnavailable } }),
+  );
   const update = await followUpdate(context, target, begun, flags);
-  if (update.state !== (flags.cancel ? 'cancelled' : 'complete')) await failUpdate(context, target, update);
-  report(context, update);
+  if (update.state !== 'complete') await failUpdate(context, target, update);
+  reportUpdate(context, update);
 }
 
 async function replaceAtOnce(
@@ -107,16 +101,4 @@ async function replaceAtOnce(
   context.output.line(
     `Launching ${shortList(views.map(({ id }) => id))}. Check the progress with \`skep nodes redeployments\`.`,
   );
-}
-
-function report({ output }: Context, update: UpdateView): void {
-  const { id, state, done, pending, startedAtMs, endedAtMs = startedAtMs } = update;
-  output.result(update);
-  if (state === 'cancelled')
-    output.line(
-      `Cancelled rolling update ${id}. It has left ${countOf(pending.length, 'old machine')} alone.`,
-    );
-  if (done.length > 0)
-    output.line(`Updated ${countOf(done.length, 'machine')} in ${formatDuration(endedAtMs - startedAtMs)}.`);
-  else if (state === 'complete') output.line('No machine needs a replacement.');
 }

@@ -22,7 +22,7 @@ import {
 import { countOf } from '@skep/contract/words';
 import { formatBytes, formatDuration, formatPercent, printable } from '../../basics/terminal/format.ts';
 import type { ApiFlags } from '../daemon/connect.ts';
-import { redeployAdvice } from './update.ts';
+import { advisedCommand } from './update.ts';
 
 const MAX_SHOWN_NODES = 4;
 
@@ -60,7 +60,7 @@ export function describeOutdated({ name, nodes, update }: ClusterView, flags: Ap
   const outdated = nodes.filter((node) => node.outdated);
   if (outdated.length === 0) return undefined;
   const parts = describeParts(outdated.flatMap((node) => node.outdated ?? []));
-  return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${redeployAdvice('--outdated', { ...flags, cluster: name })}\`.`;
+  return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${advisedCommand(['nodes', 'redeploy', '--outdated'], { ...flags, cluster: name })}\`.`;
 }
 
 /** For example `12% of 9.7 GiB`. */

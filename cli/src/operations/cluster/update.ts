@@ -1,4 +1,4 @@
-/** Follows a rolling update, for `skep up` and `skep nodes redeploy`. */
+/** Follows a rolling update, for `skep up`, `skep nodes redeploy` and `skep update cancel`. */
 import {
   type ApiClient,
   describeKills,
@@ -16,7 +16,7 @@ import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, isTransient } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
-import { printable } from '../../basics/terminal/format.ts';
+import { formatDuration, printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
 import type { ClusterFlags } from '../daemon/connect.ts';
 
@@ -43,7 +43,7 @@ export async function followUpdate(
     if (!printed.has(line)) board.print(line);
     printed.add(line);
   };
-  const goesOn = `The update goes on. To stop it, run \`${redeployAdvice('--cancel', flags)}\`.`;
+  const goesOn = `The update goes on. To stop it, run \`${advisedCommand(['update', 'cancel'], flags)}\`.`;
   const untilMs = host.clock.now() + (flags.timeout ?? Infinity);
   try {
     for (let update = begun; ; update = await readUpdate(context, target, printOnce)) {
@@ -51,7 +51,7 @@ export async function followUpdate(
         throw new CliError(
           'update-replaced',
           exitCodes.failed,
-          `Rolling update ${update.id} has taken over. See \`skep status\`.`,
+          `Rolling update ${update.id} has taken over. See \`${advisedCommand(['update', 'status'], flags)}\`.`,
         );
       const { starting, done, removed, killed, warnings, message } = update;
       for (const name of killed) printOnce(describeKills([name]));
@@ -112,9 +112,18 @@ export async function failUpdate(
   throw new CliError('update-stopped', exitCodes.failed, message, { details: { update } });
 }
 
-/** A command `skep nodes redeploy` that reaches the same cluster as the user's own command. */
-export function redeployAdvice(argument: string, { cluster, api, tokenFile }: ClusterFlags): string {
+/** Prints the result of an update that is complete or cancelled. */
+export function reportUpdate({ output }: Context, update: UpdateView): void {
+  const { state, done, startedAtMs, endedAtMs = startedAtMs } = update;
+  output.result(update);
+  if (done.length > 0)
+    output.line(`Updated ${countOf(done.length, 'machine')} in ${formatDuration(endedAtMs - startedAtMs)}.`);
+  else if (state === 'complete') output.line('No machine needs a replacement.');
+}
+
+/** A command of `skep` that reaches the same cluster as the user's own command. */
+export function advisedCommand(words: readonly string[], { cluster, api, tokenFile }: ClusterFlags): string {
   const options = Object.entries({ '--cluster': cluster, '--api': api, '--token-file': tokenFile });
   const given = options.flatMap(([name, value]) => (value === undefined ? [] : [name, value]));
-  return shellCommand(['skep', 'nodes', 'redeploy', argument, ...given]);
+  return shellCommand(['skep', ...words, ...given]);
 }

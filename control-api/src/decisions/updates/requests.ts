@@ -67,7 +67,7 @@ function conflictOf({ about, update }: ClusterState, request: NewUpdate): Decisi
     return { answer: update };
   return refuse(
     'update-running',
-    `Update ${update.id} of ${about.name} has not ended. Wait for it, or cancel it with \`skep nodes redeploy --cancel\`.`,
+    `Update ${update.id} of ${about.name} has not ended. Wait for it, or cancel it with \`skep update cancel --cluster ${about.name}\`.`,
   );
 }
 
