@@ -162,18 +162,18 @@ describe('the advice for a ring of three nodes', () => {
   const rows = [
     ...accounts.flatMap((account) =>
       regions.flatMap((region) =>
-        ['arm64', 'x86_64'].map((name) => ({ ...account, region, option: `--context architecture=${name}` })),
+        ['arm64', 'x86_64'].map((name) => ({ ...account, region, option: `--set architecture=${name}` })),
       ),
     ),
     { ...newAccount, region: regions[0]!, option: '--stack Ring' },
     { ...newAccount, region: regions[0]!, option: '--instance-type c7g.medium' },
     { ...newAccount, region: regions[1]!, option: '--instance-type c7a.medium' },
     // In this region, no x86_64 type with one vCPU exists in both of the first two zones.
-    { ...newAccount, region: 'sa-east-1', option: '--context architecture=x86_64', fits: false },
+    { ...newAccount, region: 'sa-east-1', option: '--set architecture=x86_64', fits: false },
     {
       ...newAccount,
       region: 'sa-east-1',
-      option: '--context architecture=x86_64 --instance-type c7a.medium',
+      option: '--set architecture=x86_64 --instance-type c7a.medium',
       fits: false,
     },
     { ...freeAccount, region: regions[0]!, option: '--control-instance-type m7i.large' },
@@ -196,7 +196,7 @@ describe('the advice for a ring of three nodes', () => {
     async (row) => {
       quotas = { 'L-1216C47A': row.vcpus, 'L-5ED1D25B': row.builds, 'L-9D07B6EF': row.builds, lambda: 10 };
       plan = row.plan;
-      const given = [spec, '--ttl 4h', `--region ${row.region}`, '--context volumeGiB=40', row.option];
+      const given = [spec, '--ttl 4h', `--region ${row.region}`, '--set volumeGiB=40', row.option];
       const { stderr } = await skep('aws', 'deploy', ...given.join(' ').split(' '));
       const commands = stderr.match(/(?<=Run: ).*/g) ?? [];
       const start = row.fits ? 'npx skep aws deploy ' : 'aws service-quotas request-service-quota-increase ';
@@ -212,7 +212,7 @@ describe('the advice for a ring of three nodes', () => {
 
   it("shows the CDK app's own error before it builds", async () => {
     quotas = {};
-    const options = ['--local-build', '--context', 'architecture=x86_64', '--instance-type', 'c7g.medium'];
+    const options = ['--local-build', '--set', 'architecture=x86_64', '--instance-type', 'c7g.medium'];
     const { stderr } = await skep('aws', 'deploy', spec, ...options);
     expect(stderr).toContain('skep: c7g.medium is arm64, but the image is built for x86_64.');
     expect(stderr).not.toContain('Building');
@@ -276,11 +276,11 @@ it('counts the instances of others, Spot by itself, and the free addresses of an
   const { stderr } = await skep(
     'aws',
     'deploy',
-    '--context',
+    '--set',
     'image=x',
-    '--context',
+    '--set',
     'spot=peer',
-    '--context',
+    '--set',
     `network=${network}`,
   );
   expect(stderr).toMatch(/missing +on-demand vCPUs\n.*other instances use 14. Skep needs 8 for 4 instances/);

@@ -60,8 +60,8 @@ beforeAll(async () => {
   user = await emulatedUser();
   await user.bootstrap();
   // The stack has the default architecture, which need not be the one that really runs.
-  const context = user.context.filter((each) => each !== '--context' && !each.startsWith('architecture='));
-  const options = [...context, 'cluster=false'].flatMap((each) => ['--context', each]);
+  const context = user.settings.filter((each) => each !== '--set' && !each.startsWith('architecture='));
+  const options = [...context, 'cluster=false'].flatMap((each) => ['--set', each]);
   const { code, stderr } = await skep('aws', 'deploy', '--yes', ...options);
   expect(code, stderr).toBe(0);
   stack = await DeployedCluster.of(user, host, 'Skep');
@@ -109,7 +109,7 @@ describe('a group with build on AWS', { timeout: STEP_MS }, () => {
     expect(stderr).toContain(`The nodes run on ${ownArchitecture}.`);
     expect(groupBuilds()).toEqual(['FAILED', 'SUCCEEDED']);
     expect(stderr).toMatch(/Reusing the image of app, which CodeBuild built .* at 20\d\d-.* --rebuild/);
-    expect(await skep('down', 'app', '--yes', '--api', api)).toMatchObject({ code: 0 });
+    expect(await skep('down', '-c', 'app', '--yes', '--api', api)).toMatchObject({ code: 0 });
   });
 
   it('is built again with --rebuild, and runs the new image', async () => {

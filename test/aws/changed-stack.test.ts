@@ -157,7 +157,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
   });
 
   it('removes the declared cluster through skep aws deploy', async () => {
-    const args = ['aws', 'deploy', '--yes', '--context', 'cluster=false', ...user.context];
+    const args = ['aws', 'deploy', '--yes', '--set', 'cluster=false', ...user.settings];
     const { code, stderr } = await runCli(args, user.state, user.environment);
     expect({ code, stderr }).toEqual({
       code: 0,

@@ -12,7 +12,7 @@ const BAD_COMMAND = 'redis-server --bogus';
 let user: EmulatedUser;
 
 const start = (...args: string[]) => startCli(args, user.state, user.environment);
-const deploy = (...args: string[]) => start('aws', 'deploy', ...args, ...user.context).finished;
+const deploy = (...args: string[]) => start('aws', 'deploy', ...args, ...user.settings).finished;
 
 async function skep(...args: string[]) {
   const tunnel = start('aws', 'connect', '--json');

@@ -21,12 +21,12 @@ let tunnel: Running | undefined;
 let api: string;
 
 const start = (...args: string[]) => startCli(args, user.state, user.environment);
-const deployStack = (...args: string[]) => start('aws', 'deploy', ...args, ...user.context).finished;
+const deployStack = (...args: string[]) => start('aws', 'deploy', ...args, ...user.settings).finished;
 /** Deploys the stack without a cluster of its own. */
 async function deployEmptyStack(...args: string[]): Promise<void> {
   const file = join(user.environment.HOME!, 'zones.yaml');
   writeFileSync(file, JSON.stringify(zones()));
-  const { code, stderr } = await deployStack(file, '--yes', '--context', 'cluster=false', ...args);
+  const { code, stderr } = await deployStack(file, '--yes', '--set', 'cluster=false', ...args);
   expect(code, stderr).toBe(0);
 }
 const zones = () => ({ placement: { zones: ['a', 'b', 'c'].map((zone) => user.account.region + zone) } });
@@ -59,7 +59,7 @@ afterAll(async () => {
 
 describe('on AWS', { timeout: STEP_MS }, () => {
   it('etcd keeps its keys in three zones, and its deletion leaves no volume', async () => {
-    const deploy = (...args: string[]) => deployStack(...args, '--context', 'cluster=true');
+    const deploy = (...args: string[]) => deployStack(...args, '--set', 'cluster=true');
     await expectEtcdToKeepItsKeys({ deploy, skep, spec: zones(), image: etcdImage() }, (nodes) =>
       user.account.front.instances.terminate(
         nodes.map(({ machine }) => machine!),
@@ -68,7 +68,7 @@ describe('on AWS', { timeout: STEP_MS }, () => {
     );
     expect(new Set(volumes().map(({ request }) => request.AvailabilityZone)).size).toBe(3);
     expect(volumes()).toMatchObject(Array(3).fill({ request: { Encrypted: true } }));
-    await deployEmptyStack('--context', 'replace=lab');
+    await deployEmptyStack('--set', 'replace=lab');
     expect(volumes()).toEqual([]);
   });
 

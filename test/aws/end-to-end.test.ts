@@ -62,7 +62,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
   function startAcceptance(...args: string[]) {
     mkdirSync(user.state, { recursive: true });
     // The price table lacks the default type for x86_64.
-    const options = ['--stack', STACK, '--yes', '--instance-type', 't3.small', ...user.context, ...args];
+    const options = ['--stack', STACK, '--yes', '--instance-type', 't3.small', ...user.settings, ...args];
     const child = spawn(process.execPath, [ACCEPTANCE, ...options], {
       cwd: user.state,
       env: { ...process.env, ...user.environment },
@@ -96,7 +96,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
     async () => {
       await user.bootstrap();
       const deploying = startCli(
-        ['aws', 'deploy', '--stack', STACK, '--yes', ...user.context],
+        ['aws', 'deploy', '--stack', STACK, '--yes', ...user.settings],
         user.state,
         user.environment,
       );

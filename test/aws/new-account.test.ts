@@ -23,9 +23,9 @@ const limits = () => user.account.front.instances.limits;
 const commandIn = (text: string) => /Run: npx skep (.*)/.exec(text)?.[1]?.split(' ') ?? [text];
 /** The emulator needs its own AMI and addresses, and this computer cannot pull a base image. */
 function deploy(args: string[]) {
-  const own = user.context.filter((each) => /^(amiParameter|cidr)=/.test(each));
+  const own = user.settings.filter((each) => /^(amiParameter|cidr)=/.test(each));
   const base = args.includes('--local-build') ? [`baseImage=${BASE_IMAGE}`] : [];
-  return skep(...args, ...[...own, ...base].flatMap((each) => ['--context', each]), '--yes');
+  return skep(...args, ...[...own, ...base].flatMap((each) => ['--set', each]), '--yes');
 }
 
 beforeAll(async () => {
@@ -37,7 +37,7 @@ afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual
 afterAll(async () => expect((await user?.stop()) ?? []).toEqual([]), STEP_MS);
 
 describe('a new account', { timeout: STEP_MS }, () => {
-  const ofReadme = ['aws', 'deploy', '--context', 'cluster=false', '--ttl', '4h'];
+  const ofReadme = ['aws', 'deploy', '--set', 'cluster=false', '--ttl', '4h'];
 
   it('has a doctor that names its policies and quotas', async () => {
     const { stdout } = await skep('doctor', 'aws');

@@ -32,7 +32,7 @@ it('nodes get their secrets, and their operator gets in', { timeout: TEST_MS }, 
   const start = (...args: string[]) => startCli(args, user.state, user.environment);
   const skep = (...args: string[]) => start(...args).finished;
   async function deploy(...args: string[]) {
-    const result = await skep('aws', 'deploy', ...args, ...user.context);
+    const result = await skep('aws', 'deploy', ...args, ...user.settings);
     if (tunnel === undefined && result.code === 0) {
       tunnel = start('aws', 'connect', '--json');
       api = JSON.parse(await tunnel.line()).api;

@@ -37,7 +37,7 @@ it('deploys, replaces a killed leader, keeps data through a second deployment an
       join(user.environment.HOME!, 'app/Dockerfile'),
       `FROM ${BASE_IMAGE}\nENV VERSION=${version}\n`,
     );
-    await aws('deploy', spec, ...user.context);
+    await aws('deploy', spec, ...user.settings);
     expect(user.machines()).toHaveLength(4);
   }
   const command = 'printf $VERSION >>$SKEP_DATA/versions; echo ready; exec sleep 1d';

@@ -95,7 +95,7 @@ it('`skep update` shows and cancels a rolling update, and says if there is none'
 
 it('an option changes only its own field, and a dry run nothing', async () => {
   const { json } = newState();
-  const options = ['--name', 'lab', '--bootstrap', '1', '--peers', '1', '--upload-limit', '1M'];
+  const options = ['-c', 'lab', '--bootstrap', '1', '--peers', '1', '--upload-limit', '1M'];
   expect((await json('up', ...options, '--dry-run')).plan.add).toEqual(['bootstrap-1', 'peer-1']);
   const { spec } = (await json('up', ...options)).cluster;
   const { plan } = await json('up', '--peers', '2', '--dry-run');

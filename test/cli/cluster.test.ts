@@ -178,7 +178,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       await expect.poll(cutOff, { timeout: 30_000 }).toMatchObject({ slot: 'index-1', silent: true });
       await run('fault', 'cancel', '2');
     } finally {
-      const down = await run('down', 'lab', '--json');
+      const down = await run('down', '-c', 'lab', '--json');
       expect(JSON.parse(down.stdout)).toEqual({ cluster: 'lab', controlApiStopped: true });
     }
     expect((await run('status')).code).toBe(4);
@@ -265,7 +265,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       // Each node removes its self-test files when it learns that the run is done.
       while (hasLeftovers()) await new Promise((resolve) => setTimeout(resolve, 100));
     } finally {
-      await run('down', 'lab');
+      await run('down', '-c', 'lab');
     }
     await expectNothingLeft(scratch, 2_000);
   });
@@ -381,7 +381,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
 
   it('leaves no control API running if its name is invalid', async () => {
     const state = join(directory, 'state');
-    const { code } = await runCli(['up', '--name', 'Wrong Name'], state, { TMPDIR: scratch });
+    const { code } = await runCli(['up', '-c', 'Wrong Name'], state, { TMPDIR: scratch });
     expect(code).toBe(2);
     await expectNothingLeft(scratch, 2_000);
   });

@@ -61,7 +61,7 @@ beforeAll(async () => {
   expect(await redis('redis-cli set old data')).toMatch(/exit 0$/);
 });
 afterAll(async () => {
-  for (const cluster of ['ring', 'lab']) await skep('down', cluster);
+  for (const cluster of ['ring', 'lab']) await skep('down', '-c', cluster);
   rmSync(folder, { recursive: true });
 });
 

@@ -72,7 +72,7 @@ export function describeDebugging(title: string, runner: DebuggingRunner): void 
       );
       said = run.stdout + run.stderr;
       return async () => {
-        const down = await skep(...(/skep (down \S+)/.exec(said)?.[1] ?? 'down').split(' '));
+        const down = await skep(...(/skep (down -c \S+)/.exec(said)?.[1] ?? 'down').split(' '));
         await remove?.();
         rmSync(folder, { recursive: true });
         expect(down.stdout).toContain('Deleted cluster');

@@ -210,7 +210,7 @@ it('starts a program that fails again, in a cluster from skep up', async () => {
   const command = 'echo start $SKEP_INCARNATION; sleep 2; exit 1';
   writeFileSync(at('live.yaml'), JSON.stringify({ name: 'live', groups: { app: { command } } }));
   const skep = (...args: string[]) => runCli(args, at('live'));
-  onTestFinished(async () => void (await skep('down', 'live')));
+  onTestFinished(async () => void (await skep('down', '-c', 'live')));
   expect(await skep('up', at('live.yaml'))).toMatchObject({ code: 0 });
   const log = async () => (await skep('logs', 'app-1')).stdout;
   await expect.poll(log, { timeout: 30_000, interval: 1_000 }).toMatch(/start 1.*start 2/s);

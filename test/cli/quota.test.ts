@@ -23,7 +23,7 @@ it('fails with the reason at a full quota, and succeeds once there is room', asy
   });
   const skep = (...args: string[]) =>
     runCli([...args, '--api', `http://127.0.0.1:${server.local.port}`], state, { SKEP_TOKEN: ADMIN_TOKEN });
-  const up = () => skep('up', '--name', 'bees', '--bootstrap', '1', '--index', '0', '--peers', '1');
+  const up = () => skep('up', '-c', 'bees', '--bootstrap', '1', '--index', '0', '--peers', '1');
   const refusal = { code: 7, stderr: expect.stringMatching(/The quota is full\..* run this command again/) };
 
   world.launcher.quota = 1;

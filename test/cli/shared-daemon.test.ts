@@ -19,8 +19,8 @@ syncBuiltinESMExports();`;
 
 it('keeps the daemon for a `skep up` that has not created its cluster yet', async () => {
   const { at, skep } = studyBench();
-  const up = (name: string) => ['up', '--name', name, '--bootstrap', '1', '--peers', '0'];
-  const down = async (name: string) => JSON.parse((await skep('down', name, '--json')).stdout);
+  const up = (name: string) => ['up', '-c', name, '--bootstrap', '1', '--peers', '0'];
+  const down = async (name: string) => JSON.parse((await skep('down', '-c', name, '--json')).stdout);
   onTestFinished(async () => void (await startCli(['down'], at('state')).finished));
   expect(await skep(...up('old'))).toMatchObject({ code: 0 });
   writeFileSync(at('freeze.mjs'), FREEZE);

@@ -205,7 +205,7 @@ limit: 3m
         docker('cp', `${machine}:${path}/a.bin`, join(directory, 'copy.bin'));
         expect(readFileSync(join(directory, 'copy.bin'))).toEqual(bytes);
         await expectImportToArrive(state);
-        const other = await run('up', '--name', 'other', '--runner', 'process');
+        const other = await run('up', '-c', 'other', '--runner', 'process');
         expect([other.code, other.stderr]).toEqual([2, expect.stringContaining('run as containers of')]);
 
         expect((await run('kill', 'bootstrap-1')).code).toBe(0);
@@ -228,13 +228,13 @@ limit: 3m
 
         // After a crash, the control API adopts its machines again, even while it creates a second cluster.
         process.kill(JSON.parse(readFileSync(join(state, 'control-api.json'), 'utf8')).pid, 'SIGKILL');
-        const second = await run('up', '--name', 'second', '--bootstrap', '1', '--peers', '0', '--json');
+        const second = await run('up', '-c', 'second', '--bootstrap', '1', '--peers', '0', '--json');
         expect({ code: second.code, stderr: second.stderr }).toMatchObject({ code: 0 });
         const found = JSON.parse((await run('nodes', '--cluster', 'lab', '--json')).stdout) as NodeView[];
         expect(found.map(({ machine, state }) => [machine, state])).toEqual(
           nodes.map(({ machine }) => [machine, 'serving']),
         );
-        expect((await run('down', 'second')).code).toBe(0);
+        expect((await run('down', '-c', 'second')).code).toBe(0);
       } finally {
         const down = await run('down', '--json');
         expect(down.code).toBe(0);

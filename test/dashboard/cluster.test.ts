@@ -50,7 +50,7 @@ afterEach(() => expect(tab.problems).toEqual([]));
 
 afterAll(async () => {
   await browser?.close();
-  await skep('down', 'lab').catch(() => undefined);
+  await skep('down', '-c', 'lab').catch(() => undefined);
   rmSync(directory, { recursive: true, force: true });
 });
 

@@ -39,7 +39,7 @@ const USAGE = `Usage: npm run aws:acceptance -- [options]
 
   --region REGION, --profile NAME   select the account
   --stack NAME                      name of the new stack (default: SkepAcceptance- and a random suffix)
-  --context KEY=VALUE               option for skep aws deploy; repeatable
+  --set KEY=VALUE                   option for skep aws deploy; repeatable
   --instance-type TYPE              default: a type with one vCPU that the region offers.
                                     On AWS's Free plan: t4g.small, or t3.small for x86_64
   --local-build                     build all images with your Docker engine, for an account without CodeBuild
@@ -68,7 +68,7 @@ const { values: flags } = parseArgs({
     region: { type: 'string' },
     profile: { type: 'string' },
     stack: { type: 'string', default: `SkepAcceptance-${randomBytes(3).toString('hex')}` },
-    context: { type: 'string', multiple: true, default: [] },
+    set: { type: 'string', multiple: true, default: [] },
     'instance-type': { type: 'string' },
     'base-image': { type: 'string', default: 'public.ecr.aws/docker/library/node:24-slim' },
     report: { type: 'string', default: 'aws-acceptance.md' },
@@ -85,16 +85,12 @@ if (flags.help) {
 
 const { region, profile, stack } = flags;
 const isLocalBuild = flags['local-build'] === true;
-if (isLocalBuild && !flags.context.some((each) => each.startsWith('architecture=')))
-  flags.context.push(`architecture=${nativeArchitecture}`);
+if (isLocalBuild && !flags.set.some((each) => each.startsWith('architecture=')))
+  flags.set.push(`architecture=${nativeArchitecture}`);
 const option = (name: string, value: string | undefined) => (value === undefined ? [] : [`--${name}`, value]);
 const inAccount = [...option('region', region), ...option('profile', profile)];
 const type = flags['instance-type'] ?? (await defaultInstanceType());
-const context = [
-  '--control-instance-type',
-  type,
-  ...flags.context.flatMap((each) => option('context', each)),
-];
+const context = ['--control-instance-type', type, ...flags.set.flatMap((each) => option('set', each))];
 const inStack = ['--stack', stack, ...inAccount];
 // A state directory of its own keeps the commands away from the user's other clusters.
 const state = mkdtempSync(join(tmpdir(), 'skep-acceptance-'));
@@ -117,7 +113,7 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 
 /** The type of all instances, also of those of the study. */
 async function defaultInstanceType(): Promise<string> {
-  const architecture = flags.context.includes('architecture=x86_64') ? 'x86_64' : 'arm64';
+  const architecture = flags.set.includes('architecture=x86_64') ? 'x86_64' : 'arm64';
   const asked = new AwsAccount({ region, profile, signal: AbortSignal.timeout(PLAN_MS) });
   const isFree = await isOnFreePlan(asked).catch((error) => {
     console.log(
@@ -228,7 +224,7 @@ async function exercise(
     const params = { cluster: CLUSTER };
     const before = await api.listNodes({ params });
     // A second choice changes the revision. It needs no quota while EC2 has the first, and the Free plan allows it.
-    const family = flags.context.includes('architecture=x86_64') ? 't3' : 't4g';
+    const family = flags.set.includes('architecture=x86_64') ? 't3' : 't4g';
     writeSpec([type, type === `${family}.small` ? `${family}.micro` : `${family}.small`]);
     await deploy();
     for (const { slot, state, machine, outdated } of await api.listNodes({ params })) {
@@ -335,7 +331,7 @@ async function extendAndExpire(): Promise<boolean> {
   await step('Let it expire', async () => {
     // `skep aws deploy` allows no less than ten minutes. The CDK only needs time to finish one more update.
     const expiresAt = new Date(Date.now() + 2 * (Date.now() - startedMs));
-    const asked = flags.context.reduce((all, each) => parseContext(each, all), {} as AppContext);
+    const asked = flags.set.reduce((all, each) => parseContext(each, all), {} as AppContext);
     const { baseImage: _, ...withoutBase } = asked;
     const given = isLocalBuild ? { ...withoutBase, image: (await account().outputs(stack)).Image! } : asked;
     const { exitCode, stderr } = await runCdk(['deploy', STACK_ID, '--require-approval', 'never'], {

@@ -34,7 +34,7 @@ const WELCOME = `
 The emulated account is ready. It costs nothing, and "exit" removes it.
 
 To run your own scenario:
-  npx skep aws deploy --context cluster=false
+  npx skep aws deploy --set cluster=false
   npx skep run YOUR.yaml --runner aws
 
 For a tour, paste these steps one at a time. They are also in tools/aws-local/tour.sh.

@@ -25,7 +25,7 @@ export function runnersFor<U extends Use>(use: U): RunnerFor<U>[] {
 }
 
 /** Adds --runner, --image and the options for Kubernetes. */
-export function withRunnerOptions(command: Command, use: Use, context?: Option): Command {
+export function withRunnerOptions(command: Command, use: Use): Command {
   const offered = runnersFor(use);
   const names = offered.map(({ name }) => name);
   const kinds = offered.map(({ nodeIs }) => nodeIs);
@@ -35,15 +35,12 @@ export function withRunnerOptions(command: Command, use: Use, context?: Option):
     .addOption(new Option('--runner <name>', help).choices(names))
     .option('--image <name>', `container image for docker and kubernetes (default: "${DEFAULT_IMAGE}")`);
   if (use !== 'demo') command.option('--rebuild', 'build the images of `build` again, without any cache');
-  return withKubernetesOptions(command, context);
+  return withKubernetesOptions(command);
 }
 
-export function withKubernetesOptions(
-  command: Command,
-  context = new Option('--context <name>', 'Kubernetes context (default: the current one)'),
-): Command {
+export function withKubernetesOptions(command: Command): Command {
   return command
-    .addOption(context)
+    .option('--context <name>', 'Kubernetes context (default: the current one)')
     .option('--namespace <name>', 'Kubernetes namespace (default: that of the context)')
     .option('--values <file>', 'YAML file with values for the Helm chart', absolutePath)
     .option(

@@ -15,7 +15,7 @@ const BATCH_MS = 3 * 60_000;
 const RESTART_MS = 60_000;
 
 export const MANUAL_UPDATE_ADVICE =
-  'Deploy with the property `rollingUpdate: false` in your own CDK project, or else with --context rollingUpdate=false. Then run `skep nodes redeploy --outdated`.';
+  'Deploy with the property `rollingUpdate: false` in your own CDK project, or else with --set rollingUpdate=false. Then run `skep nodes redeploy --outdated`.';
 
 /** The estimated time of the plan's replacements, restarts and removals. It does not include downloads. */
 function estimatedUpdateMs({ nodes }: RunningCluster, { spec, plan }: PlannedChange): number {
@@ -60,7 +60,7 @@ export function planStackUpdate(
   const { plan, obstacle } = planned;
   if (obstacle !== undefined)
     return {
-      refusal: `${obstacle} That brings the new version only if you first deploy with \`--context rollingUpdate=false\`, or with that property of the construct.`,
+      refusal: `${obstacle} That brings the new version only if you first deploy with \`--set rollingUpdate=false\`, or with that property of the construct.`,
     };
   const estimatedMs = estimatedUpdateMs(running, planned);
   if (estimatedMs < MAX_UPDATE_WAIT_MS) return { ...plan, estimatedMs };

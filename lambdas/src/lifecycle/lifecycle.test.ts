@@ -436,7 +436,7 @@ describe('the check of an update', () => {
     [{}, { Cluster: undefined, Replace: 'bees' }, 'SUCCESS'],
     [{ Cluster: undefined }, {}, 'SUCCESS'],
     [{ Replace: 'ants' }, {}, 'SUCCESS'],
-    [{ Given: ['expiresAt', 'spec'] }, { Given: [] }, 'add --context unset=expiresAt,spec'],
+    [{ Given: ['expiresAt', 'spec'] }, { Given: [] }, 'add --set unset=expiresAt,spec'],
     [{ Given: ['expiresAt', 'spec'] }, { Unset: ['spec'] }, 'leaves out expiresAt,'],
     [{ Given: ['expiresAt', 'spec'] }, { Given: ['spec'], Unset: ['expiresAt'] }, 'SUCCESS'],
     [{ Given: ['spec'] }, { Given: ['expiresAt', 'spec'] }, 'SUCCESS'],

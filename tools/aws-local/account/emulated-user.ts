@@ -24,7 +24,9 @@ export interface EmulatedUser {
   /** The command line's state directory. */
   readonly state: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** The `--context` arguments that `skep aws deploy` needs for this account. */
+  /** The `--set` arguments that `skep aws deploy` needs for this account. */
+  readonly settings: readonly string[];
+  /** The same as `--context` arguments, for `cdk`. */
   readonly context: readonly string[];
   /** Local URL of the control API. It keeps working when the instance is replaced. */
   readonly controlUrl: string;
@@ -87,15 +89,13 @@ export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUs
     TUNNEL_SESSIONS: `http://127.0.0.1:${sessions.port}`,
     TUNNEL_LOG: join(directory, 'tunnels'),
   };
+  const values = ['architecture=x86_64', `amiParameter=${account.amiParameter}`, `cidr=${account.vpcCidr}`];
   return {
     account,
     state,
     environment,
-    context: [
-      `architecture=x86_64`,
-      `amiParameter=${account.amiParameter}`,
-      `cidr=${account.vpcCidr}`,
-    ].flatMap((each) => ['--context', each]),
+    settings: values.flatMap((each) => ['--set', each]),
+    context: values.flatMap((each) => ['--context', each]),
     controlUrl: `http://127.0.0.1:${session.port}`,
     serviceLinkedRoles: async () => ({ now: await linkedServices(account), atBuilds }),
     async bootstrap() {

@@ -13,9 +13,9 @@ import type { AppContext, RegionFlags } from '../../runners/interface/flags.ts';
 interface CostFlags extends RegionFlags {
   readonly ttl?: number;
   readonly controlInstanceType?: string;
-  readonly content?: number;
+  readonly contentSize?: number;
   readonly loadBalancer?: boolean;
-  readonly context?: AppContext;
+  readonly set?: AppContext;
 }
 
 export function costCommand(perform: Perform): Command {
@@ -25,27 +25,27 @@ export function costCommand(perform: Perform): Command {
     .option('--ttl <time>', 'time to live, such as 30m, 8h or 2d (default: 8h)', parseTimeToLive)
     .option('--control-instance-type <type>', 'EC2 instance type of the control API')
     .option(
-      '--content <size>',
+      '--content-size <size>',
       'download size per peer, such as 4G, to estimate cross-zone traffic',
       parseSize,
     )
     .option('--load-balancer', 'include a load balancer for the control API')
-    .option('--context <key=value>', 'CDK context value, such as volumeGiB=200; repeatable', parseContext)
+    .option('--set <key=value>', 'setting of the stack, such as volumeGiB=200; repeatable', parseContext)
     .addHelpText('after', '\nThe estimate uses a built-in price table and does not contact AWS.')
     .action((specPath: string | undefined, flags: CostFlags) =>
       perform(flags, async (context) => {
         const { spec } = await readSpec(context, specPath, {}, 'aws');
-        const { hasCluster, ...settings } = costSettings(flags.context ?? {});
+        const { hasCluster, ...settings } = costSettings(flags.set ?? {});
         const size = deploymentSize(spec, {
           ...settings,
           region: priceRegion(context, flags),
           hours: flags.ttl,
           controlInstanceType: flags.controlInstanceType,
-          contentBytes: flags.content,
+          contentBytes: flags.contentSize,
           loadBalancer: flags.loadBalancer ?? settings.loadBalancer,
         });
         const cost = costOf(priceTable, hasCluster ? size : { ...size, nodes: [], disks: [] });
-        if ((flags.context?.spot ?? 'false') !== 'false')
+        if ((flags.set?.spot ?? 'false') !== 'false')
           context.output.note(
             'Spot prices change all the time, so this estimate uses the higher on-demand prices.',
           );

@@ -32,7 +32,7 @@ interface DeployFlags extends StackFlags {
   readonly instanceType?: string;
   readonly controlInstanceType?: string;
   readonly localBuild?: boolean;
-  readonly context?: AppContext;
+  readonly set?: AppContext;
   readonly yes?: boolean;
 }
 
@@ -50,7 +50,7 @@ export function deployCommand(perform: Perform): Command {
     .option('--instance-type <type>', 'EC2 instance type of the nodes and the control API')
     .option('--control-instance-type <type>', 'EC2 instance type of the control API')
     .option('--local-build', "build all images with this computer's Docker engine instead of CodeBuild")
-    .option('--context <key=value>', 'CDK context value, such as spot=true; repeatable', parseContext)
+    .option('--set <key=value>', 'setting of the stack, such as spot=true; repeatable', parseContext)
     .option('-y, --yes', 'do not ask for confirmation')
     .action((specPath: string | undefined, flags: DeployFlags) =>
       perform(flags, (context) => deploy(context, specPath, flags)),
@@ -68,14 +68,14 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   if (refusal !== undefined) throw usageError(refusal);
   const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
-  const options = { ...flags, spec: specPath };
+  const options = { ...flags, spec: specPath, context: flags.set ?? {} };
   const { instanceType, controlInstanceType = instanceType, localBuild } = flags;
   const appContext: AppContext = {
     ...(localBuild && { architecture: nativeArchitecture }),
-    ...flags.context,
+    ...flags.set,
   };
   if (localBuild && appContext.image !== undefined)
-    throw usageError('--local-build builds the image. Remove it, or remove --context image.');
+    throw usageError('--local-build builds the image. Remove it, or remove --set image.');
   if (instanceType !== undefined && spec.placement?.instanceTypes !== undefined)
     throw usageError('The spec lists its own instance types. Remove those, or remove --instance-type.');
   const { hasCluster, ...settings } = costSettings(appContext);
@@ -128,7 +128,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const startedMs = host.clock.now();
   const withImage = await contexts.forDeployment();
   const expiresAt = new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
-  const change = { ...target, expiresAt, context: withImage, givenContext: flags.context };
+  const change = { ...target, expiresAt, context: withImage, givenContext: flags.set };
   const outputs = await deployStack(context, change).catch(async (error) => {
     if (!messageOf(error).includes(CODEBUILD_REFUSES)) throw error;
     const found = await adviseDeployment(context, account, needs, true);

@@ -1,8 +1,8 @@
 /** `skep demo`, which `npm start` also runs. The steps are in ../../demo/demo.ts. */
-import { Command, Option } from 'commander';
-import { absolutePath, collected, parseInteger } from '../../basics/arguments.ts';
+import { Command } from 'commander';
+import { absolutePath, parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
-import { describeFailure } from '../../basics/failure.ts';
+import { describeFailure, usageError } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { Interrupted } from '../../basics/terminal/interrupts.ts';
 import { aborted } from '../../basics/timing.ts';
@@ -20,11 +20,7 @@ interface DemoFlags extends StageFlags {
 }
 
 export function demoCommand(perform: Perform): Command {
-  const contextOption = new Option(
-    '--context <value>',
-    'Kubernetes context (default: the current one); on AWS, a KEY=VALUE as for skep aws deploy, repeatable',
-  ).argParser(collected(String));
-  return withOptionalStack(withRunnerOptions(new Command('demo'), 'demo', contextOption))
+  return withOptionalStack(withRunnerOptions(new Command('demo'), 'demo'))
     .description('Start a cluster, share a file, kill the leader and watch the cluster heal')
     .option('--content <path>', 'file or folder to share (default: a sample of about 120 MiB)', absolutePath)
     .option(
@@ -37,19 +33,15 @@ export function demoCommand(perform: Perform): Command {
     .option('--peers <n>', 'number of peers, including one seed', parseInteger(2, 1_000), 5)
     .option('--exit', 'stop the cluster after the demo instead of waiting for Ctrl-C')
     .option('--keep', 'keep the logs on disk')
+    .option(
+      '--set <key=value>',
+      'AWS only: setting of the stack, as for skep aws deploy; repeatable',
+      parseContext,
+    )
     .option('-y, --yes', 'AWS only: accept the cost without confirmation')
     .option('--json', 'print the result as JSON; progress goes to standard error')
     .addHelpText('after', AWS_HELP)
-    .action(({ context: values = [], ...flags }: Omit<DemoFlags, 'context'> & { context?: string[] }) =>
-      perform(flags, (context) =>
-        demonstrate(
-          context,
-          flags.runner === 'aws'
-            ? { ...flags, appContext: values.reduce((all, text) => parseContext(text, all), {}) }
-            : { ...flags, context: values.at(-1) },
-        ),
-      ),
-    );
+    .action((flags: DemoFlags) => perform(flags, (context) => demonstrate(context, flags)));
 }
 
 const AWS_HELP = `
@@ -59,6 +51,7 @@ Add --stack to run it as a separate cluster in an existing deployment.
 
 async function demonstrate(context: Context, flags: DemoFlags): Promise<void> {
   const { host, output, interrupts } = context;
+  if (flags.set !== undefined && flags.runner !== 'aws') throw usageError('--set requires --runner aws.');
   const contentPath = requireContent(flags.content ?? sampleFile());
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const note = (text: string) => board.print(text);

@@ -1,7 +1,7 @@
 /** `skep down` deletes a cluster. After the last cluster, it also stops the local control API. */
 
 import { programTimesOf } from '@skep/contract';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { listUnfinishedStudies } from '../../api/client.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { readDaemonRecord } from '../../api/records.ts';
@@ -10,31 +10,33 @@ import type { Context, Perform } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { describeDisk } from '../../operations/cluster/live-state.ts';
-import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../../operations/daemon/connect.ts';
+import {
+  type ClusterFlags,
+  chooseCluster,
+  clusterCommand,
+  connect,
+} from '../../operations/daemon/connect.ts';
 import { claimDaemon, releaseDaemon } from '../../operations/daemon/daemon.ts';
 
 const DELETION_MS = 120_000;
 
-interface DownFlags extends ApiFlags {
+interface DownFlags extends ClusterFlags {
   /** Milliseconds. */
   readonly timeout?: number;
   readonly yes?: true;
 }
 
 export function downCommand(perform: Perform): Command {
-  return withApiOptions(new Command('down'))
+  return clusterCommand('down')
     .description('Delete a cluster: stop its nodes and remove their data')
-    .argument('[name]', 'cluster name; optional if there is only one cluster')
     .addOption(
       timeOption('--timeout', 'maximum time to wait for the deletion (default: `stopGracePeriod` plus 2m)'),
     )
     .option('-y, --yes', 'do not ask before deleting the disks of programs on AWS or Kubernetes')
-    .action((named: string | undefined, flags: DownFlags) =>
-      perform(flags, (context) => down(context, named, flags)),
-    );
+    .action((flags: DownFlags) => perform(flags, (context) => down(context, flags)));
 }
 
-async function down(context: Context, named: string | undefined, flags: DownFlags): Promise<void> {
+async function down(context: Context, flags: DownFlags): Promise<void> {
   const { host, interrupts, output, env } = context;
   const connection = await connect(context, flags);
   const { api } = connection;
@@ -44,8 +46,8 @@ async function down(context: Context, named: string | undefined, flags: DownFlag
   // Another `skep down` must not stop the daemon while this one waits for its deletion.
   if (isOwn) claimDaemon(directory);
   // The dashboard or the API may have deleted the daemon's last cluster.
-  const isIdle = isOwn && named === undefined && (await api.listClusters({})).length === 0;
-  const { name, spec, disks = [] } = isIdle ? {} : await chooseCluster(connection, named);
+  const isIdle = isOwn && flags.cluster === undefined && (await api.listClusters({})).length === 0;
+  const { name, spec, disks = [] } = isIdle ? {} : await chooseCluster(connection, flags.cluster);
   const volumes = disks.filter(({ volume }) => volume);
   if (volumes.length > 0) {
     output.note(`This deletes the disks of ${volumes.map(describeDisk).join(', ')}.`);

@@ -15,7 +15,7 @@ import {
   timeLeft,
 } from '../../operations/cluster/live-state.ts';
 import {
-  type ApiFlags,
+  type ClusterFlags,
   connect,
   pageAddress,
   readOnlyAddress,
@@ -28,12 +28,13 @@ const MAX_NODES_WITH_METRICS = 12;
 export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
     .description('Show the nodes, the leader, the faults and the metrics of each cluster')
-    .argument('[name]', 'show only this cluster')
-    .action((name: string | undefined, flags: ApiFlags) =>
+    .option('-c, --cluster <name>', 'show only this cluster')
+    .action((flags: ClusterFlags) =>
       perform(flags, async (context) => {
         if (flags.api === undefined) warnIfDiskIsFull(context);
         const connection = await connect(context, flags);
         const { api, url } = connection;
+        const { cluster: name } = flags;
         const read = async () =>
           name === undefined ? api.listClusters({}) : [await api.getCluster({ params: { cluster: name } })];
         let clusters = await read();

@@ -20,7 +20,7 @@ export function upCommand(perform: Perform): Command {
       absolutePath,
     )
     .option(
-      '--name <name>',
+      '-c, --cluster <name>',
       `name of the cluster (default: the name in the file, or "${DEFAULT_CLUSTER_NAME}")`,
     )
     .option('--bootstrap <n>', 'number of bootstrap nodes (default: 3)', parseInteger(1, 100))

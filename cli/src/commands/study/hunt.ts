@@ -55,7 +55,7 @@ export function huntCommand(perform: Perform): Command {
     .addOption(markdownOption())
     .option('--json', 'print the result as JSON; progress goes to standard error')
     .addHelpText('after', HELP)
-    .addOption(new Option('--cluster <name>').hideHelp().argParser(refuseCluster))
+    .addOption(new Option('-c, --cluster <name>').hideHelp().argParser(refuseCluster))
     .action((file: string, flags: HuntFlags) =>
       perform(flags, (context) =>
         withResultFiles(flags, { command: 'skep hunt', name: basename(file) }, () =>

@@ -92,7 +92,7 @@ export function checkCommand(perform: Perform): Command {
     .addOption(new Option('--update', 'write that file from the results').conflicts('case'))
     .option('--junit <file>', 'also write the results as JUnit XML', absolutePath)
     .option('--keep', "keep each case's torrent, download, messages and output")
-    .option('--jobs <count>', 'cases that run at the same time', parseInteger(1, 64), 8)
+    .option('--jobs <n>', 'cases that run at the same time', parseInteger(1, 64), 8)
     .addOption(
       timeOption(
         '--timeout',

@@ -34,7 +34,13 @@ import { until } from '../../basics/timing.ts';
 import type { RunnerFlags } from '../../runners/interface/flags.ts';
 import { localPlatform, type Platform } from '../../runners/interface/platform.ts';
 import { chosenRunner, runnersFor } from '../../runners/registry.ts';
-import { type ApiFlags, type Connection, isOwnApi, pageAddress, readOnlyAddress } from '../daemon/connect.ts';
+import {
+  type ClusterFlags,
+  type Connection,
+  isOwnApi,
+  pageAddress,
+  readOnlyAddress,
+} from '../daemon/connect.ts';
 import { readRunner } from '../daemon/daemon.ts';
 import { connectOrStart, type Target } from '../daemon/start.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
@@ -47,9 +53,8 @@ import { failUpdate, followUpdate } from './update.ts';
 const REMOVAL_MS = 30_000;
 export const START_MS = 120_000;
 
-export interface UpFlags extends ApiFlags, RunnerFlags {
+export interface UpFlags extends ClusterFlags, RunnerFlags {
   readonly content?: readonly string[];
-  readonly name?: string;
   readonly bootstrap?: number;
   readonly index?: number;
   readonly peers?: number;
@@ -231,7 +236,7 @@ async function create(
       const { clock } = host;
       const limits = { clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
       await deleteCluster(cleanupApi, spec.name, limits).catch(() => {
-        output.note(`skep: ${spec.name} still exists. Remove it with \`skep down ${spec.name}\`.`);
+        output.note(`skep: ${spec.name} still exists. Remove it with \`skep down -c ${spec.name}\`.`);
       });
     }
     throw error;
@@ -261,7 +266,7 @@ async function restartDeadNodes(
 /** Maps flags to spec fields. A field is undefined if its flag is not set. */
 function overridesOf(flags: UpFlags): Partial<ClusterSpec> {
   return {
-    name: flags.name,
+    name: flags.cluster,
     bootstrap: flags.bootstrap,
     index: flags.index,
     peers: flags.peers,
@@ -285,7 +290,7 @@ async function awaitServing(
     api,
     name,
     (text) => board.print(text),
-    ` Correct the cause and run this command again, or delete the cluster and its data with \`skep down ${name}\`.`,
+    ` Correct the cause and run this command again, or delete the cluster and its data with \`skep down -c ${name}\`.`,
   );
   try {
     return await until(
@@ -295,7 +300,7 @@ async function awaitServing(
         timeoutMs,
         everyMs: 200,
         awaited: () =>
-          `${waiting.join(', ')} to start. Check \`skep logs NODE\`, or delete the cluster and its data with \`skep down ${name}\``,
+          `${waiting.join(', ')} to start. Check \`skep logs NODE\`, or delete the cluster and its data with \`skep down -c ${name}\``,
       },
       async () => {
         const cluster = await api.getCluster({ params: { cluster: name } });
@@ -310,7 +315,7 @@ async function awaitServing(
           if (event.kind !== 'program-failed' || event.atMs < startedAtMs) continue;
           board.settle();
           for (const line of event.data.message.split('\n')) output.note(printable(line));
-          const message = `A program failed. Correct it and run this command again, or delete the cluster and its data with \`skep down ${name}\`.`;
+          const message = `A program failed. Correct it and run this command again, or delete the cluster and its data with \`skep down -c ${name}\`.`;
           throw new CliError('program-failed', exitCodes.failed, message);
         }
         for (const node of cluster.nodes) requireReadyInTime(cluster.spec, node);

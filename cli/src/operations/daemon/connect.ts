@@ -137,9 +137,7 @@ export async function chooseCluster({ api }: Connection, name: string | undefine
   }
   if (clusters.length > 1) {
     const names = clusters.map((cluster) => cluster.name).join(', ');
-    throw usageError(
-      `There are several clusters (${names}). Choose one with --cluster NAME (to delete one: \`skep down NAME\`).`,
-    );
+    throw usageError(`There are several clusters (${names}). Choose one with --cluster NAME.`);
   }
   return only;
 }

@@ -73,7 +73,7 @@ export async function runKeeping(
         ...(slot ? [`  enter it      skep exec -c ${cluster} ${slot}`] : []),
         `  its logs      skep logs -c ${cluster}`,
         `  dashboard     ${await pageAddress(connection, cluster)}`,
-        `  delete it     skep down ${cluster}`,
+        `  delete it     skep down -c ${cluster}`,
       ]);
     return { ...record, ...(flags.image && { image: flags.image }) };
   } finally {

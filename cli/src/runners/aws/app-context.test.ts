@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { costSettings, parseContext } from './app-context.ts';
 
-describe('--context', () => {
+describe('--set', () => {
   it('collects keys and values, including values that contain =', () => {
     const domain = 'domain={"name":"bees.example","certificateArn":"arn:x=y"}';
     expect(parseContext(domain, parseContext('spot=true'))).toEqual({

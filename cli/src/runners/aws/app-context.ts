@@ -1,4 +1,4 @@
-/** Context values for the CDK app, from `--context KEY=VALUE`. infra/lib/deployment-context.ts reads them. */
+/** Context values for the CDK app, from `--set KEY=VALUE`. infra/lib/deployment-context.ts reads them. */
 import { InvalidArgumentError } from 'commander';
 import { usageError } from '../../basics/failure.ts';
 import type { AppContext } from '../interface/flags.ts';

@@ -24,7 +24,7 @@ export async function awsStage(context: Context, { flags, note }: StageOptions):
     flags,
     cluster,
     ownStack: `SkepDemo-${tail}`,
-    context: flags.appContext ?? {},
+    context: flags.set ?? {},
     note,
   });
   if (flags.stack === undefined) await agreeToCost(context, flags);
@@ -46,7 +46,7 @@ async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
   const spec = ClusterSpec.parse({ name: 'demo', bootstrap, index, peers });
   const deployment = await resolveDeployment(context, { ...flags, stack: '' });
   const { account, stack, region, profile } = deployment;
-  const { appContext = {} } = flags;
+  const { set: appContext = {} } = flags;
   const size = deploymentSize(spec, { region, hours: TEMPORARY_STACK_HOURS, ...costSettings(appContext) });
   printCost(context.output, size);
   context.output.note(`Signed in as ${(await account.identity()).caller}`);
@@ -60,7 +60,7 @@ async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
       ttl: TEMPORARY_STACK_HOURS,
       context: { ...appContext, cluster: 'false' },
     },
-    nextStep: `Then repeat the demo with --stack ${DEMO_STACK} and without its context values. Destroy that stack at the end.`,
+    nextStep: `Then repeat the demo with --stack ${DEMO_STACK} and without --set. Destroy that stack at the end.`,
   });
   await confirm(context, {
     text: `Deploy these resources to ${region} for the demo, and destroy them afterwards?`,

@@ -36,7 +36,7 @@ export function deployCommandOf(options: DeployOptions): string {
   return shellCommand([
     ...['npx', 'skep', 'aws', 'deploy'],
     ...(spec === undefined ? [] : [spec]),
-    ...Object.entries(context).flatMap((pair) => option('context', pair.join('='))),
+    ...Object.entries(context).flatMap((pair) => option('set', pair.join('='))),
     ...option(
       'ttl',
       ttl === undefined ? undefined : Number.isInteger(ttl) ? `${ttl}h` : `${Math.round(ttl * 60)}m`,

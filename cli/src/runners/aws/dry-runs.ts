@@ -47,7 +47,7 @@ export async function checkLaunch(account: AwsAccount): Promise<Finding> {
 
 export async function checkSpot(account: AwsAccount): Promise<Finding> {
   const answer = await tryLaunch(account, { InstanceMarketOptions: { MarketType: 'spot' } });
-  return findingOf(answer, 'Deploy without the context key spot.');
+  return findingOf(answer, 'Deploy without --set spot.');
 }
 
 export async function checkFleet({ settings, signal }: AwsAccount): Promise<Finding> {

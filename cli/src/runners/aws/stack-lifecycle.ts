@@ -22,7 +22,7 @@ export interface DeployOptions {
   readonly expiresAt: string;
   /** Extra context values for the CDK app. */
   readonly context: AppContext;
-  /** The values that the user has given with `--context`. */
+  /** The values that the user has given with `--set`. */
   readonly givenContext?: AppContext | undefined;
 }
 

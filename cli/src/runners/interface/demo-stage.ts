@@ -61,7 +61,8 @@ export interface StageFlags extends AwsFlags, RunnerFlags {
   readonly keep?: boolean;
   /** The AWS deployment to use. Without it, the demo deploys its own and destroys it at the end. */
   readonly stack?: string;
-  readonly appContext?: AppContext;
+  /** The settings of the demo's own stack. */
+  readonly set?: AppContext;
   readonly yes?: boolean;
 }
 

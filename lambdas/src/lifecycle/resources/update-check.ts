@@ -75,7 +75,7 @@ function checkUpdate(before: Settings, after: Settings): void {
   if (forgotten.length === 0) return;
   throw new Error(
     `This update leaves out ${forgotten.join(', ')}, which the last deployment has set. Repeat the options of that ` +
-      `deployment. To use the defaults instead, add --context unset=${missing.join(',')}.`,
+      `deployment. To use the defaults instead, add --set unset=${missing.join(',')}. With cdk, write -c in place of --set.`,
   );
 }
 
