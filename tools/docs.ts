@@ -267,7 +267,7 @@ const below = (path: string, names: string) => names.split(' ').map((name) => `$
 const programFields = [
   ...below('cluster.groups', 'command image build files env user after ready stopGracePeriod scrape metrics'),
   ...below('cluster.groups', 'minReady disk secrets maxUnavailable'),
-  ...below('cluster', 'usageMetrics powerCuts'),
+  ...below('cluster', 'powerCuts'),
   'network.topology',
   ...below('timeline.fault', 'stop move reset custom'),
   ...['timeline.upgrade', 'workload', 'messages', 'waitFor'],

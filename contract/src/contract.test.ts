@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { countsByRole } from './cluster/members.ts';
 import { ApiError, ClusterSpec, createApiClient, RedeploymentId, Role, SlotName } from './index.ts';
 
 describe('the client', () => {
@@ -64,13 +65,9 @@ describe('names', () => {
 
 describe('a cluster spec', () => {
   it('defaults to 3 bootstrap nodes, 5 peers, healing of all roles and a 6 s grace period', () => {
-    expect(ClusterSpec.parse({ name: 'bees' })).toMatchObject({
-      bootstrap: 3,
-      index: 0,
-      peers: 5,
-      heal: ['bootstrap', 'index', 'peer'],
-      graceMs: 6_000,
-    });
+    const spec = ClusterSpec.parse({ name: 'bees' });
+    expect(countsByRole(spec)).toEqual({ bootstrap: 3, index: 0, peer: 5, program: 0 });
+    expect(spec).toMatchObject({ heal: ['bootstrap', 'index', 'peer', 'program'], graceMs: 6_000 });
   });
 
   it.each([

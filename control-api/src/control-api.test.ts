@@ -15,8 +15,8 @@ afterEach(async () => {
   await Promise.all([world.api.stop(), world.advance(2_000)]);
 });
 
-async function createServing(overrides: object = {}) {
-  await world.client(ADMIN_TOKEN).createCluster({ body: { ...spec, ...overrides } });
+async function createServing(overrides: object = {}, owner?: 'run') {
+  await world.client(ADMIN_TOKEN).createCluster({ query: { owner }, body: { ...spec, ...overrides } });
   const slots = [...bootstraps, 'peer-1', 'peer-2'];
   const agents = await Promise.all(slots.map(async (slot) => (await world.agent(slot)).serve()));
   return Object.fromEntries(slots.map((slot, index) => [slot, agents[index]!])) as Record<
@@ -122,7 +122,7 @@ describe('a cluster', () => {
   });
 
   it('is reported as remaining if deletion at shutdown times out', async () => {
-    await createServing({ ephemeral: true });
+    await createServing({}, 'run');
     world.launcher.stop = () => new Promise(() => undefined);
     let left: readonly string[] | undefined;
     void world.api.deleteEphemeralClusters(30_000).then((names) => {
@@ -135,7 +135,7 @@ describe('a cluster', () => {
   });
 
   it.each(['fails', 'succeeds without a response'])('is deleted even if a commit %s', async (which) => {
-    await createServing({ ephemeral: true });
+    await createServing({}, 'run');
     const commit = world.store.commit.bind(world.store);
     let failing = 3;
     world.store.commit = async (writes, events) => {

@@ -166,7 +166,7 @@ export class DeclaredCluster extends Construct {
 
 /** Returns undefined if the spec has a token that only the deployment can check. */
 function checkSpec(spec: object): contract.ClusterSpec | undefined {
-  const { data, error } = contract.ClusterSpec.safeParse(contract.withProgramDefaults(spec), {
+  const { data, error } = contract.ClusterSpec.safeParse(spec, {
     reportInput: true,
   });
   // Only the deployment can check the value of a token.

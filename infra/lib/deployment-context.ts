@@ -5,14 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import {
-  buildFields,
-  ClusterFile,
-  ClusterName,
-  fileField,
-  scenarioIssues,
-  withProgramDefaults,
-} from '@skep/contract';
+import { buildFields, ClusterFile, ClusterName, fileField, scenarioIssues } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -199,7 +192,7 @@ export function readClusterFile(
   readFile = (file: string) => readFileSync(file, 'utf8'),
 ): ClusterSpec {
   const given = parseSpec(path, readFile(path));
-  const spec = checked(ClusterFile, withProgramDefaults(given), path);
+  const spec = checked(ClusterFile, given, path);
   if (spec.setup !== undefined)
     throw new Error(`A deployment runs no setup. Run it yourself, and remove the field from ${path}.`);
   const cluster: ClusterSpec = Object.fromEntries(

@@ -1,4 +1,4 @@
-import { ClusterSpec, placementOf, planCreation, withProgramDefaults } from '@skep/contract';
+import { ClusterSpec, resolveGroups } from '@skep/contract';
 import { monthlyPrice } from '@skep/contract/aws/prices';
 import { Annotations, Stack, type StackProps } from 'aws-cdk-lib';
 import * as kms from 'aws-cdk-lib/aws-kms';
@@ -49,13 +49,13 @@ export class SkepStack extends Stack {
   }
 
   #describeCost({ cluster = {}, architecture = DEFAULT_ARCHITECTURE, ...props }: SkepStackProps): string {
-    const spec = cluster
-      ? ClusterSpec.safeParse(withProgramDefaults({ ...cluster, name: 'any' })).data
-      : undefined;
-    const nodes = (spec ? planCreation(spec).add : []).map((slot) => ({
-      type: placementOf(spec!, slot)?.instanceTypes?.[0] ?? this.cluster.fleet.instanceType.toString(),
-      volumeGiB: props.volumeGiB ?? DEFAULT_VOLUME_GIB,
-    }));
+    const spec = cluster ? ClusterSpec.safeParse({ ...cluster, name: 'any' }).data : undefined;
+    const nodes = [...(spec ? resolveGroups(spec).values() : [])].flatMap(({ count: length, template }) =>
+      Array.from({ length }, () => ({
+        type: template.machine.instanceTypes?.[0] ?? this.cluster.fleet.instanceType.toString(),
+        volumeGiB: props.volumeGiB ?? DEFAULT_VOLUME_GIB,
+      })),
+    );
     const count = nodes.length;
     const controlType = props.controlInstanceType?.toString() ?? defaultInstanceTypes[architecture];
     const price = monthlyPrice([{ type: controlType, volumeGiB: DEFAULT_VOLUME_GIB }, ...nodes]);

@@ -34,8 +34,8 @@ memory=$((1024 * (kept < total / 2 ? total - kept : total / 2)))
 const LIMIT_MEMORY = '--memory "$memory" --memory-swap "$memory"';
 
 /** Whether the instance runs a program or a client that is not Skep's. */
-const runsOtherProgram = ({ programGroup, hasClients, image }: NodeConfig) =>
-  Boolean(programGroup || hasClients || image);
+const runsOtherProgram = ({ role, hasClients, image }: NodeConfig) =>
+  Boolean(role === 'program' || hasClients || image);
 
 /** The folder in which the agent keeps its data, and shares it with the group's image. */
 export const dataDirectoryOf = ({ image }: NodeConfig) => (image ? SHARED_FOLDER : '/data');
@@ -58,12 +58,12 @@ export function packedFile(path: string, permissions: string, content: string) {
 }
 
 /** The agent of a program pauses the program itself, so its instance has no freezer. */
-export const companionUnits = (config: NodeConfig) => (config.programGroup ? [] : [FREEZER_UNIT]);
+export const companionUnits = (config: NodeConfig) => (config.role === 'program' ? [] : [FREEZER_UNIT]);
 
 export function companionFiles(config: NodeConfig) {
   // A shutdown would stop a usual slice at once, and so kill the program before the agent could ask it to stop.
   const slice = config.image ? [boot.unitFile(PROGRAM_CGROUP, '[Unit]\nDefaultDependencies=no\n')] : [];
-  if (config.programGroup) return slice;
+  if (config.role === 'program') return slice;
   return [
     ...slice,
     boot.file(`${boot.PROGRAMS}/freezer`, '0700', freezerScript(config)),
@@ -110,7 +110,7 @@ install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
   // The helper comes last, because it waits only a minute for the agent.
   return [
     runsOtherProgram(config) && READ_MEMORY,
-    config.programGroup && forProgram,
+    config.role === 'program' && forProgram,
     config.secretsDirectory && `install -d -m 0755 -o ${boot.CONTAINER_UID} ${SECRETS_SOURCE}\n`,
     config.image && program,
     config.shapesInKernel && helper,
@@ -124,7 +124,7 @@ export function companionOptions(config: NodeConfig): string {
   const forImage = ` ${MOUNT_TOOLS} --tmpfs ${SHARED_FOLDER}/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
   // A command without an image runs in the agent's container. start.sh makes the kernel kill it before the agent.
   const forCommand = runsOtherProgram(config) ? ` ${LIMIT_MEMORY}` : '';
-  const namesLimit = config.programGroup ? ' --env SKEP_MEMORY_BYTES="$memory"' : '';
+  const namesLimit = config.role === 'program' ? ' --env SKEP_MEMORY_BYTES="$memory"' : '';
   return nameOptions(config) + secretsOption(config) + (config.image ? forImage : forCommand) + namesLimit;
 }
 
@@ -132,9 +132,9 @@ const secretsOption = ({ secretsDirectory }: NodeConfig, mode = '') =>
   secretsDirectory ? ` --mount type=bind,source=${SECRETS_SOURCE},target=${secretsDirectory}${mode}` : '';
 
 /** Options that give a program the name of its node, and the names of the others. */
-function nameOptions({ programGroup, slot }: NodeConfig, mode = ''): string {
+function nameOptions({ role, slot }: NodeConfig, mode = ''): string {
   const mount = `--mount type=bind,source=${HOSTS_FILE},target=/etc/hosts${mode}`;
-  return programGroup ? ` --hostname ${slot} ${mount}` : '';
+  return role === 'program' ? ` --hostname ${slot} ${mount}` : '';
 }
 
 /** Handles one connection from `askFreezer` of the launcher. The agent must never run while its program is paused. */

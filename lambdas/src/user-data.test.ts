@@ -14,6 +14,7 @@ const config = {
   clusterUid: '0123456789abcdef0123456789abcdef',
   slot: 'bootstrap-2',
   role: 'bootstrap' as const,
+  group: 'bootstrap',
   generation: 3,
   attempt: 1,
   joinSecret,
@@ -76,7 +77,7 @@ describe('user data of a node', () => {
 
   it.each([
     [{}, 0],
-    [{ programGroup: 'etcd' }, 1],
+    [{ role: 'program' as const, group: 'etcd' }, 1],
     [{ hasClients: true }, 1],
     [{ strategy: { file: 'a.ts', source: '', params: {} } }, 1],
   ])(
@@ -155,8 +156,8 @@ describe('user data of a node', () => {
   });
 
   it.each([
-    [{ programGroup: 'web', image: 'nginx' }, ['skep-program']],
-    [{ programGroup: 'web' }, ['skep-agent']],
+    [{ role: 'program' as const, group: 'web', image: 'nginx' }, ['skep-program']],
+    [{ role: 'program' as const, group: 'web' }, ['skep-agent']],
     [{}, []],
   ])('limits the memory of the container that runs a program: %j', (more, expected) => {
     const files = filesOf(renderNodeUserData({ image: FROM_ECR, config: { ...config, ...more } }));
@@ -166,7 +167,7 @@ describe('user data of a node', () => {
 
   it('keeps the log of a program off the serial console', () => {
     const files = filesOf(
-      renderNodeUserData({ image: FROM_ECR, config: { ...config, programGroup: 'web' } }),
+      renderNodeUserData({ image: FROM_ECR, config: { ...config, role: 'program' as const, group: 'web' } }),
     );
     expect(files.get('/etc/systemd/system/skep-agent.service')!.content).toContain(
       'StandardOutput=journal\n',

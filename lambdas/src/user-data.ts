@@ -71,7 +71,7 @@ export function renderNodeUserData({ image, config: ordered, disk, logs }: NodeU
       (config.strategy ? packedFile : boot.file)(
         `${MACHINE_DIRECTORY}/agent.json`,
         '0600',
-        `${JSON.stringify({ ...config, dataDirectory: dataDirectoryOf(config), ...(config.programGroup && forPrograms) })}\n`,
+        `${JSON.stringify({ ...config, dataDirectory: dataDirectoryOf(config), ...(config.role === 'program' && forPrograms) })}\n`,
       ),
       boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),
@@ -93,7 +93,7 @@ set -e
 ${config.diskDirectory ? REQUIRE_DISK : ''}${config.listen.host === undefined ? READ_ADDRESS : `address=${config.listen.host}`}
 device=$(awk '$2 == "00000000" { print $1; exit }' /proc/net/route)
 ${startCompanions(image, config)}exec docker run --pull never --name skep-agent --network host \\
-  ${config.programGroup && !config.image ? boot.PROGRAM_OPTIONS : boot.CONTAINER_OPTIONS} \\
+  ${config.role === 'program' && !config.image ? boot.PROGRAM_OPTIONS : boot.CONTAINER_OPTIONS} \\
   ${boot.logOptions(log)} \\
   --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
   ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)}${config.diskDirectory ? DISK_OPTION : ''} \\
@@ -124,7 +124,7 @@ FailureAction=poweroff
 [Service]
 ExecStart=${boot.PROGRAMS}/run-agent
 Restart=no
-${config.programGroup ? boot.serviceEnd(MAX_PROGRAM_STOP_MS, 'journal') : boot.serviceEnd()}`;
+${config.role === 'program' ? boot.serviceEnd(MAX_PROGRAM_STOP_MS, 'journal') : boot.serviceEnd()}`;
 }
 
 function setupScript(
@@ -132,7 +132,7 @@ function setupScript(
   { image, config, disk }: Omit<NodeUserDataOptions, 'logs'>,
   log: boot.LogStream | undefined,
 ): string {
-  const runsUserCode = config.strategy || config.programGroup || config.hasClients;
+  const runsUserCode = config.strategy || config.role === 'program' || config.hasClients;
   return `#!/bin/bash
 # Sets up ${machine}. Any failure powers the instance off.
 ${boot.start('the agent', log)}

@@ -80,7 +80,7 @@ async function main(): Promise<void> {
     (config.strategy ?? config.baseStrategy) && (await import('./strategy/index.ts')).strategyStarter();
   const parts = { ...(await programParts(config)), kernel };
   // On processes, the nodes may share this computer's ports.
-  if (config.programGroup && config.apiSocket === undefined)
+  if (config.role === 'program' && config.apiSocket === undefined)
     await (await import('./machine/port-relay.ts')).serveRelay(config.listen.host);
   const device = process.env.SKEP_INSTANCE_DEVICE;
   const instance = device

@@ -7,7 +7,7 @@ export function progressOf({ cluster, file }: PlaygroundSetup, nodes: readonly N
   const shares = nodes
     .filter(({ role }) => role === 'peer')
     .slice(file!.seeders)
-    .filter(({ group = '' }) => !cluster.groups?.[group]?.attack)
+    .filter(({ group }) => !cluster.groups?.[group]?.attack)
     .flatMap(({ torrents }) => torrents.map(({ haveBytes }) => haveBytes / file!.bytes));
   return shares.reduce((sum, share) => sum + share, 0) / (shares.length || 1);
 }

@@ -18,7 +18,7 @@ async function loadSqlite(): Promise<void> {
   });
 }
 
-const addsIndexNode = ({ body }: ApiCall) => body?.includes('"role":"index"') === true;
+const addsIndexNode = ({ body }: ApiCall) => body?.includes('"group":"index"') === true;
 
 async function obey(id: number, order: Order, send: (answer: Answer) => void): Promise<void> {
   if (order.kind === 'cancel') return readers.get(id)?.cancel();

@@ -117,7 +117,7 @@ async function populate(
   const programApi = await start(world.createHost({ address: '10.0.0.3' }), { launcher: idle });
   const groups = { app: { count: 2, command: 'app' } };
   await clientOf(programApi).createCluster({
-    body: { name: the.cluster.name, bootstrap: 0, peers: 2, groups },
+    body: { name: the.cluster.name, groups },
   });
   // The disk of a node that has joined outlives it, so that the fuzzer can delete one.
   await sleep(host.clock, 1_000);

@@ -132,7 +132,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
 
   it('lets the nodes of all clusters outlive the control API', async () => {
     await standUp('called');
-    expect((await clusters()).map(({ spec }) => spec.orphanMs)).toEqual(Array(3).fill(ENDLESS_ORPHAN_MS));
+    expect((await clusters()).map(({ orphanMs }) => orphanMs)).toEqual(Array(3).fill(ENDLESS_ORPHAN_MS));
   });
 
   it('tears down all clusters for good while the control API is down, and frees their names', async () => {

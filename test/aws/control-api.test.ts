@@ -335,6 +335,7 @@ describe('the control API of a deployment', () => {
       clusterUid: uid,
       slot: 'peer-1',
       role: 'peer',
+      group: 'others',
       generation: 1,
       attempt: 2,
       joinSecret: '0'.repeat(64),

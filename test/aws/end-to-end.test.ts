@@ -322,7 +322,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
         const command = `getent hosts app-1 && echo >>"$SKEP_DATA/starts" &&
         echo '{"metrics": {"starts":' $(wc -l <"$SKEP_DATA/starts") '}}' && sleep 600`;
         const groups = { app: { command, ready: { log: 'metrics' } } };
-        await api.createCluster({ body: { name: params.cluster, bootstrap: 0, peers: 1, groups } });
+        await api.createCluster({ body: { name: params.cluster, groups } });
         const started = (times: number) =>
           cluster.until(`start ${times} of the program`, async () => {
             const [node] = await api.listNodes({ params });

@@ -42,7 +42,7 @@ it('deploys, replaces a killed leader, keeps data through a second deployment an
   }
   const command = 'printf $VERSION >>$SKEP_DATA/versions; echo ready; exec sleep 1d';
   const app = { build: 'app', disk: '1GiB', command, ready: { log: 'ready' }, minReady: '1s' };
-  writeFileSync(spec, JSON.stringify({ bootstrap: 3, peers: 1, groups: { app } }));
+  writeFileSync(spec, JSON.stringify({ bootstrap: 3, groups: { app } }));
   mkdirSync(join(user.environment.HOME!, 'app'));
   await deployVersion(1);
 

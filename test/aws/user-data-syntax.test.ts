@@ -14,6 +14,7 @@ const config = {
   clusterUid: '0123456789abcdef0123456789abcdef',
   slot: 'bootstrap-2',
   role: 'bootstrap' as const,
+  group: 'bootstrap',
   generation: 3,
   attempt: 1,
   joinSecret: 'ab'.repeat(32),
@@ -57,7 +58,8 @@ describe.each([
       config: {
         ...config,
         image: 'etcd',
-        programGroup: 'etcd',
+        role: 'program',
+        group: 'etcd',
         listen: { port: 6881 },
         shapesInKernel: true,
       },

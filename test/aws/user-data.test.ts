@@ -105,7 +105,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
       web: { image, command: PROGRAM, ready: { tcp: 80, withinMs: 280_000 } },
     };
     const patience = { graceMs: TIMEOUT_MS, orphanMs: TIMEOUT_MS };
-    await client.createCluster({ body: { name: CLUSTER, bootstrap: 1, peers: 1, groups, ...patience } });
+    await client.createCluster({ body: { name: CLUSTER, bootstrap: 1, groups, ...patience } });
     await until(
       () => launcher.machines.size === 2,
       () => 'nothing was launched',
@@ -181,7 +181,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
   });
 
   const params = { cluster: CLUSTER };
-  const peerView = async () => (await client.listNodes({ params })).find(({ role }) => role === 'peer')!;
+  const peerView = async () => (await client.listNodes({ params })).find(({ role }) => role === 'program')!;
   const inspect = (container: string) => JSON.parse(peer.run('docker', 'inspect', `skep-${container}`))[0];
   const connects = (from: Machine, to: string, port: number) =>
     from.run('bash', '-c', `timeout 2 bash -c '</dev/tcp/${to}/${port}' && echo yes || true`) === 'yes\n';

@@ -17,6 +17,7 @@ const cluster: ClusterView = {
   uid: '0'.repeat(32),
   state: 'active',
   specVersion: 1,
+  orphanMs: 60_000,
   spec: ClusterSpec.parse({ name: 'bees' }),
   createdAtMs: 0,
   lease: { term: 0, held: false },

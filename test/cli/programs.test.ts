@@ -191,7 +191,7 @@ it('ends a run as soon as a script fails on one node', async () => {
 });
 
 it('mixes programs with BitTorrent peers, and pauses a program for longer than the grace period', async () => {
-  const cluster = { bootstrap: 1, peers: 3, grace: '2s', groups: { app: { command: 'sleep 60' } } };
+  const cluster = { bootstrap: 1, peers: 2, grace: '2s', groups: { app: { command: 'sleep 60' } } };
   const { code, said, read } = await run(
     'mixed',
     {},

@@ -33,7 +33,7 @@ it('fails with the reason at a full quota, and succeeds once there is room', asy
   expect(await up()).toMatchObject({ code: 0, stdout: expect.stringContaining('2 nodes serving') });
 
   expect(await skep('nodes', 'add')).toMatchObject(refusal);
-  expect(await skep('nodes', 'add', '--role', 'bootstrap')).toMatchObject(refusal);
+  expect(await skep('nodes', 'add', '--group', 'bootstrap')).toMatchObject(refusal);
   await world.advance(1_000);
   expect(await world.nodes('bees')).toHaveLength(2);
   world.launcher.quota = 3;

@@ -79,7 +79,6 @@ describe('invalid arguments', () => {
     [['kill', 'all leeches'], /seeder, leech, leader/],
     [['fault', '{kind: [}'], /neither YAML nor JSON/],
     [['fault', 'cancel', 'x'], /whole number from 1/],
-    [['nodes', 'add', '--role', 'queen'], /Allowed choices are bootstrap, index, peer/],
     [['nodes', 'redeploy'], /Either name the nodes, or use --outdated/],
     [['nodes', 'redeployments', 'cancel'], /missing required argument 'id'/],
     [['aws', 'cost', '--ttl', '5'], /--ttl .* Write a time with its unit/],

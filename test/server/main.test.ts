@@ -127,9 +127,9 @@ it.skipIf(process.platform !== 'linux')('passes SKEP_OFFLINE on to its agents', 
   await gone(client);
 });
 
-it('removes an ephemeral cluster and its files when the parent exits', async () => {
+it('removes the cluster of a run and its files when the parent exits', async () => {
   const { child, client } = await start({ SKEP_EXIT_WITH_PARENT: '1', SKEP_EPHEMERAL_ROOT: directory });
-  await client.createCluster({ body: { ...spec, ephemeral: true } });
+  await client.createCluster({ query: { owner: 'run' }, body: spec });
   const before = await pids(client);
   child.stdin!.end();
   expect(await once(child, 'exit')).toEqual([0, null]);

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, w
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { rulesOf } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { describe, expect, it } from 'vitest';
 import { ProcessLauncher } from '../../control-api/src/launchers/process/launcher.ts';
@@ -64,6 +65,7 @@ describe('ProcessLauncher', () => {
     clusterUid,
     slot: 'peer-1',
     role: 'peer' as const,
+    group: 'others',
     generation: 1,
     attempt: 1,
     joinSecret: 'a'.repeat(64),
@@ -83,7 +85,7 @@ describe('ProcessLauncher', () => {
     try {
       for (const generation of [1, 2]) {
         const machine = machineRef(world.compute, { ...name, generation });
-        await launcher.launch({ machine, config: { ...config, generation }, ephemeral: false });
+        await launcher.launch({ machine, config: { ...config, generation }, rules: rulesOf({}) });
         await world.until(async () => (await launcher.logs(machine, 100)).includes('alive'));
         await launcher.stop(machine, { graceMs: 5_000 });
         expect(await launcher.logs(machine, 100)).toBe('alive\nreceived SIGTERM\n');
@@ -110,7 +112,7 @@ describe('ProcessLauncher', () => {
         [3, false, 2],
       ] as const) {
         const machine = machineRef(world.compute, { ...name, generation });
-        const request = { machine, config: { ...config, generation }, ephemeral: false, emptyDisk };
+        const request = { machine, config: { ...config, generation }, rules: rulesOf({}), emptyDisk };
         await launcher.launch(request);
         await world.until(() => data().length === files);
         // Repeat the launch, as a caller does after a lost response.
@@ -129,7 +131,7 @@ describe('ProcessLauncher', () => {
       const machine = machineRef(world.compute, name);
       // An agent claims its launch token by creating machine.json. An upload rate of 2 tells the fake agent
       // to exit before it does so.
-      const request = { machine, config: { ...config, uploadBytesPerSecond: 2 }, ephemeral: false };
+      const request = { machine, config: { ...config, uploadBytesPerSecond: 2 }, rules: rulesOf({}) };
       await expect(world.launcher.launch(request)).rejects.toMatchObject({ code: 'not-launched' });
       await expect(world.launcher.launch(request)).rejects.toMatchObject({ code: 'not-launched' });
       await world.launcher.launch({ ...request, config });
@@ -143,7 +145,7 @@ describe('ProcessLauncher', () => {
     const world = await createWorld();
     try {
       const machine = machineRef(world.compute, name);
-      await world.launcher.launch({ machine, config, ephemeral: false });
+      await world.launcher.launch({ machine, config, rules: rulesOf({}) });
       const [first] = await world.launcher.list();
       const directory = join(world.directory, clusterUid, 'peer-1', '1.1');
       const late = spawn(process.execPath, [agentProgram], {
@@ -161,7 +163,7 @@ describe('ProcessLauncher', () => {
     const world = await createWorld();
     try {
       const machine = machineRef(world.compute, name);
-      await world.launcher.launch({ machine, config, ephemeral: false });
+      await world.launcher.launch({ machine, config, rules: rulesOf({}) });
       await world.launcher.pause!(machine);
       await world.until(async () => !(await world.isRunning(machine)));
       const exits: string[] = [];
@@ -194,7 +196,7 @@ describe('ProcessLauncher', () => {
       const machine = machineRef(world.compute, name);
       await world.launcher.stop(machine, { graceMs: 0 });
       writeFileSync(join(world.directory, clusterUid, 'peer-1', '1.1', 'machine.json'), '{"pid":');
-      await expect(world.launcher.launch({ machine, config, ephemeral: false })).rejects.toMatchObject({
+      await expect(world.launcher.launch({ machine, config, rules: rulesOf({}) })).rejects.toMatchObject({
         code: 'called-off',
       });
       await world.launcher.stop(machine, { graceMs: 0 });

@@ -17,7 +17,7 @@ async function start(runner: 'aws' | 'kubernetes', bootstrap = 0) {
 
 const generations = async ({ api }: Lab) =>
   (await api.listNodes({ params }))
-    .filter(({ role }) => role === 'peer')
+    .filter(({ role }) => role === 'program')
     .map(({ generation, health }) => `${generation} ${health}`)
     .join(', ');
 

@@ -32,7 +32,7 @@ describe('with an address for each machine', () => {
     const address = addressOf(world, 'peer-1');
     world.inject({ kind: 'crash', nodes: ['peer-1'] });
     while (!world.cluster.fleet.living().some((machine) => machine.address === address)) {
-      await sim.complete(client.addNode({ params, body: { role: 'peer' } }));
+      await sim.complete(client.addNode({ params, body: {} }));
       await world.pass(200);
     }
     expect(world.generationOf('peer-1')).toBe(1);

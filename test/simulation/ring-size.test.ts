@@ -46,7 +46,7 @@ async function retry(cluster: ClusterWorld, send: (client: ApiClient) => Promise
   throw new Error('the request still failed after a minute of retries');
 }
 
-const grow = (client: ApiClient) => client.addNode({ params, body: { role: 'bootstrap' } });
+const grow = (client: ApiClient) => client.addNode({ params, body: { group: 'bootstrap' } });
 const shrink = (slot: string) => (client: ApiClient) =>
   client.removeNode({ params: { ...params, slot: slot as 'bootstrap-1' } });
 const voters = (cluster: ClusterWorld) =>

@@ -95,7 +95,7 @@ describe('a search in a cluster', () => {
   it('needs an index node, which can be added later', async () => {
     const { client, params, run, outcome, outcomes } = await start({ index: 0 });
     expect(await outcome()).toBe('no-index');
-    await run(client.addNode({ params, body: { role: 'index' } }));
+    await run(client.addNode({ params, body: { group: 'index' } }));
     expect(await outcomes(6_000)).toEqual(['index-unavailable', NAME]);
   });
 

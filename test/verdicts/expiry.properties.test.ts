@@ -4,7 +4,7 @@
  * bounds, so only their age can fail a run.
  */
 
-import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
+import { type NodeView, Scenario } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../../experiments/src/evidence/fault-log.ts';
@@ -119,7 +119,7 @@ function skep(given: Case) {
   }[kind];
   const plan = Scenario.parse({
     name: 'model',
-    cluster: withProgramDefaults({ groups: { app: { count: programs.length, command: 'app' } } }),
+    cluster: { groups: { app: { count: programs.length, command: 'app' } } },
     timeline: [{ at: '1s', fault: { kind: 'crash', nodes: 'app-1' } }],
     expect: { metrics: [{ metric: 'app.x', ...fields, ...(isIgnoring && { missing: 'ignore' }) }] },
   });

@@ -6,11 +6,11 @@ import {
   type ApiClient,
   ApiError,
   type BundleTable,
-  type ClusterSpec,
   type Fault,
   type NodeLoad,
   OBSERVATION_SCALE,
   type RunRecord,
+  type RunSettings,
 } from '@skep/contract';
 import { type Entry, formatEntry } from '@skep/contract/study/entry-log';
 import { createVirtualHost } from '@skep/control-api/testing';
@@ -75,19 +75,19 @@ class ScriptedNode {
   readonly #events: object[] = [];
   #report = { atMs: 0, program: {} };
 
-  constructor(slot: string, script: ProgramScript, spec: ClusterSpec, clock: Clock, journal: object[]) {
+  constructor(slot: string, script: ProgramScript, run: RunSettings, clock: Clock, journal: object[]) {
     this.slot = slot;
     this.#script = script;
     this.#clock = clock;
     this.#journal = journal;
-    this.#watch = watchMetrics(spec.watches ?? [], clock, ({ kind, data }) => this.#emit(kind, data));
+    this.#watch = watchMetrics(run.watches ?? [], clock, ({ kind, data }) => this.#emit(kind, data));
     this.#addEntry('up');
     this.#sendReport();
   }
 
   get view() {
     const { atMs, program } = this.#report;
-    const facts = { group: 'app', role: 'peer', generation: 1, state: 'serving', torrents: [] };
+    const facts = { group: 'app', role: 'program', generation: 1, state: 'serving', torrents: [] };
     return { slot: this.slot, ...facts, heardAgoMs: this.#clock.now() - atMs, program };
   }
 
@@ -201,8 +201,10 @@ export async function scriptedRun(scripts: readonly ProgramScript[], fields: obj
     clock.setTimer(TICK_MS, tick);
   };
   const api = {
-    async createCluster({ body }: { body: ClusterSpec }) {
-      nodes = scripts.map((script, at) => new ScriptedNode(`app-${at + 1}`, script, body, clock, journal));
+    async createCluster({ body }: { body: { run: RunSettings } }) {
+      nodes = scripts.map(
+        (script, at) => new ScriptedNode(`app-${at + 1}`, script, body.run, clock, journal),
+      );
       clock.setTimer(TICK_MS, tick);
     },
     async injectFault({ body }: { body: Extract<Fault, { kind: 'crash' }> }) {
@@ -222,7 +224,7 @@ export async function scriptedRun(scripts: readonly ProgramScript[], fields: obj
   const listener = { onEvent() {}, onSample() {}, onProgress() {}, onTable };
   const components = { api, clock, compute, listener, content: {} } as unknown as ExperimentComponents;
   const { signal } = new AbortController();
-  const run = runExperiment(plan, components, { ...options, cluster: 'run', ephemeral: true, signal });
+  const run = runExperiment(plan, components, { ...options, cluster: 'run', signal });
   let record: RunRecord | undefined;
   void run.then((result) => {
     record = result;

@@ -3,7 +3,7 @@
  * history. Skep sees only what real agents would send: one report per sample, and the crossings.
  */
 
-import { type NodeView, Scenario, withProgramDefaults } from '@skep/contract';
+import { type NodeView, Scenario } from '@skep/contract';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FaultLog } from '../../experiments/src/evidence/fault-log.ts';
@@ -189,7 +189,7 @@ function skep(given: Case) {
   const plan = Scenario.parse({
     name: 'model',
     for: '20s',
-    cluster: withProgramDefaults({ groups: { app: { count: given.first.length, command: 'app' } } }),
+    cluster: { groups: { app: { count: given.first.length, command: 'app' } } },
     expect: {
       metrics: [
         {

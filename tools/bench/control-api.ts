@@ -263,7 +263,7 @@ async function changePrograms(): Promise<void> {
   const count = agents.size + 1;
   await spread(
     'a join',
-    () => admin.addNode({ params, body: { role: 'peer', group: 'app' } }),
+    () => admin.addNode({ params, body: { group: 'app' } }),
     (agent) => agents.size === count && agent.list?.nodes.length === count,
   );
   const tag = randomTag();

@@ -57,6 +57,7 @@ async function agentUntilListening(round: number): Promise<number> {
     clusterUid: infoHash.slice(0, 32),
     slot: 'peer-1',
     role: 'peer',
+    group: 'others',
     generation: round + 1,
     attempt: 1,
     joinSecret: '0'.repeat(64),

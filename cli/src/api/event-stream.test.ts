@@ -58,6 +58,7 @@ it('starts again with the oldest event if its position no longer exists', async 
     uid,
     state: 'active',
     specVersion: 1,
+    orphanMs: 60_000,
     spec,
     createdAtMs: 0,
     lease,

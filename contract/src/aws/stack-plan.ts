@@ -1,10 +1,10 @@
 /** The plan for an update of a stack. It must fit into the time that CloudFormation gives a custom resource. */
+
 import { ClusterSpec } from '../cluster/cluster.ts';
-import { withProgramDefaults } from '../cluster/groups.ts';
+import { resolveGroups } from '../cluster/groups.ts';
 import { type ClusterPlan, type PlannedChange, planChange, type RunningCluster } from '../cluster/plan.ts';
 import type { Revision } from '../cluster/revision.ts';
 import { runnerAbilities } from '../cluster/runners.ts';
-import { prefixOf } from '../cluster/slot-names.ts';
 import { batchSize } from '../cluster/update.ts';
 import type { DeclaredCluster } from './lambdas.ts';
 
@@ -18,14 +18,19 @@ export const MANUAL_UPDATE_ADVICE =
   'Deploy with the property `rollingUpdate: false` in your own CDK project, or else with --set rollingUpdate=false. Then run `skep nodes redeploy --outdated`.';
 
 /** The estimated time of the plan's replacements, restarts and removals. It does not include downloads. */
-function estimatedUpdateMs({ nodes }: RunningCluster, { spec, plan }: PlannedChange): number {
+function estimatedUpdateMs(running: RunningCluster, { spec, plan }: PlannedChange): number {
+  const byGroup = Map.groupBy(running.nodes, ({ group }) => group);
+  const groups = resolveGroups(spec);
   const timeOf = (slots: readonly string[], batchMs: number) => {
+    const planned = new Set(slots);
     let totalMs = 0;
-    for (const [pool, { length }] of Map.groupBy(slots, prefixOf)) {
-      const size = nodes.filter(({ slot }) => prefixOf(slot) === pool).length;
-      // The first machine of each pool goes alone.
-      const batches = 1 + Math.ceil((length - 1) / batchSize(spec, pool, size));
-      totalMs += batches * (batchMs + (spec.groups?.[pool]?.minReadyMs ?? 0));
+    for (const [name, nodes] of byGroup) {
+      const count = nodes.filter(({ slot }) => planned.has(slot)).length;
+      if (count === 0) continue;
+      const group = groups.get(name);
+      // The first machine of each group goes alone.
+      const batches = 1 + Math.ceil((count - 1) / (group ? batchSize(group, nodes.length) : 1));
+      totalMs += batches * (batchMs + (group?.policy.minReadyMs ?? 0));
     }
     return totalMs;
   };
@@ -45,7 +50,7 @@ export function declaredSpec({ Spec, Groups = {} }: Pick<DeclaredCluster, 'Spec'
     if (env) Object.assign(spec.groups[name].env, env);
     if (secrets) spec.groups[name].secrets = secrets;
   }
-  return ClusterSpec.parse(withProgramDefaults(spec));
+  return ClusterSpec.parse(spec);
 }
 
 /** `base` is the revision that new machines get after the update. */

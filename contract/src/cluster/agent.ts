@@ -7,12 +7,13 @@ import { AttackCommand, AttackConfig } from './attackers.ts';
 import { ClientName, KernelFacts, RunningClient } from './clients.ts';
 import { TorrentSettings } from './cluster.ts';
 import { CopyOrder } from './copies.ts';
-import { NatKind } from './groups.ts';
+import { NatKind } from './group-spec.ts';
 import {
   Address,
   ClusterName,
   ClusterUid,
   Generation,
+  GroupName,
   InfoHash,
   MachineId,
   Role,
@@ -48,6 +49,7 @@ export const AgentConfig = z
     clusterUid: ClusterUid,
     slot: SlotName,
     role: Role,
+    group: GroupName,
     generation: Generation,
     attempt: z.int().min(1),
     /** Lets this machine register its token once. No other machine can use it. */
@@ -81,9 +83,9 @@ export const AgentConfig = z
     entryLog: EntryLogSettings.extend({ observationsPerSecond: z.number().positive() }).optional(),
     /** The pcap file to which the node's packets are appended. */
     captureFile: z.string().min(1).optional(),
-    /** The NAT in front of this peer. */
+    /** The NAT in front of this node. */
     nat: NatKind.optional(),
-    /** The image of this peer's group. The launcher runs it beside the agent. */
+    /** The image of this node's group. The launcher runs it beside the agent. */
     image: z.string().optional(),
     /** The command of that image, for a launcher that cannot read it. */
     imageCommand: z.array(z.string()).optional(),
@@ -109,9 +111,7 @@ export const AgentConfig = z
       .array(z.string().regex(/^[\d.]+-[\d.]+$/))
       .readonly()
       .optional(),
-    /** The group of a peer that runs a program. The peer waits for `run-program`. */
-    programGroup: z.string().optional(),
-    /** The user of the peer's group. */
+    /** The user of the node's group. */
     user: z.string().optional(),
     /** Set if the program keeps its data on a disk whose power a fault can cut. The agent then needs root. */
     powerCuts: z.literal(true).optional(),
@@ -120,8 +120,8 @@ export const AgentConfig = z
     /** A file that the launcher mounts at /etc/hosts. The agent keeps the names of all peers in it. */
     hostsFile: z.string().min(1).optional(),
     /**
-     * Set in ephemeral clusters. The agent removes this directory when it is orphaned, which means that the
-     * control API has not responded for `orphanMs`.
+     * Set if the cluster ends with its control API. The agent removes this directory when it is orphaned, which means
+     * that the control API has not responded for `orphanMs`.
      */
     ephemeralDirectory: z.string().min(1).optional(),
     /**

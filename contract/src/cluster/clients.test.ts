@@ -31,6 +31,7 @@ it.each([
 const denied: Abilities = { runsPrograms: true, loopback: true, kernelProblem: () => 'No namespaces.' };
 const able: Abilities = { runsPrograms: true, loopback: true };
 const links = { byRole: { peer: { upBytesPerSecond: 1_000 } } };
+const ofPrograms = { links: { byRole: { program: links.byRole.peer } } };
 const programs = { groups: { own: { command: 'run' } } };
 
 it.each([
@@ -55,12 +56,12 @@ it.each([
   [programs, able, 'accepted with kernel'],
   [programs, { runsPrograms: true, kernelNeedsRights: true }, 'accepted with undefined'],
   [
-    { network: { links }, ...programs },
+    { network: ofPrograms, ...programs },
     { runsPrograms: true, kernelNeedsRights: true },
     'accepted with kernel',
   ],
   [programs, denied, 'accepted with undefined'],
-  [{ network: { links }, ...programs }, denied, 'No namespaces'],
+  [{ network: ofPrograms, ...programs }, denied, 'No namespaces'],
   [{ groups: { home: { nat: 'symmetric' } } }, denied, 'NAT needs'],
   [{ groups: {}, network: { latencyMs: 5 } }, able, 'accepted with undefined'],
   [{ groups: {}, shaping: 'kernel' }, undefined, 'no kernel shaping'],

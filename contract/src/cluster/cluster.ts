@@ -3,18 +3,20 @@
 import * as z from 'zod';
 import { AppliedFaults, FaultAges } from '../faults/fault-id.ts';
 import { NetworkSpec } from '../faults/network.ts';
-import { Builds, ImageName } from './builds.ts';
+import { Builds } from './builds.ts';
 import { KernelFacts, RunningClient, Shaping } from './clients.ts';
 import { DiskView } from './disks.ts';
-import { Groups, PlacementNames } from './groups.ts';
-import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
+import { Groups, PlacementNames } from './group-spec.ts';
+import { Address, ClusterName, ClusterUid, Generation, GroupName, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
-import { CaptureSettings, EntryLogSettings, MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
+import { OTHERS } from './members.ts';
+import { Owner, RunSettings } from './owner.ts';
+import { MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
 import { UpdateView } from './redeployment.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Revision } from './revision.ts';
-import { Sources, StrategyStatus, Watches } from './strategy.ts';
+import { Sources, StrategyStatus } from './strategy.ts';
 import { Tags } from './tags.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 import { NodeTraffic } from './traffic.ts';
@@ -23,8 +25,8 @@ export const Placement = z
   .strictObject({
     instanceTypes: PlacementNames.optional().describe('Instance types, in order of preference.'),
     zones: PlacementNames.optional().describe(
-      'Zones that the slots are assigned to in turn. On AWS, only a peer can move to another zone ' +
-        'later, because other nodes keep their addresses.',
+      'Zones that the slots are assigned to in turn. On AWS, only a peer or a program without a disk can move to another ' +
+        'zone later, because other nodes keep their addresses.',
     ),
   })
   .meta({ id: 'Placement' });
@@ -45,10 +47,10 @@ export const ClusterSpec = z
       .int()
       .min(0)
       .max(MAX_BOOTSTRAP)
-      .default(3)
+      .optional()
       .describe(
-        'Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run ' +
-          'programs, the default is 0.',
+        'Number of bootstrap nodes. Prefer an odd number, because elections need a majority. By default, 3, or 0 in a ' +
+          'cluster that has only programs.',
       ),
     index: z
       .int()
@@ -60,11 +62,14 @@ export const ClusterSpec = z
       .int()
       .min(0)
       .max(10_000)
-      .default(5)
-      .describe('Number of peers. They seed and download. With programs, the sum of the groups by default.'),
+      .optional()
+      .describe(
+        'Number of BitTorrent peers, which seed and download. Programs do not count. By default, 5. Beside programs, the ' +
+          'default is the sum of the groups of peers.',
+      ),
     groups: Groups.optional().describe(
-      'Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. ' +
-        'The remaining peers form the group `others`.',
+      'Named sets of nodes. A group runs a program, or has peers with a strategy, a client or an attack. Groups of peers ' +
+        'alternate in the last peer slots. The remaining peers form the group `others`.',
     ),
     strategy: z
       .enum(['skep', 'textbook'])
@@ -78,10 +83,6 @@ export const ClusterSpec = z
     ),
     packs: Packs.optional().describe('The pack of each entry of `files`, as `POST /v1/packs` returns it.'),
     builds: Builds.optional(),
-    upgradeImages: z
-      .record(z.string(), z.array(ImageName).max(20))
-      .optional()
-      .describe('By group, the images to which its nodes can change later. A run fills this in.'),
     directory: z
       .string()
       .max(4_096)
@@ -91,27 +92,6 @@ export const ClusterSpec = z
           'there too. The `skep` command fills in the folder of this file.',
       ),
     seed: z.string().max(200).optional().describe('The random seed for programs. By default, a random one.'),
-    watches: Watches.optional().describe(
-      'Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one. A run fills this in.',
-    ),
-    usageMetrics: z
-      .array(
-        z
-          .string()
-          .max(50)
-          .regex(/^[\w-]+\.(cpuMs|memoryBytes)$/, 'Write GROUP.cpuMs or GROUP.memoryBytes.'),
-      )
-      .max(200)
-      .optional()
-      .describe(
-        'Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.',
-      ),
-    capture: CaptureSettings.optional().describe(
-      'Saves the packets of programs. `skep run --capture` fills this in.',
-    ),
-    entryLog: EntryLogSettings.optional().describe(
-      'Makes programs report each observation and message with its time. A run fills this in.',
-    ),
     restart: z
       .enum(['on-failure', 'never'])
       .optional()
@@ -146,7 +126,7 @@ export const ClusterSpec = z
       ),
     heal: z
       .array(Role)
-      .default(['bootstrap', 'index', 'peer'])
+      .default(Role.options)
       .describe('Roles whose dead machines are redeployed. By default, all roles.'),
     graceMs: z
       .int()
@@ -177,7 +157,7 @@ export const ClusterSpec = z
       .max(60_000)
       .default(1_000)
       .describe(
-        "Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers report less often.",
+        "Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers and programs report less often.",
       ),
     orphanMs: z
       .int()
@@ -201,31 +181,24 @@ export const ClusterSpec = z
         'Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once.',
       ),
     maxUnavailable: MaxUnavailable.optional().describe(
-      'Number or share of the BitTorrent peers that a rolling update replaces at once. By default, 25%.',
+      'Number or share of each group of peers that a rolling update replaces at once. By default, 25%.',
     ),
     uploadBytesPerSecond: z
       .int()
       .min(0)
       .default(0)
-      .describe('Max payload upload rate of each node. 0 means unlimited.'),
+      .describe('Max payload upload rate of each peer. 0 means unlimited.'),
     downloadBytesPerSecond: z
       .int()
       .min(0)
       .default(0)
-      .describe('Max payload download rate of each node. 0 means unlimited.'),
+      .describe('Max payload download rate of each peer. 0 means unlimited.'),
     network: NetworkSpec.optional().describe(
       'Permanent latency, loss and link rates. Faults work without this field.',
     ),
     placement: Placement.optional().describe(
       'Instance types and zones. Only the aws runner accepts them. By default, it chooses.',
     ),
-    ephemeral: z
-      .boolean()
-      .default(false)
-      .describe(
-        'If true, the control API deletes the cluster when it shuts down. An agent that exits after ' +
-          '`orphanMs` deletes its own data (except on AWS).',
-      ),
   })
   .meta({ id: 'ClusterSpec', description: 'The desired state of a cluster.' });
 export type ClusterSpec = z.infer<typeof ClusterSpec>;
@@ -275,6 +248,8 @@ export const NodeView = z
   .object({
     slot: SlotName,
     role: Role,
+    group: GroupName,
+    numberInGroup: z.int().describe('Counts the nodes that the group has had, from 1.'),
     generation: Generation,
     attempt: z.int(),
     /** Set if the node reports less often than the spec says, because the cluster is large. */
@@ -320,8 +295,6 @@ export const NodeView = z
     instance: InstanceCounters.optional(),
     ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
     term: z.int().optional(),
-    /** The group of a peer, if the cluster has groups. */
-    group: z.string().optional(),
     tags: Tags.optional().describe('The tags that the node’s program has printed.'),
     client: RunningClient.optional(),
     strategy: StrategyStatus.optional(),
@@ -333,24 +306,18 @@ export const NodeView = z
   .meta({ id: 'Node', description: 'A slot and its current machine.' });
 export type NodeView = z.infer<typeof NodeView>;
 
-export const Owner = z
-  .enum(['run', 'stack', 'compose'])
-  .describe('A cluster with an owner takes a new spec only from that owner.');
-export type Owner = z.infer<typeof Owner>;
-
 export const ClusterView = z
   .object({
     name: ClusterName,
     uid: ClusterUid,
     state: z.enum(['active', 'deleting']),
+    /** As it was declared. A request that sends it back changes nothing. */
     spec: ClusterSpec,
     specVersion: z.int().describe('The version of `spec`. It starts at 1, and grows with each change.'),
     owner: Owner.optional(),
-    roster: z
-      .array(z.string())
-      .readonly()
-      .optional()
-      .describe('The group of peer-1, peer-2 and so on. Missing as long as that follows from the spec.'),
+    run: RunSettings.optional(),
+    shaping: Shaping.optional().describe('The value of the spec, or else the runner’s choice at the start.'),
+    orphanMs: z.int().describe('The value of the spec, or else the runner’s default.'),
     createdAtMs: z.number(),
     lease: LeaseView,
     reportDelayMs: z
@@ -368,26 +335,19 @@ export type ClusterView = z.infer<typeof ClusterView>;
 
 export const NewNode = z
   .strictObject({
-    /** A new bootstrap node starts to vote once it is serving and has the ring's configuration. */
-    role: Role.default('peer'),
-    group: z
-      .string()
-      .max(30)
-      .optional()
-      .describe('The group that a peer joins. By default, it is an ordinary BitTorrent peer.'),
+    group: GroupName.default(OTHERS).describe(
+      'The group that the node joins: `bootstrap`, `index`, a group of the spec, or `others` for a plain peer. A new ' +
+        'bootstrap node starts to vote once it serves and has the ring’s configuration.',
+    ),
     /** Bootstrap slots through which the node joins the DHT. Default: all of them. */
     bootstrap: z.array(SlotName).min(1).optional(),
     startsWith: SlotName.optional().describe(
-      'A peer that was just added. The programs of both wait until both have machines, so each knows the other at its start.',
+      'A node that was just added. The programs of both wait until both have machines, so each knows the other at its start.',
     ),
   })
-  .refine(({ role, bootstrap }) => role !== 'bootstrap' || bootstrap === undefined, {
+  .refine(({ group, bootstrap }) => group !== 'bootstrap' || bootstrap === undefined, {
     path: ['bootstrap'],
     message: 'a bootstrap node always joins through the whole ring: omit the bootstrap field',
-  })
-  .refine(({ role, group }) => role === 'peer' || group === undefined, {
-    path: ['group'],
-    message: 'only peers have groups: omit the role or the group',
   })
   .meta({ id: 'NewNode' });
 export type NewNode = z.infer<typeof NewNode>;

@@ -1,70 +1,113 @@
 import { expect, it } from 'vitest';
 import {
-  attackOf,
   ClusterSpec,
   clusterRefusal,
   imagesOf,
-  initialRoster,
-  memberOf,
-  numberInGroup,
   runnerAbilities,
   Scenario,
   scenarioIssues,
-  slotName,
-  withPlannedPeers,
-  withProgramDefaults,
 } from '../index.ts';
-import { observationShare } from './groups.ts';
+import { plannedMembers } from '../scenario/timeline.ts';
+import type { groupFields } from './group-spec.ts';
+import { observationShare, resolveGroups } from './groups.ts';
+import { type Member, membersOf } from './members.ts';
+import { isTorrentPeer } from './roles.ts';
+import { changeTable, templateChanges } from './spec-changes.ts';
 
 const specOf = (fields: object) => ClusterSpec.parse({ name: 'bees', peers: 10, ...fields });
-const groupsOf = (spec: ClusterSpec, peers: number) =>
-  Array.from({ length: peers }, (_, index) => memberOf(spec, `peer-${index + 1}`)?.group).join(' ');
-
-/** The spec after one peer has joined each of these groups. */
-const afterJoins = (spec: ClusterSpec, ...groups: (string | undefined)[]) => ({
-  ...spec,
-  roster: [...initialRoster(spec), ...groups.map((group) => group ?? 'others')],
-});
+const groupsOf = (members: readonly Member[]) =>
+  members.flatMap(({ slot, group }) => (isTorrentPeer(slot) ? group : [])).join(' ');
 
 it('lets the groups alternate in the last slots, and churn repeats the pattern without the attackers', () => {
-  const spec = specOf({ peers: 6, groups: { a: { count: '50%' }, b: { attack: 'flood' }, c: {} } });
-  const grown = withPlannedPeers(spec, [{ atMs: 0, churn: { forMs: 600, arriveEveryMs: 100 } }]);
-  expect(groupsOf(grown, 12)).toBe('others a b c a a others a c a a others');
-  expect(memberOf(spec, 'index-2')).toBeUndefined();
+  const cluster = specOf({ peers: 6, groups: { a: { count: '50%' }, b: { attack: 'flood' }, c: {} } });
+  const members = plannedMembers({
+    cluster,
+    timeline: [{ atMs: 0, churn: { forMs: 600, arriveEveryMs: 100 } }],
+  });
+  expect(groupsOf(members)).toBe('others a b c a a others a c a a others');
 });
 
 it('names programs after their groups, also those that join later', () => {
   const groups = { db: { count: 2, command: 'db' }, slow: { nat: 'symmetric' }, app: { command: 'app' } };
-  const spec = specOf({ peers: 5, groups });
-  const grown = afterJoins(spec, 'db', undefined, 'slow', 'db', 'app');
-  const names = Array.from({ length: 11 }, (_, at) => slotName(grown, 'peer', at + 1));
-  expect(names.join(' ')).toBe('peer-1 peer-2 db-1 app-1 db-2 db-3 peer-3 peer-4 db-4 app-2 peer-5');
-  expect(groupsOf(grown, 5)).toBe('others slow others slow others');
-  expect([1, 2, 3, 4, 5].map((each) => numberInGroup(grown, `peer-${each}`))).toEqual([1, 1, 2, 2, 3]);
-  expect(names.slice(0, 4).map((name) => memberOf(spec, name)?.group)).toEqual([
+  const members = membersOf(specOf({ bootstrap: 1, peers: 2, groups }), [
+    'db',
     'others',
     'slow',
     'db',
     'app',
+    'others',
   ]);
+  expect(members.map(({ slot }) => slot).join(' ')).toBe(
+    'bootstrap-1 peer-1 peer-2 db-1 app-1 db-2 db-3 peer-3 peer-4 db-4 app-2 peer-5',
+  );
+  expect(groupsOf(members)).toBe('others slow others slow others');
+  const peers = members.filter(({ slot }) => isTorrentPeer(slot));
+  expect(peers.map(({ numberInGroup }) => numberInGroup)).toEqual([1, 1, 2, 2, 3]);
 });
 
 it('counts the image of an empty group once a node joins it', () => {
   const spec = specOf({ groups: { spare: { count: 0, image: 'etcd' } } });
-  expect([imagesOf(spec), imagesOf(afterJoins(spec, 'spare'))]).toEqual([[], ['etcd']]);
+  expect([imagesOf(spec), imagesOf(spec, ['spare'])]).toEqual([[], ['etcd']]);
 });
 
 it.each([
-  [{}, { peers: 1, bootstrap: 0 }],
-  [{ bootstrap: 3 }, { peers: 1, bootstrap: 3 }],
-  [{ peers: 2 }, { peers: 2, bootstrap: 3 }],
-  [
-    { peers: 4, groups: { app: { count: '100%', command: 'app' } } },
-    { peers: 4, bootstrap: 0 },
+  [{}, { bootstrap: 0, app: 1, others: 0 }],
+  [{ bootstrap: 3 }, { bootstrap: 3, app: 1, others: 0 }],
+  [{ peers: 2 }, { bootstrap: 3, app: 1, others: 2 }],
+  [{ groups: { app: { command: 'app' }, slow: { count: 2 } } }, { bootstrap: 3, slow: 2, others: 0 }],
+  [{ groups: undefined }, { bootstrap: 3, index: 0, others: 5 }],
+])('gives programs a ring only on request or beside peers: %j', (fields, expected) => {
+  const spec = ClusterSpec.parse({ name: 'bees', groups: { app: { command: 'app' } }, ...fields });
+  const counts = [...resolveGroups(spec).values()].map(({ name, count }) => [name, count]);
+  expect(Object.fromEntries(counts)).toMatchObject(expected);
+});
+
+/** Two values for each setting of a group that can change. */
+const values = {
+  command: ['a', 'b'],
+  files: [['a'], ['b']],
+  env: [{ A: 1 }, { A: 2 }],
+  ready: [
+    { tcp: 1, withinMs: 1_000 },
+    { tcp: 2, withinMs: 1_000 },
   ],
-])('gives programs a ring only on request or beside other peers: %j', (fields, expected) => {
-  const cluster = withProgramDefaults({ name: 'bees', groups: { app: { command: 'app' } }, ...fields });
-  expect(ClusterSpec.parse(cluster)).toMatchObject(expected);
+  scrape: [':1/a', ':1/b'],
+  metrics: [{ a: 'a' }, { a: 'b' }],
+  region: ['us-east-1', 'eu-west-1'],
+  image: ['a', 'b'],
+  build: ['a', 'b'],
+  user: ['a', 'b'],
+  secrets: [{ key: 'a' }, { key: 'b' }],
+  instanceTypes: [['a'], ['b']],
+  nat: ['symmetric', 'full-cone'],
+  strategy: ['a', 'b'],
+  params: [{ a: 1 }, { a: 2 }],
+  uploadBytesPerSecond: [2_048, 4_096],
+  after: [['a'], ['b']],
+  stopGracePeriodMs: [1_000, 2_000],
+  minReadyMs: [1_000, 2_000],
+  maxUnavailable: [1, 2],
+} satisfies Record<
+  keyof (typeof groupFields.program & typeof groupFields.machine & typeof groupFields.policy),
+  unknown[]
+>;
+
+it.each(Object.entries(values))('a change of %s has the effect that the table names', (field, pair) => {
+  const packs = { a: { id: 'a' }, b: { id: 'b' } };
+  const builds = { a: { image: 'a' }, b: { image: 'b' } };
+  const isOfPeers = ['strategy', 'params', 'uploadBytesPerSecond'].includes(field);
+  const [before, after] = pair.map((value) => {
+    const app = { count: 1, command: isOfPeers ? undefined : 'app', [field]: value };
+    return resolveGroups({ ...specOf({}), packs, builds, groups: { app } } as unknown as ClusterSpec).get(
+      'app',
+    )!;
+  });
+  const { effect } = changeTable.group[field as keyof typeof values];
+  const effects = templateChanges(before!.template, after!.template, after!.role).map(
+    (change) => change.effect,
+  );
+  expect(effects).toEqual(effect === 'at once' ? [] : [effect]);
+  if (effect === 'at once') expect(after!.policy).not.toEqual(before!.policy);
 });
 
 const program = { command: 'app' };
@@ -76,6 +119,10 @@ it.each([
     'metric of the program',
   ],
   [fault({ kind: 'crash', nodes: 'peer-1' }), 'no peer-1'],
+  [fault({ kind: 'crash', nodes: 'peer' }), 'use program, or app'],
+  [{ cluster: { heal: ['peer'], groups: { app: program } } }, 'write `program`'],
+  [{ cluster: { peers: 4, groups: { app: { ...program, count: '50%' } } } }, 'write a number'],
+  [{ timeline: [{ at: '1s', join: { group: 'bootstrap' } }] }, 'only peers and programs'],
   [fault({ kind: 'crash', nodes: 'app', disk: 'lose' }), 'add for'],
   [
     { ...fault({ kind: 'move', nodes: 'peer' }), cluster: { peers: 2, groups: { app: program } } },
@@ -97,27 +144,14 @@ it.each([
   [{ cluster: { bootstrap: 0, peers: 2, groups: { app: program } } }, 'Use at least 1'],
 ])('explains a mistake in a scenario of programs: %j', (fields, advice) => {
   const { cluster, ...rest } = { name: 'bees', for: '5s', cluster: { groups: { app: program } }, ...fields };
-  const { error } = Scenario.safeParse({ ...rest, cluster: withProgramDefaults(cluster) });
+  const { error } = Scenario.safeParse({ ...rest, cluster });
   expect(scenarioIssues(error!)[0]!.message).toContain(advice);
 });
 
 it('rounds shares so that they fit into the cluster', () => {
   const spec = specOf({ peers: 5, groups: { a: { count: '50%' }, b: { count: '50%' } } });
   expect(clusterRefusal(spec, runnerAbilities.process)).toBeUndefined();
-  expect(groupsOf(spec, 5)).toBe('a b a b a');
-});
-
-it('numbers the attackers of all groups, so that their addresses differ', () => {
-  const spec = specOf({
-    groups: { a: { attack: 'collude', count: '20%' }, b: { attack: 'sybil', identities: 4 } },
-  });
-  expect([7, 8, 9, 10, 11].map((ordinal) => attackOf(spec, `peer-${ordinal}`))).toEqual([
-    undefined,
-    { behaviour: 'collude', identities: 1, subnets: 1, index: 0 },
-    { behaviour: 'sybil', identities: 4, subnets: 4, index: 1 },
-    { behaviour: 'collude', identities: 1, subnets: 1, index: 2 },
-    undefined,
-  ]);
+  expect(groupsOf(membersOf(spec))).toBe('a b a b a');
 });
 
 const crash = (nodes: unknown) => ({ timeline: [{ at: '1s', fault: { kind: 'crash', nodes } }] });
@@ -174,14 +208,13 @@ it.each([
 });
 
 it.each([
-  [{ load: 1 }, 'load-1', 5_000],
-  [{ load: 1, store: 99 }, 'load-1', 2_500],
-  [{ load: 1, store: 99 }, 'store-7', 50],
-  [{ load: 0, store: 10 }, 'load-1', 500],
-])('shares the limit for observations in %j, so that %s gets %i', (counts, slot, share) => {
+  [{ load: 1 }, 'load', 5_000],
+  [{ load: 1, store: 99 }, 'load', 2_500],
+  [{ load: 1, store: 99 }, 'store', 50],
+  [{ load: 0, store: 10 }, 'load', 500],
+])('shares the limit for observations in %j, so that %s gets %i', (counts, group, share) => {
   const groups = Object.fromEntries(
     Object.entries(counts).map(([name, count]) => [name, { count, command: 'app' }]),
   );
-  const peers = Object.values(counts).reduce((sum, count) => sum + count);
-  expect(observationShare({ peers, groups }, slot)).toBe(share);
+  expect(observationShare({ groups }, group)).toBe(share);
 });

@@ -1,6 +1,6 @@
 /** Decides whether a node is healthy. Updates, the commands, the dashboard, Prometheus and CloudWatch all show this answer. */
 import type { NodeView } from './cluster.ts';
-import { runsProgram } from './kinds.ts';
+import { runsProgram } from './roles.ts';
 
 type Facts = Pick<NodeView, 'slot' | 'state' | 'silent' | 'heardAgoMs' | 'program'>;
 

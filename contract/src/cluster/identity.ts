@@ -12,9 +12,14 @@ export type ClusterName = z.infer<typeof ClusterName>;
 
 export const ClusterUid = z.string().regex(/^[0-9a-f]{32}$/);
 
-/** A node's role. Bootstrap nodes form the ring, index nodes answer searches, and peers seed or leech. */
-export const Role = z.enum(['bootstrap', 'index', 'peer']).meta({ id: 'Role' });
+/** What the nodes of a group do. Bootstrap nodes form the ring, index nodes answer searches, and peers seed or leech. */
+export const Role = z.enum(['bootstrap', 'index', 'peer', 'program']).meta({ id: 'Role' });
 export type Role = z.infer<typeof Role>;
+
+export const GroupName = z
+  .string()
+  .max(30)
+  .describe('`bootstrap`, `index`, `others` for the plain peers, or a group of the spec.');
 
 export const SLOT_PATTERN = '[a-z][a-z0-9]{0,29}-[1-9][0-9]{0,5}';
 const GENERATION_PATTERN = '[1-9][0-9]{0,9}';

@@ -1,5 +1,6 @@
 /** The EC2 instance types of a cluster and of its groups. */
-import { type Grouping, memberOf } from './groups.ts';
+import { defined } from '../unknown-values.ts';
+import type { NodeTemplate } from './groups.ts';
 
 interface Choices {
   instanceTypes?: string[] | undefined;
@@ -14,10 +15,12 @@ interface TypedParts {
 export const architectureOfType = (instanceType: string) =>
   /^(a1\.|[a-z]+\d+g)/.test(instanceType) ? 'arm64' : 'x86_64';
 
-/** The instance types and zones from which a slot's machines can choose. The types of a group replace those of the cluster. */
-export function placementOf(spec: Grouping & TypedParts, slot: string): Choices | undefined {
-  const instanceTypes = memberOf(spec, slot)?.instanceTypes;
-  return instanceTypes === undefined ? spec.placement : { ...spec.placement, instanceTypes };
+/** The instance types and zones from which a node's machines can choose. Undefined if the spec leaves that to the runner. */
+export function placementOf({
+  machine: { instanceTypes },
+  launch: { zones },
+}: NodeTemplate): Choices | undefined {
+  return (instanceTypes ?? zones) && defined({ instanceTypes, zones });
 }
 
 /** All types that a spec names. */

@@ -1,5 +1,7 @@
 /** Reads the metrics and the traffic of a node from its view. It imports no schemas, which keeps zod out of the dashboard. */
+
 import type { NodeView } from './cluster.ts';
+import { isBuiltIn } from './members.ts';
 
 /** The metrics that the kernel counts for every group. */
 export const isTrafficMetric = (name: string): boolean => name === 'sentBytes' || name === 'receivedBytes';
@@ -17,10 +19,10 @@ export function sendersAmong(nodes: Iterable<NodeView>): (node: NodeView) => Rec
 
 type Measured = Pick<NodeView, 'program' | 'strategy' | 'traffic' | 'group'>;
 
-/** The last values of a node's program or strategy, and the traffic of a node in a group. */
+/** The last values of a node's program or strategy, and the traffic of a node in a declared group. */
 export function lastMetricsOf({ program, strategy, traffic, group }: Measured) {
   const own = program?.usage ? { ...program.metrics, ...program.usage } : (program ?? strategy)?.metrics;
-  if (traffic === undefined || group === undefined) return own;
+  if (traffic === undefined || isBuiltIn(group)) return own;
   return { ...own, sentBytes: traffic.sentBytes, receivedBytes: traffic.receivedBytes };
 }
 

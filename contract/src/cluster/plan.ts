@@ -2,30 +2,26 @@
  * Compares a spec with the running cluster. The result is both the plan that a user sees, and the work that the control API
  * performs. A stack also checks it before anything changes.
  */
+
 import * as z from 'zod';
 import { countOf, shortList } from '../words.ts';
-import { ClusterSpec, ClusterView, Owner } from './cluster.ts';
+import { ClusterSpec, ClusterView } from './cluster.ts';
 import { EmptyData, misplacedDataRefusal } from './disks.ts';
-import {
-  diskGiBOfSlot,
-  groupingOf,
-  groupOf,
-  OTHERS,
-  peerNames,
-  programGroups,
-  sizedGroups,
-} from './groups.ts';
-import { SlotName } from './identity.ts';
-import { hasPrograms, isProgram, runsProgram } from './kinds.ts';
+import { type Group, type NodeTemplate, resolveGroups } from './groups.ts';
+import { GroupName, SlotName } from './identity.ts';
+import { hasPrograms, membersOf, Numbering, programGroups } from './members.ts';
+import { Owner, rulesOf } from './owner.ts';
 import { canRepeat } from './programs.ts';
 import { UpdateView } from './redeployment.ts';
-import { outdatedParts, Revision, wantedRevision } from './revision.ts';
-import { type Abilities, kernelNeed, withRunnerDefaults } from './runners.ts';
-import { prefixOf, roleOf } from './slot-names.ts';
-import { describesSlot, type NodeChange, nodeChanges, specChanges } from './spec-changes.ts';
+import { launchedRevision, outdatedParts, Revision } from './revision.ts';
+import { runsProgram } from './roles.ts';
+import { type Abilities, kernelNeed, runnerSettingsOf } from './runners.ts';
+import { prefixOf } from './slot-names.ts';
+import { type NodeChange, specChanges, templateChanges } from './spec-changes.ts';
 
 const RunningNode = z.object({
   slot: SlotName,
+  group: GroupName,
   /** The version of the spec whose settings the node has. */
   specVersion: z.int(),
   revision: Revision.optional(),
@@ -44,10 +40,10 @@ export type RunningNode = z.infer<typeof RunningNode>;
 
 /** The facts about a running cluster that a plan needs. */
 export const RunningCluster = z.object({
-  ...ClusterView.pick({ spec: true, specVersion: true, roster: true }).shape,
+  ...ClusterView.pick({ spec: true, specVersion: true, shaping: true, orphanMs: true }).shape,
   /** By version: the specs that nodes still run, and the one before `spec`. */
   earlierSpecs: z.record(z.string(), ClusterSpec),
-  /** By pool: the highest number that a slot has had. See `batchSize` for pools. */
+  /** See `LastNumbers`. */
   lastNumbers: z.record(z.string(), z.int()),
   /** The slots that have a disk, also those that were removed. */
   disks: z.array(z.string()),
@@ -106,7 +102,6 @@ export type AppliedSpec = z.infer<typeof AppliedSpec>;
 
 export interface PlannedChange {
   readonly plan: ClusterPlan;
-  /** The declared spec with the runner's defaults. */
   readonly spec: ClusterSpec;
   /** See `Declaration`. */
   readonly rollingUpdate: boolean;
@@ -114,7 +109,7 @@ export interface PlannedChange {
   readonly givenUp: readonly string[];
   /** Why the update will stop before its first step. */
   readonly obstacle?: string | undefined;
-  /** The slots of `plan.add`. The keys are `bootstrap`, `index`, the groups, and `others`. */
+  /** The slots of `plan.add`, by group. */
   readonly additions: Readonly<Record<string, readonly string[]>>;
 }
 
@@ -135,24 +130,17 @@ export function hasWork({ add, adopt, restart, replace, remove }: ClusterPlan): 
   return [add, adopt, restart, replace, remove].some(({ length }) => length > 0);
 }
 
-const slotNames = (pool: string, length: number, after = 0) =>
-  Array.from({ length }, (_, at) => `${pool}-${after + at + 1}`);
-
 /** The plan for a cluster that does not exist yet. */
 export function planCreation(spec: ClusterSpec): ClusterPlan {
-  const add = [
-    ...slotNames('bootstrap', spec.bootstrap),
-    ...slotNames('index', spec.index),
-    ...peerNames(spec),
-  ];
+  const add = membersOf(spec).map(({ slot }) => slot);
   return { ...emptyPlan, add, notes: notesOnChecks(spec, add) };
 }
 
 /** Names the groups of these slots whose only check cannot repeat. */
 function notesOnChecks(spec: ClusterSpec, slots: readonly string[]): string[] {
-  const pools = new Set(slots.map(prefixOf));
+  const groups = new Set(slots.map(prefixOf));
   return programGroups(spec)
-    .filter(({ name, ready }) => pools.has(name) && ready !== undefined && !canRepeat(ready))
+    .filter(({ name, ready }) => groups.has(name) && ready !== undefined && !canRepeat(ready))
     .map(
       ({ name }) =>
         `A \`log\` check cannot repeat, so Skep will not notice if a node of ${name} hangs. Add tcp, http or command to its \`ready\`.`,
@@ -162,22 +150,12 @@ function notesOnChecks(spec: ClusterSpec, slots: readonly string[]): string[] {
 /** `base` is the runner's part of the revision that new machines get. A runner may have none. */
 export function planChange(
   running: RunningCluster,
-  { spec: declared, rollingUpdate = true, isRollback = false }: Declaration,
+  { spec, rollingUpdate = true, isRollback = false }: Declaration,
   { base, abilities = {} }: { base: Revision | undefined; abilities: Abilities | undefined },
 ): PlannedChange | { readonly refusal: string } {
-  // The default of `shaping` depends on the groups, but a cluster keeps the network that it has started with.
-  const withDefaults = withRunnerDefaults(declared, abilities);
-  const keepsShaping = declared.shaping === undefined && kernelNeed(declared, abilities) === undefined;
-  const spec = keepsShaping ? { ...withDefaults, shaping: running.spec.shaping } : withDefaults;
-  const changes = specChanges(running.spec, spec);
-  for (const { path, change } of changes) {
-    if (change.effect !== 'refuse') continue;
-    const advice = 'Undo this change, or give the spec another name for a new cluster.';
-    return {
-      refusal: `Cluster ${spec.name} cannot change ${path} while it runs. ${change.reason} ${advice}`,
-    };
-  }
-  const { additions, adopt, remove } = planSizes(running, spec);
+  const refusal = changeRefusal(running, spec, abilities);
+  if (refusal !== undefined) return { refusal };
+  const { additions, adopt, remove } = planSizes(running, resolveGroups(spec));
   const attackers = Object.keys(additions).find((key) => spec.groups?.[key]?.attack);
   if (attackers !== undefined)
     return {
@@ -199,7 +177,7 @@ export function planChange(
   const add = Object.values(additions).flat();
   const plan = {
     ...work,
-    changed: changes.map(({ path }) => path),
+    changed: [...new Set(specChanges(running.spec, spec).map(({ path }) => path))],
     add,
     adopt,
     replace: [...work.replace, ...empty.map(({ slot }) => ({ slot, parts: ['machine'] }))],
@@ -225,47 +203,48 @@ export function planChange(
   };
 }
 
+/** Explains why a running cluster cannot take this spec. It accepts a field that only states the value that the cluster has. */
+function changeRefusal(running: RunningCluster, spec: ClusterSpec, abilities: Abilities): string | undefined {
+  const advice = 'Undo this change, or give the spec another name for a new cluster.';
+  const need = abilities.runsPrograms && spec.shaping === undefined && kernelNeed(spec, abilities);
+  if (need && running.shaping !== 'kernel')
+    return `${need} Cluster ${spec.name} has started without it. ${advice}`;
+  // The default of `shaping` depends on the groups, but a cluster keeps the network that it has started with.
+  const { shaping = running.shaping } = spec;
+  // The cluster of a run takes no new spec.
+  const { orphanMs } = runnerSettingsOf(spec, rulesOf({}), abilities);
+  const before = { ...running.spec, shaping: running.shaping, orphanMs: running.orphanMs };
+  for (const { path, change } of specChanges(before, { ...spec, shaping, orphanMs })) {
+    if (change.effect === 'refuse')
+      return `Cluster ${spec.name} cannot change ${path} while it runs. ${change.reason} ${advice}`;
+  }
+  return undefined;
+}
+
 /** The nodes of a program are numbered from 1 to its count. Skep's own nodes never reuse a name, so the oldest ones stay. */
-function planSizes(running: RunningCluster, spec: ClusterSpec) {
-  const grouping = groupingOf(running);
-  const byKey = Map.groupBy(running.nodes, ({ slot }) =>
-    roleOf(slot) === 'peer' ? (groupOf(grouping, slot) ?? OTHERS) : roleOf(slot),
-  );
-  const groups = sizedGroups(spec);
-  const sizes = [
-    { key: 'bootstrap', pool: 'bootstrap', count: spec.bootstrap },
-    { key: 'index', pool: 'index', count: spec.index },
-    ...groups.map((group) => ({
-      key: group.name,
-      pool: isProgram(group) ? group.name : 'peer',
-      count: group.count,
-    })),
-    { key: OTHERS, pool: 'peer', count: groups.reduce((left, { count }) => left - count, spec.peers) },
-  ];
-  const lastNumbers = new Map(Object.entries(running.lastNumbers));
+function planSizes(running: RunningCluster, groups: ReadonlyMap<string, Group>) {
+  const byGroup = Map.groupBy(running.nodes, ({ group }) => group);
+  const numbering = new Numbering(running.lastNumbers);
   const counted = new Set<string>();
   const additions: Record<string, string[]> = {};
-  for (const { key, pool, count } of sizes) {
-    const declaredFirst = (byKey.get(key) ?? []).toSorted(
-      (one, other) => Number(other.isDeclared) - Number(one.isDeclared),
+  for (const { name, role, count } of groups.values()) {
+    const present = (byGroup.get(name) ?? [])
+      .toSorted((one, other) => Number(other.isDeclared) - Number(one.isDeclared))
+      .map(({ slot }) => slot);
+    const wanted = Array.from({ length: count }, (_, at) =>
+      role === 'program' ? `${name}-${at + 1}` : (present[at] ?? numbering.next(role, name).slot),
     );
-    const present = new Set(declaredFirst.map(({ slot }) => slot));
-    const last = lastNumbers.get(pool) ?? 0;
-    const wanted = runsProgram(pool)
-      ? slotNames(pool, count)
-      : [...present, ...slotNames(pool, count, last)].slice(0, count);
-    const missing = wanted.filter((slot) => !present.has(slot));
+    const missing = [...new Set(wanted).difference(new Set(present))];
     for (const slot of wanted) counted.add(slot);
-    if (missing.length > 0) additions[key] = missing;
-    lastNumbers.set(pool, last + missing.length);
+    if (missing.length > 0) additions[name] = missing;
   }
   const slotsWhere = (test: (node: RunningNode) => boolean) =>
     running.nodes.filter(test).map(({ slot }) => slot);
   return {
     additions,
     adopt: slotsWhere(({ slot, isDeclared }) => !isDeclared && counted.has(slot)),
-    remove: slotsWhere(({ slot, isDeclared }) =>
-      isDeclared ? !counted.has(slot) : !describesSlot(spec, slot),
+    remove: slotsWhere(({ slot, group, isDeclared }) =>
+      isDeclared ? !counted.has(slot) : !groups.has(group),
     ),
   };
 }
@@ -293,16 +272,20 @@ interface Wanted {
   readonly base: Revision | undefined;
 }
 
-/** The differences between a node and the wanted state. `own` is the spec that it runs. Both specs need the roster. */
-export function changesOf(node: RunningNode, own: ClusterSpec, { spec, base }: Wanted): NodeChange[] {
-  const { slot, revision } = node;
+/** The differences between a node and its group in the wanted spec. `own` is the template that it has. */
+export function changesOf(
+  node: RunningNode,
+  own: NodeTemplate,
+  { group, base }: { readonly group: Group | undefined; readonly base: Revision | undefined },
+): NodeChange[] {
   if (node.machine === 'none') return [];
-  const ofRunner = base === undefined ? [] : outdatedParts(revision, wantedRevision(base, own, slot));
+  const wanted = base && launchedRevision(base, { config: own.machine, choices: own.machine });
+  const ofRunner = wanted === undefined ? [] : outdatedParts(node.revision, wanted);
   const changes = [
     ...ofRunner.map((part): NodeChange => ({ part, effect: 'replace' })),
-    ...nodeChanges(own, spec, slot),
+    ...(group === undefined ? [] : templateChanges(own, group.template, group.role)),
   ];
-  if (node.diskGiB !== undefined && node.diskGiB < diskGiBOfSlot(spec, slot))
+  if (node.diskGiB !== undefined && node.diskGiB < (group?.policy.diskGiB ?? 0))
     changes.push({ part: 'disk', effect: 'replace' });
   if (node.hasOverride) changes.push({ part: 'override', effect: 'restart' });
   return changes;
@@ -321,15 +304,17 @@ export function remedyFor(changes: readonly NodeChange[]): NodeChange['effect'] 
 
 /** Sorts the outdated nodes by their remedies. Without `rollingUpdate`, all stay outdated. */
 export function planOutdated(
-  { spec: current, earlierSpecs, roster, nodes }: RunningCluster,
+  { spec: current, specVersion, earlierSpecs, nodes }: RunningCluster,
   { spec, base }: Wanted,
   rollingUpdate = true,
 ): Pick<ClusterPlan, 'restart' | 'replace' | 'stayOutdated'> {
   const work: ReturnType<typeof planOutdated> = { restart: [], replace: [], stayOutdated: [] };
-  const wanted = { spec: groupingOf({ spec, roster }), base };
+  const wanted = resolveGroups(spec);
+  const specs = Object.entries<ClusterSpec>({ ...earlierSpecs, [String(specVersion)]: current });
+  const versions = new Map(specs.map(([version, each]) => [Number(version), resolveGroups(each)]));
   for (const node of nodes) {
-    const own = groupingOf({ spec: earlierSpecs[node.specVersion] ?? current, roster });
-    const changes = changesOf(node, own, wanted);
+    const own = versions.get(node.specVersion)!.get(node.group)!.template;
+    const changes = changesOf(node, own, { group: wanted.get(node.group), base });
     const remedy = remedyFor(changes);
     if (remedy)
       work[rollingUpdate ? remedy : 'stayOutdated'].push({ slot: node.slot, parts: partsOf(changes) });
@@ -382,7 +367,7 @@ function notesOn(
       extra.map(({ slot }) => slot),
     ),
   );
-  if (abilities.loopback && spec.shaping !== 'kernel' && hasPrograms(spec) && !hasPrograms(running.spec))
+  if (abilities.loopback && running.shaping !== 'kernel' && hasPrograms(spec) && !hasPrograms(running.spec))
     notes.push(
       'This cluster has started without kernel shaping, so each program must listen only on $SKEP_ADDRESS.',
     );

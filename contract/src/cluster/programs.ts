@@ -111,7 +111,7 @@ export const ImageDigests = z.record(z.string(), z.array(z.string()));
 /** The fields of a group that start a command or an image. A `custom` client has them too. */
 export const commandFields = {
   command: UserCommand.optional().describe(
-    'The program that these peers run: a shell command, or a list of a program and its arguments. For the ' +
+    'The program that these nodes run: a shell command, or a list of a program and its arguments. For the ' +
       'client `custom`, it downloads `$TORRENT` into `$FOLDER`.',
   ),
   image: ImageName.optional().describe(
@@ -141,29 +141,11 @@ export const MaxUnavailable = z.union(
   { error: UNAVAILABLE_HINT },
 );
 
-/** The fields of a group that only a program has. */
+/** The settings that only a program has, and that its agent gets in `RunProgram`. A change restarts the program. */
 export const programFields = {
-  user: z
-    .string({ error: 'Write the name of a user, such as postgres.' })
-    .regex(/^\w[\w.-]{0,31}$/, 'Write the name of a user, such as postgres.')
-    .optional()
-    .describe('The user that owns `SKEP_DATA` and runs all commands of the group.'),
-  after: z
-    .array(z.string().max(30), { error: 'Write a list of groups, such as [redis].' })
-    .max(20)
-    .optional()
-    .describe('Groups of programs. This group first starts when all their nodes are ready.'),
   ready: Readiness.optional().describe(
     'When the program counts as ready. By default, when it has run for one second or exited with 0.',
   ),
-  stopGracePeriodMs: z
-    .int()
-    .min(1_000)
-    .max(MAX_PROGRAM_STOP_MS)
-    .optional()
-    .describe(
-      'How long the program may take to end in a planned stop, before Skep kills it. By default, 10 s.',
-    ),
   scrape: HttpTarget.optional().describe(
     "The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.",
   ),
@@ -203,6 +185,7 @@ export const RunProgram = z.object({
   kind: z.literal('run-program'),
   ...commandFields,
   ...programFields,
+  stopGracePeriodMs: z.int().optional(),
   /** The version of the spec that these settings come from. A new version restarts the program. */
   specVersion: z.int(),
   group: z.string(),

@@ -1,6 +1,7 @@
 /** Peers of a large cluster report less often, because one report costs the control API about 1 ms. */
+
 import type { ClusterSpec } from './cluster.ts';
-import { hasPrograms } from './kinds.ts';
+import { hasPrograms, type Layout } from './members.ts';
 
 const REPORTS_PER_SECOND = 500;
 /** Programs often share one computer with their agents and the control API, and need its time themselves. */
@@ -20,22 +21,22 @@ const DEFAULT_ORPHAN_MS = 60_000;
 /** A century, which stands for no limit. */
 export const ENDLESS_ORPHAN_MS = 36_500 * 86_400_000;
 
-/** How long agents run without the control API. The control API writes a runner's own default into the spec. */
+/** How long agents run without the control API, unless the runner has another default. */
 export const orphanMsOf = (spec: Pick<ClusterSpec, 'orphanMs'>): number => spec.orphanMs ?? DEFAULT_ORPHAN_MS;
 
-type Spec = Pick<ClusterSpec, 'reportIntervalMs' | 'orphanMs'> & Partial<Pick<ClusterSpec, 'groups'>>;
+type Spec = Pick<ClusterSpec, 'reportIntervalMs'> & Layout;
 
 /** In a large cluster, the control API spreads the peers' reports over the interval, and wakes the peers less often. */
 export function isLargeCluster(spec: Spec, nodes: number): boolean {
   return nodes > (hasPrograms(spec) ? MANY_PROGRAMS : REPORTS_PER_SECOND);
 }
 
-/** The peers' report interval in a cluster of this many nodes. Other roles keep the interval of the spec. */
-export function peerReportIntervalMs(spec: Spec, nodes: number): number {
+/** The report interval of peers and programs in a cluster of this many nodes. Other roles keep the interval of the spec. */
+export function peerReportIntervalMs(spec: Spec, nodes: number, orphanMs: number): number {
   const { reportIntervalMs } = spec;
   const perSecond = hasPrograms(spec) ? PROGRAM_REPORTS_PER_SECOND : REPORTS_PER_SECOND;
   if (nodes <= perSecond) return reportIntervalMs;
-  const maxMs = Math.min(MAX_INTERVAL_MS, Math.floor(orphanMsOf(spec) / INTERVALS_PER_ORPHAN));
+  const maxMs = Math.min(MAX_INTERVAL_MS, Math.floor(orphanMs / INTERVALS_PER_ORPHAN));
   return Math.max(reportIntervalMs, Math.min(maxMs, 1_000 * Math.ceil(nodes / perSecond)));
 }
 

@@ -1,8 +1,7 @@
 /** A revision says what a machine was launched with. A machine is outdated if a new one would get another revision. */
+
 import * as z from 'zod';
 import { defined } from '../unknown-values.ts';
-import { type Grouping, memberOf } from './groups.ts';
-import { placementOf } from './instance-types.ts';
 
 export const Revision = z
   .object({
@@ -18,18 +17,6 @@ const launchParts = Revision.keyof().options;
 export type RevisionPart = keyof Revision;
 
 type InstanceTypes = Pick<Revision, 'instanceTypes'> | undefined;
-
-/** The revision that a new machine of this slot gets. `base` is the runner's part, which all clusters share. */
-export function wantedRevision(
-  base: Revision,
-  spec: Grouping & { readonly placement?: InstanceTypes },
-  slot: string,
-): Revision {
-  return launchedRevision(base, {
-    config: { image: memberOf(spec, slot)?.image },
-    choices: placementOf(spec, slot),
-  });
-}
 
 interface Launch {
   readonly config: { readonly image?: string | undefined };

@@ -3,16 +3,20 @@
 import { cutsPower } from '../faults/fault.ts';
 import { isNetworkFault } from '../faults/kinds.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
-import { type FaultPlan, selectedKinds } from '../scenario/selectors.ts';
+import { type FaultPlan, traitsOfSelected } from '../scenario/selectors.ts';
+import { joiningGroups } from '../scenario/timeline.ts';
 import { upgradeImagesOf } from '../scenario/upgrades.ts';
 import { type ParsedMetric, parseMetric } from '../study/metric-names.ts';
+import { defined } from '../unknown-values.ts';
 import type { Shaping } from './clients.ts';
-import type { ClusterSpec } from './cluster.ts';
-import { hasGroupWith, hasOnlyPrograms, sizedGroups, withNodePaths } from './groups.ts';
-import { hasPrograms } from './kinds.ts';
+import type { ClusterSpec, ClusterView } from './cluster.ts';
+import { withNodePaths } from './group-files.ts';
+import { imagesOf } from './groups.ts';
+import { hasGroupWith, hasOnlyPrograms, hasPrograms, sizedGroups } from './members.ts';
 import { isTrafficMetric } from './node-figures.ts';
+import type { OwnerRules, RunSettings } from './owner.ts';
 import { isUsageMetric } from './programs.ts';
-import { ENDLESS_ORPHAN_MS } from './report-interval.ts';
+import { ENDLESS_ORPHAN_MS, orphanMsOf } from './report-interval.ts';
 
 export interface Abilities {
   /** Whether a machine can take more IP addresses. */
@@ -164,9 +168,9 @@ export function jobsRefusal(runner: string, variants: readonly { plan: ScenarioP
   return `BitTorrent runs on ${runner} would disturb each other's timing.`;
 }
 
-type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powerCuts' | 'capture'>;
+type Spec = Pick<ClusterSpec, 'peers' | 'groups' | 'shaping' | 'network' | 'powerCuts'>;
 
-/** Whether some peers run code that the agent's ShapedHost cannot reach. */
+/** Whether some nodes run code that the agent's ShapedHost cannot reach. */
 export const hasForeignCode = (spec: Spec) => hasGroupWith(spec, 'client') || hasPrograms(spec);
 
 /** The metrics that a scenario names anywhere. */
@@ -190,12 +194,14 @@ function usageMetricsOf(plan: ScenarioPlan): string[] {
   const named = namedMetrics(plan)
     .filter(({ source, name }) => source === 'nodes' && isUsageMetric(name))
     .map(({ group, name }) => `${group}.${name}`);
-  return [...new Set([...(plan.cluster.usageMetrics ?? []), ...named])];
+  return [...new Set(named)];
 }
 
 /** Whether a fault cuts the power of a program, or fills its disk. */
 export function needsOwnDisk(spec: Spec, fault: FaultPlan): boolean {
-  const hitsPrograms = selectedKinds(spec, fault.nodes).some(({ faultTarget }) => faultTarget === 'program');
+  const hitsPrograms = traitsOfSelected(spec, fault.nodes).some(
+    ({ faultTarget }) => faultTarget === 'program',
+  );
   return hitsPrograms && (fault.kind === 'disk' || cutsPower(fault));
 }
 
@@ -203,20 +209,32 @@ export function needsOwnDisk(spec: Spec, fault: FaultPlan): boolean {
 export function plannedCluster(plan: ScenarioPlan) {
   const { cluster, network, timeline, sources, capture } = plan;
   const hasNetworkFaults = timeline.some(({ fault }) => fault && isNetworkFault(fault));
-  const needsKernel = countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
+  const needsKernel =
+    capture !== undefined || countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
   const needsDisks = timeline.some(({ fault }) => fault && needsOwnDisk(cluster, fault));
-  const usageMetrics = usageMetricsOf(plan);
-  const upgradeImages = upgradeImagesOf(plan);
   return {
     ...withNodePaths(cluster),
-    ...(upgradeImages && { upgradeImages }),
-    ...(usageMetrics.length > 0 && { usageMetrics }),
     ...(needsDisks && { powerCuts: true }),
     ...(network && { network }),
     ...(sources && { sources }),
-    ...(capture && { capture }),
     ...(needsKernel && { shaping: cluster.shaping ?? ('kernel' as const) }),
   };
+}
+
+/** The settings of a run that follow from its scenario alone. */
+export function plannedRun(plan: ScenarioPlan): RunSettings {
+  const usageMetrics = usageMetricsOf(plan);
+  return defined({
+    upgradeImages: upgradeImagesOf(plan),
+    usageMetrics: usageMetrics.length > 0 ? usageMetrics : undefined,
+    capture: plan.capture,
+  });
+}
+
+/** The images that the nodes of a run may need. */
+export function imagesOfRun(plan: ScenarioPlan): string[] {
+  const later = Object.values(upgradeImagesOf(plan) ?? {}).flat();
+  return [...new Set([...imagesOf(plan.cluster, joiningGroups(plan)), ...later])];
 }
 
 /** The shaping that the spec asks for, or else the best one available. Skep's own nodes need none. */
@@ -228,19 +246,23 @@ export function chooseShaping(spec: Spec, runner: Abilities = {}): Shaping | und
   return isMix ? 'client' : undefined;
 }
 
-/** Fills in the fields whose defaults depend on the runner. */
-export function withRunnerDefaults(spec: ClusterSpec, runner: Abilities = {}): ClusterSpec {
-  const shaping = chooseShaping(spec, runner);
-  const orphanMs =
-    spec.orphanMs ?? (runner.outlivesControlApi && !spec.ephemeral ? ENDLESS_ORPHAN_MS : runner.orphanMs);
-  return { ...spec, ...(shaping && { shaping }), ...(orphanMs && { orphanMs }) };
+/** The settings whose defaults depend on the runner. A cluster keeps them from its start, beside its spec. */
+export type RunnerSettings = Pick<ClusterView, 'shaping' | 'orphanMs'>;
+
+export function runnerSettingsOf(
+  spec: ClusterSpec,
+  rules: OwnerRules,
+  runner: Abilities = {},
+): RunnerSettings {
+  const neverEnds = runner.outlivesControlApi && !rules.endsWithControlApi;
+  const orphanMs = spec.orphanMs ?? (neverEnds ? ENDLESS_ORPHAN_MS : runner.orphanMs);
+  return defined({ shaping: chooseShaping(spec, runner), orphanMs: orphanMsOf({ orphanMs }) });
 }
 
 /** Says which part of the cluster works only with kernel shaping. */
 export function kernelNeed(spec: Spec, { loopback }: Abilities): string | undefined {
   const { network } = spec;
   if (spec.shaping === 'kernel') return 'This cluster needs kernel shaping.';
-  if (spec.capture) return 'A capture needs kernel shaping.';
   if (spec.powerCuts) return 'A power cut or a full disk needs kernel shaping.';
   if (hasGroupWith(spec, 'nat')) return 'NAT needs kernel shaping.';
   if (network && hasPrograms(spec)) return 'A `network` for programs needs kernel shaping.';

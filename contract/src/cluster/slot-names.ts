@@ -7,8 +7,8 @@ export const prefixOf = (slot: string): string => slot.split('-')[0]!;
 /** The number at the end of a slot's name. */
 export const numberOf = (slot: string): number => Number(slot.slice(slot.indexOf('-') + 1));
 
-/** The nodes of programs have the role `peer`. */
+/** The node of a program is named after its group, such as `redis-1`. All other nodes are named after their role. */
 export function roleOf(slot: string): Role {
   const prefix = prefixOf(slot);
-  return prefix === 'bootstrap' || prefix === 'index' ? prefix : 'peer';
+  return prefix === 'bootstrap' || prefix === 'index' || prefix === 'peer' ? prefix : 'program';
 }

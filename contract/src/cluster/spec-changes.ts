@@ -1,28 +1,20 @@
 /** The table that says what a change of each field of a spec does to a running cluster. The docs are generated from it. */
+
 import { initialGraphNodes, topologyOf } from '../faults/topology.ts';
 import { fileField } from '../scenario/file-form.ts';
 import type { ClusterSpec } from './cluster.ts';
-import { groupOf, type Member, memberOf, packsOf, sizedGroups, uploadLimitOf } from './groups.ts';
-import { placementOf } from './instance-types.ts';
-import { hasOwnCommand, isProgram, isTorrentPeer, runsProgram } from './kinds.ts';
-import { prefixOf } from './slot-names.ts';
+import { type GroupSpec, groupFields } from './group-spec.ts';
+import type { NodeTemplate } from './groups.ts';
+import type { Role } from './identity.ts';
+import { type GroupLayout, isProgram, type Layout, sizedGroups } from './members.ts';
+import { clusterKindOf } from './roles.ts';
+import type { RunnerSettings } from './runners.ts';
 
-/** One node, as a spec describes it. */
-interface DescribedNode {
-  readonly spec: ClusterSpec;
-  readonly slot: string;
-  readonly member: Partial<Member>;
-}
-
-/** A change that reaches the nodes in a rolling update. Only a program can restart, so other nodes get a new machine. */
+/** A change that reaches the nodes in a rolling update, through their templates. Only a program can restart. */
 interface RollingChange {
   readonly effect: 'restart' | 'replace';
-  /** By default, all nodes that have the field. */
-  readonly nodes?: keyof typeof nodeSets;
-  /** The value that the node gets from this field. By default, the field's own. */
-  readonly value?: (node: DescribedNode) => unknown;
-  /** The name of the change in a plan. By default, the field's name in files. */
-  readonly part?: string;
+  /** For the docs. By default, all nodes that have the field. */
+  readonly nodes?: string;
 }
 
 export type FieldChange =
@@ -30,34 +22,19 @@ export type FieldChange =
   | { readonly effect: 'at once' | 'resize' | 'grow' }
   | { readonly effect: 'refuse'; readonly reason: string };
 
-const nodeSets = {
-  programs: ({ slot }: DescribedNode) => runsProgram(slot),
-  'BitTorrent peers': ({ slot }: DescribedNode) => isTorrentPeer(slot),
-  'commands without files or an image': ({ member }: DescribedNode) =>
-    hasOwnCommand(member) && member.files === undefined && member.image === undefined,
-};
-
 const atOnce = { effect: 'at once' } as const;
 const resize = { effect: 'resize' } as const;
 const restart = { effect: 'restart' } as const;
 const replace = { effect: 'replace' } as const;
-const restartPrograms = { ...restart, nodes: 'programs' } as const;
 const replacePeers = { ...replace, nodes: 'BitTorrent peers' } as const;
-const newFiles: RollingChange = { ...restart, part: 'files', value: ({ spec, slot }) => packsOf(spec, slot) };
-const newImage: RollingChange = { ...replace, part: 'groupImage', value: ({ member }) => member.image };
-const newTypes: RollingChange = {
-  ...replace,
-  value: ({ spec, slot }) => placementOf(spec, slot)?.instanceTypes,
-};
 const refuse = (reason: string) => ({ effect: 'refuse', reason }) as const;
 const ofNetwork = refuse('Skep sets up the network when a cluster starts.');
-const ofRuns = refuse('It prepares a cluster for a run, from its start.');
 const ofTiming = refuse('If the nodes and the control API disagree about it, healthy nodes can look dead.');
 const ofSwarm = refuse('Skep sets up attackers and other clients when a cluster starts.');
 
 type Rows<Fields> = Readonly<Record<keyof NonNullable<Fields>, FieldChange>>;
 
-const cluster: Rows<Omit<ClusterSpec, 'groups' | 'placement'>> = {
+const cluster = {
   name: refuse('Another name means another cluster.'),
   bootstrap: resize,
   index: resize,
@@ -69,20 +46,15 @@ const cluster: Rows<Omit<ClusterSpec, 'groups' | 'placement'>> = {
   maxUnavailable: atOnce,
   restart: atOnce,
   start: atOnce,
-  seed: restartPrograms,
-  usageMetrics: restartPrograms,
-  packs: newFiles,
-  builds: newImage,
+  seed: { ...restart, nodes: 'programs' },
+  packs: restart,
+  builds: replace,
   directory: { ...replace, nodes: 'commands without files or an image' },
   strategy: replacePeers,
-  sources: {
-    ...replacePeers,
-    part: 'strategy',
-    value: ({ spec, member }) => member.strategy && spec.sources?.[member.strategy],
-  },
+  sources: replacePeers,
   reputation: replacePeers,
   seedForMs: replacePeers,
-  uploadBytesPerSecond: { ...replacePeers, value: ({ spec, slot }) => uploadLimitOf(spec, slot) },
+  uploadBytesPerSecond: replacePeers,
   downloadBytesPerSecond: replacePeers,
   network: ofNetwork,
   shaping: ofNetwork,
@@ -90,50 +62,41 @@ const cluster: Rows<Omit<ClusterSpec, 'groups' | 'placement'>> = {
   leaseMs: ofTiming,
   reportIntervalMs: ofTiming,
   orphanMs: ofTiming,
-  ephemeral: ofRuns,
-  powerCuts: ofRuns,
-  upgradeImages: ofRuns,
-  watches: ofRuns,
-  capture: ofRuns,
-  entryLog: ofRuns,
-};
+  powerCuts: refuse('Skep sets up such disks when a cluster starts.'),
+} satisfies Rows<Omit<ClusterSpec, 'groups' | 'placement'>>;
 
 const placement: Rows<ClusterSpec['placement']> = {
-  instanceTypes: newTypes,
+  instanceTypes: replace,
   zones: refuse('The address of a node belongs to its zone.'),
 };
 
-const group: Rows<NonNullable<ClusterSpec['groups']>[string]> = {
+function rowsFor<Fields extends object>(fields: Fields, change: FieldChange): Rows<Fields> {
+  return Object.fromEntries(Object.keys(fields).map((field) => [field, change])) as Rows<Fields>;
+}
+
+const group: Rows<GroupSpec> = {
   count: resize,
-  after: atOnce,
-  stopGracePeriodMs: atOnce,
-  minReadyMs: atOnce,
+  ...rowsFor(groupFields.policy, atOnce),
   // `changesOf` compares the size with that of the disk, which never shrinks.
   disk: { effect: 'grow' },
-  maxUnavailable: atOnce,
-  command: restart,
-  env: restart,
-  files: newFiles,
-  // A node that needs more time to catch up must not start again for that, so `within` applies at once.
-  ready: { ...restart, value: ({ member }) => ({ ...member.ready, withinMs: 0 }) },
-  scrape: restart,
-  metrics: restart,
-  region: restart,
-  image: newImage,
-  build: newImage,
-  instanceTypes: newTypes,
-  // A machine reads its secrets once. The source of a local one is a path that starts in `directory`.
-  secrets: { ...replace, value: ({ spec, member }) => member.secrets && [member.secrets, spec.directory] },
-  user: replace,
-  nat: replace,
-  strategy: replace,
-  params: replace,
-  uploadBytesPerSecond: replace,
-  client: ofSwarm,
-  attack: ofSwarm,
-  identities: ofSwarm,
-  subnets: ofSwarm,
+  ...rowsFor(groupFields.program, restart),
+  ...rowsFor(groupFields.machine, replace),
+  ...rowsFor(groupFields.fixed, ofSwarm),
 };
+
+type RollingField = {
+  [Field in keyof typeof cluster]: (typeof cluster)[Field] extends RollingChange ? Field : never;
+}[keyof typeof cluster];
+
+/**
+ * The fields of a spec that are the same for all nodes at all times. The others reach a node through its template, its policy or
+ * `RunnerSettings`, so this type hides them. The network follows a group's `region` at once.
+ */
+export type ClusterWideSpec = Omit<
+  ClusterSpec,
+  RollingField | keyof RunnerSettings | 'groups' | 'placement' | 'maxUnavailable' | 'restart'
+> &
+  Layout<GroupLayout & Pick<GroupSpec, 'region'>>;
 
 /** The rows for the spec's own fields, for those of `placement`, and for those of each group. */
 export const changeTable = { cluster, placement, group };
@@ -144,42 +107,31 @@ export interface NodeChange {
   readonly effect: RollingChange['effect'];
 }
 
-/** A cache by the old spec. An update compares all nodes in each step, and the nodes of one group have the same answer. */
-const knownChanges = new WeakMap<ClusterSpec, { after: ClusterSpec; byGroup: Map<string, NodeChange[]> }>();
+/** The names of changes that differ from the names of their settings in files. */
+const partNames: Record<string, string> = { image: 'groupImage', packs: 'files', baseStrategy: 'strategy' };
 
-/** The changes that a slot needs to get from one spec to another. Both specs need the roster (see `groupingOf`). */
-export function nodeChanges(before: ClusterSpec, after: ClusterSpec, slot: string): readonly NodeChange[] {
-  if (before === after || !describesSlot(after, slot)) return [];
-  if (knownChanges.get(before)?.after !== after) knownChanges.set(before, { after, byGroup: new Map() });
-  const { byGroup } = knownChanges.get(before)!;
-  const key = groupOf(after, slot) ?? prefixOf(slot);
-  const described = (spec: ClusterSpec) => ({ spec, slot, member: memberOf(spec, slot) ?? {} });
-  if (!byGroup.has(key)) byGroup.set(key, compareNodes(described(before), described(after)));
-  return byGroup.get(key)!;
-}
+/** A cache by the old template. An update compares all nodes in each step, and the nodes of one group have the same answer. */
+const knownChanges = new WeakMap<NodeTemplate, { after: NodeTemplate; changes: NodeChange[] }>();
 
-/** False for a program whose group is not in the spec. */
-export function describesSlot({ groups = {} }: ClusterSpec, slot: string): boolean {
-  return !runsProgram(slot) || Object.hasOwn(groups, prefixOf(slot));
-}
-
-function compareNodes(before: DescribedNode, after: DescribedNode): NodeChange[] {
-  const compare = (
-    rows: Record<string, FieldChange>,
-    fieldsOf: (node: DescribedNode) => object | undefined,
-  ) =>
-    Object.entries(rows).flatMap(([field, row]) => {
-      if (row.effect !== 'restart' && row.effect !== 'replace') return [];
-      if (row.nodes !== undefined && !nodeSets[row.nodes](after)) return [];
-      const { value = (node) => fieldOf(fieldsOf(node), field), part = fileField(field).name } = row;
-      if (isSame(value(before), value(after))) return [];
-      return { part, effect: runsProgram(after.slot) ? row.effect : 'replace' };
-    });
-  return [
-    ...compare(cluster, ({ spec }) => spec),
-    ...compare(placement, ({ spec }) => spec.placement),
-    ...compare(group, ({ member }) => member),
+/** The changes that a node of this role needs to get from one template to another. */
+export function templateChanges(
+  before: NodeTemplate,
+  after: NodeTemplate,
+  role: Role,
+): readonly NodeChange[] {
+  if (before === after) return [];
+  const known = knownChanges.get(before);
+  if (known?.after === after) return known.changes;
+  const changesIn = (section: 'machine' | 'program', effect: NodeChange['effect']) =>
+    Object.keys({ ...before[section], ...after[section] })
+      .filter((field) => !isSame(fieldOf(before[section], field), fieldOf(after[section], field)))
+      .map((field) => ({ part: partNames[field] ?? fileField(field).name, effect }));
+  const changes = [
+    ...changesIn('program', role === 'program' ? 'restart' : 'replace'),
+    ...changesIn('machine', 'replace'),
   ];
+  knownChanges.set(before, { after, changes });
+  return changes;
 }
 
 /** A field in which two specs differ. `path` has the names that files use. */
@@ -190,7 +142,7 @@ interface SpecChange {
 
 /** The changes that depend on more than one field, and that a running cluster refuses. */
 export const fixedShapes = {
-  ring: refuse('A cluster cannot gain or lose its ring, so `bootstrap` cannot change to or from 0.'),
+  ring: refuse('A cluster cannot gain or lose its ring, which its peers and index nodes need.'),
   groups: refuse('Only groups of programs can come and go.'),
   swarm: refuse(
     'The number of attackers is fixed, and the count of another client cannot change to or from 0.',
@@ -208,7 +160,10 @@ export function specChanges(before: ClusterSpec, after: ClusterSpec): SpecChange
       groupChanges(before, after, name),
     ),
   ];
-  if (!before.bootstrap !== !after.bootstrap) changes.push({ path: 'bootstrap', change: fixedShapes.ring });
+  // Without `bootstrap`, the ring follows from the other counts. The refusal then names the count that has changed.
+  const resized = changes.find(({ change }) => change === resize);
+  if (clusterKindOf(before) !== clusterKindOf(after))
+    changes.push({ path: resized?.path ?? 'groups', change: fixedShapes.ring });
   if (topologyOf(after)?.random === undefined && !isSame(initialGraphNodes(before), initialGraphNodes(after)))
     changes.push({ path: 'groups', change: fixedShapes.graph });
   return changes;
@@ -229,7 +184,7 @@ function groupChanges(before: ClusterSpec, after: ClusterSpec, name: string): Sp
 }
 
 /** Skep derives these fields from other fields of the user's file. */
-const namesInFiles: Record<string, string> = { packs: 'files', builds: 'build' };
+const namesInFiles: Record<string, string> = { packs: 'files', builds: 'build', sources: 'strategy' };
 
 function changedFields(
   rows: Record<string, FieldChange>,

@@ -1,10 +1,12 @@
 /** A rolling update replaces machines while their cluster serves. See docs/how-to/update-a-cluster.md. */
+
 import * as z from 'zod';
 import { countOfShare, NodeSelector } from '../scenario/selectors.ts';
 import { shortList } from '../words.ts';
-import type { ClusterSpec } from './cluster.ts';
+import type { Group } from './groups.ts';
 import { MaxUnavailable } from './programs.ts';
 import type { UpdateView } from './redeployment.ts';
+import { isPeerOrProgram } from './roles.ts';
 
 export const NewUpdate = z
   .strictObject({
@@ -21,25 +23,17 @@ export function isUpdating(update: Pick<UpdateView, 'state'> | undefined): boole
   return update?.state === 'running' || update?.state === 'stopping';
 }
 
-/** As in a Deployment of Kubernetes. */
-const DEFAULT_FOR_PEERS = '25%';
 /** Max new machines that an update watches at once. Their list must fit into one stored row. */
 export const MAX_STARTING = 500;
 
-/**
- * How many nodes of a pool an update may replace at once. A pool has the nodes whose names begin with the same word: the
- * bootstrap nodes, the index nodes, the BitTorrent peers, or one group of programs.
- */
+/** How many of a group's `size` nodes an update may replace at once. The ring and the index change one node at a time. */
 export function batchSize(
-  spec: ClusterSpec,
-  pool: string,
-  poolSize: number,
+  { role, policy }: Pick<Group, 'role' | 'policy'>,
+  size: number,
   override?: NewUpdate['maxUnavailable'],
 ): number {
-  if (pool === 'bootstrap' || pool === 'index') return 1;
-  const declared =
-    pool === 'peer' ? (spec.maxUnavailable ?? DEFAULT_FOR_PEERS) : spec.groups?.[pool]?.maxUnavailable;
-  return Math.min(MAX_STARTING, countOfShare(override ?? declared ?? 1, poolSize));
+  if (!isPeerOrProgram(role)) return 1;
+  return Math.min(MAX_STARTING, countOfShare(override ?? policy.maxUnavailable, size));
 }
 
 /** Says why an update has ended without success. The lines after the first are from the failed machine's log. */

@@ -3,7 +3,7 @@
  * It imports no schemas, which keeps zod out of the dashboard.
  */
 
-import { runsProgram } from '../cluster/kinds.ts';
+import { runsProgram } from '../cluster/roles.ts';
 import { faultWords, isProcessFault, stateDuring } from '../faults/kinds.ts';
 import type { ExpectationOutcome } from '../study/bundle.ts';
 import { unitOf } from '../study/metric-format.ts';

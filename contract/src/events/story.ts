@@ -3,7 +3,7 @@
  * the demo, `/metrics`, the space-time diagram and the results of a run all use it, so they agree.
  * It imports no schemas, which keeps zod out of the dashboard.
  */
-import { nodesHitIn } from '../cluster/kinds.ts';
+import { nodesHitIn } from '../cluster/roles.ts';
 import type { Fault } from '../faults/fault.ts';
 import { type FaultFields, faultKinds } from '../faults/kinds.ts';
 import type { RedeploymentRecord } from '../study/bundle.ts';

@@ -2,8 +2,8 @@
  * Builds the edges of a topology. They depend only on the arguments, so the control API, a run and a hunt all get the
  * same graph. An edge lasts as long as both its nodes, so joins and departures only add edges.
  */
-import type { Grouping } from '../cluster/groups.ts';
-import { fractionOf, latencyBetweenMs, type NetworkSpec } from './network.ts';
+import { memberNamed } from '../cluster/members.ts';
+import { fractionOf, latencyBetweenMs, type NetworkSpec, type WithRegions } from './network.ts';
 import { type Edge, initialGraphNodes, topologyOf, type WithTopology } from './topology.ts';
 
 /** The edges with which a cluster starts. */
@@ -61,9 +61,13 @@ export function neighboursByNode(edges: readonly Edge[]): Map<string, Map<string
 }
 
 /** The form of an edge in bundles and events, which always has the one-way latency. */
-export function edgeRecord(network: NetworkSpec, cluster: Grouping, { between, latencyMs }: Edge) {
+export function edgeRecord(network: NetworkSpec, cluster: WithRegions, { between, latencyMs }: Edge) {
   const [from, to] = between as [string, string];
-  return { from, to, latencyMs: latencyMs ?? latencyBetweenMs(network, cluster, from, to) };
+  return {
+    from,
+    to,
+    latencyMs: latencyMs ?? latencyBetweenMs(network, cluster, memberNamed(from), memberNamed(to)),
+  };
 }
 
 class GrowingGraph {

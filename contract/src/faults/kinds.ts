@@ -2,7 +2,7 @@
  * The one definition of each kind of fault: its target, its end, its proof, its effect on a node and its words.
  * It imports no schemas, which keeps zod out of the dashboard.
  */
-import { runsProgram } from '../cluster/kinds.ts';
+import { runsProgram } from '../cluster/roles.ts';
 import type { Fault } from './fault.ts';
 
 export type FaultKind = Fault['kind'];

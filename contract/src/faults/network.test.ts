@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { Groups, memberOf, peerNames } from '../cluster/groups.ts';
-import { withPlannedPeers } from '../scenario/timeline.ts';
-import { latencyBetweenMs, linkOf, NetworkSpec, regionOf } from './network.ts';
+import { Groups } from '../cluster/group-spec.ts';
+import { type Member, memberNamed } from '../cluster/members.ts';
+import { plannedMembers } from '../scenario/timeline.ts';
+import { controlApiMember, latencyBetweenMs, linkOf, NetworkSpec, regionOf } from './network.ts';
 import { regionLatencyMs } from './region-latencies.ts';
 
 const cluster = { peers: 20 };
-const slots = Array.from({ length: 20 }, (_, index) => `peer-${index + 1}`);
+const slots = Array.from({ length: 20 }, (_, index) => memberNamed(`peer-${index + 1}`));
 
 describe('a network spec', () => {
   it('defaults to no latency and no limits', () => {
@@ -41,18 +42,21 @@ describe('latencyBetweenMs', () => {
     expect(mean).toBeLessThan(32);
     expect(new Set(drawn).size).toBe((slots.length * (slots.length + 1)) / 2);
     // This value must not change, or earlier runs could not be reproduced.
-    expect(latencyBetweenMs(network, cluster, 'peer-1', 'control-api')).toBeCloseTo(35.8243, 4);
+    expect(latencyBetweenMs(network, cluster, memberNamed('peer-1'), controlApiMember)).toBeCloseTo(
+      35.8243,
+      4,
+    );
   });
 
   it('assigns slots to regions in turn and the control API to the first region', () => {
     const regions = ['eu-central-1', 'us-east-1', 'ap-south-1'] as const;
     const network = NetworkSpec.parse({ latencyMs: { regions: [...regions] } });
     expect(
-      ['bootstrap-1', 'peer-2', 'peer-3', 'peer-4', 'control-api'].map((n) =>
+      [...['bootstrap-1', 'peer-2', 'peer-3', 'peer-4'].map(memberNamed), controlApiMember].map((n) =>
         regionOf({ regions: [...regions] }, cluster, n),
       ),
     ).toEqual(['eu-central-1', 'us-east-1', 'ap-south-1', 'eu-central-1', 'eu-central-1']);
-    expect(latencyBetweenMs(network, cluster, 'peer-2', 'control-api')).toBe(
+    expect(latencyBetweenMs(network, cluster, memberNamed('peer-2'), controlApiMember)).toBe(
       regionLatencyMs('us-east-1', 'eu-central-1'),
     );
   });
@@ -66,10 +70,10 @@ it('chooses a link by slot, then role, then default', () => {
       bySlot: { 'bootstrap-2': { upBytesPerSecond: 3 } },
     },
   });
-  expect(linkOf(network, cluster, 'peer-1')?.upBytesPerSecond).toBe(1);
-  expect(linkOf(network, cluster, 'bootstrap-1')?.upBytesPerSecond).toBe(2);
-  expect(linkOf(network, cluster, 'bootstrap-2')?.upBytesPerSecond).toBe(3);
-  expect(linkOf(NetworkSpec.parse({}), cluster, 'peer-1')).toBeUndefined();
+  expect(linkOf(network, memberNamed('peer-1'))?.upBytesPerSecond).toBe(1);
+  expect(linkOf(network, memberNamed('bootstrap-1'))?.upBytesPerSecond).toBe(2);
+  expect(linkOf(network, memberNamed('bootstrap-2'))?.upBytesPerSecond).toBe(3);
+  expect(linkOf(NetworkSpec.parse({}), memberNamed('peer-1'))).toBeUndefined();
 });
 
 describe.each([{}, { command: 'app' }])('groups with %j', (kind) => {
@@ -78,19 +82,19 @@ describe.each([{}, { command: 'app' }])('groups with %j', (kind) => {
     fast: { count: 8, ...kind },
     constructor: { count: 4, ...kind },
   });
-  const grouped = withPlannedPeers({ peers: 24, groups }, [
-    { atMs: 0, churn: { forMs: 240, arriveEveryMs: 10 } },
-  ]);
-  /** Counts the peers by group and value. Half of them have joined later. */
-  function tally(read: (slot: string) => unknown) {
-    const keys = peerNames(grouped).map((slot) => `${memberOf(grouped, slot)!.group} ${read(slot)}`);
+  const grouped = { peers: 'command' in kind ? 4 : 24, groups };
+  const timeline = [{ atMs: 0, churn: { forMs: 240, arriveEveryMs: 10 } }];
+  const members = plannedMembers({ cluster: grouped, timeline }).filter(({ group }) => group !== 'bootstrap');
+  /** Counts the nodes by group and value. Half of them have joined later. */
+  function tally(read: (node: Member) => unknown) {
+    const keys = members.map((node) => `${node.group} ${read(node)}`);
     return Object.fromEntries(keys.map((key) => [key, keys.filter((each) => each === key).length]));
   }
 
   it('stay in their region, or are spread by the weights', () => {
     expect(
-      tally((slot) =>
-        regionOf({ regions: ['eu-west-1', 'us-east-1'], weights: { 'us-east-1': 7 } }, grouped, slot),
+      tally((node) =>
+        regionOf({ regions: ['eu-west-1', 'us-east-1'], weights: { 'us-east-1': 7 } }, grouped, node),
       ),
     ).toEqual({
       'far sa-east-1': 16,
@@ -107,12 +111,12 @@ describe.each([{}, { command: 'app' }])('groups with %j', (kind) => {
     const up = (upBytesPerSecond: number) => ({ upBytesPerSecond });
     const network = NetworkSpec.parse({
       links: {
-        byRole: { peer: up(1) },
+        byRole: { peer: up(1), program: up(1) },
         byGroup: { fast: up(2), others: up(3) },
         bySlot: { 'peer-1': up(4) },
       },
     });
-    expect(tally((slot) => linkOf(network, grouped, slot)?.upBytesPerSecond)).toEqual({
+    expect(tally((node) => linkOf(network, node)?.upBytesPerSecond)).toEqual({
       'far 1': 16,
       'constructor 1': 8,
       'fast 2': 16,

@@ -1,10 +1,18 @@
 /** A cluster's base network conditions: latencies and link rates. They are the same on every runner. */
+
 import * as z from 'zod';
-import { type Grouping, hasGroupWith, memberOf, numberInGroup } from '../cluster/groups.ts';
+import type { GroupSpec } from '../cluster/group-spec.ts';
 import { Role, SlotName } from '../cluster/identity.ts';
+import {
+  declaredGroup,
+  type GroupLayout,
+  hasGroupWith,
+  type Layout,
+  type Member,
+} from '../cluster/members.ts';
 import { numberOf, roleOf } from '../cluster/slot-names.ts';
 import { LinkConditions, PathImpairments } from './conditions.ts';
-import { CONTROL_API_NODE, type FaultNode } from './fault.ts';
+import { CONTROL_API_NODE } from './fault.ts';
 import { type AwsRegion, RegionName, regionLatencyMs } from './region-latencies.ts';
 import { LatencyMs, TopologySpec } from './topology.ts';
 
@@ -79,19 +87,26 @@ export const NetworkSpec = z
   });
 export type NetworkSpec = z.infer<typeof NetworkSpec>;
 
+/** The fields of a spec that decide the region of each node. */
+export type WithRegions = Layout<GroupLayout & Pick<GroupSpec, 'region'>>;
+
+/** Stands for the control API at one end of a path. */
+export const controlApiMember: Member = { slot: CONTROL_API_NODE, group: CONTROL_API_NODE, numberInGroup: 1 };
+
 /** The one-way latency between two nodes. It is the same in both directions. */
 export function latencyBetweenMs(
   { latencyMs }: NetworkSpec,
-  cluster: Grouping,
-  one: FaultNode,
-  other: FaultNode,
+  cluster: WithRegions,
+  one: Member,
+  other: Member,
 ): number {
   if (typeof latencyMs === 'number') return latencyMs;
   if ('regions' in latencyMs) {
     return regionLatencyMs(regionOf(latencyMs, cluster, one), regionOf(latencyMs, cluster, other));
   }
   const { minMs, maxMs } = latencyMs;
-  return minMs + (maxMs - minMs) * fractionOf(one < other ? `${one} ${other}` : `${other} ${one}`);
+  const pair = one.slot < other.slot ? `${one.slot} ${other.slot}` : `${other.slot} ${one.slot}`;
+  return minMs + (maxMs - minMs) * fractionOf(pair);
 }
 
 /** A cache, because each pair of nodes needs it. */
@@ -113,31 +128,29 @@ function cycleOf(spec: Regions): readonly AwsRegion[] {
 }
 
 /** The region of the node's group, or else the next region in turn. The control API is in the first region. */
-export function regionOf(spec: Regions, cluster: Grouping, node: FaultNode): AwsRegion {
-  if (node === CONTROL_API_NODE) return spec.regions[0]!;
+export function regionOf(spec: Regions, cluster: WithRegions, node: Member): AwsRegion {
+  if (node.slot === CONTROL_API_NODE) return spec.regions[0]!;
   // Groups alternate in the slots. By slot number, a group could miss every second region, which breaks the weights.
   const isByGroup = spec.weights !== undefined || hasGroupWith(cluster, 'region');
-  const number = isByGroup ? numberInGroup(cluster, node) : numberOf(node);
+  const number = isByGroup ? node.numberInGroup : numberOf(node.slot);
   const cycle = cycleOf(spec);
-  return memberOf(cluster, node)?.region ?? cycle[(number - 1) % cycle.length]!;
+  return declaredGroup(cluster, node.group)?.region ?? cycle[(number - 1) % cycle.length]!;
 }
 
 /** The slot's region, or undefined if the cluster's network has no regions. */
 export function regionIn(
-  cluster: Grouping & { readonly network?: NetworkSpec | undefined },
-  slot: SlotName,
+  cluster: WithRegions & { readonly network?: NetworkSpec | undefined },
+  node: Member,
 ): AwsRegion | undefined {
   const latency = cluster.network?.latencyMs;
-  return typeof latency === 'object' && 'regions' in latency ? regionOf(latency, cluster, slot) : undefined;
+  return typeof latency === 'object' && 'regions' in latency ? regionOf(latency, cluster, node) : undefined;
 }
 
 /** The slot's link rates, or undefined if it has no limits. */
 export function linkOf(
   { links = {} }: NetworkSpec,
-  cluster: Grouping,
-  slot: SlotName,
+  { slot, group }: Pick<Member, 'slot' | 'group'>,
 ): LinkConditions | undefined {
-  const group = memberOf(cluster, slot)?.group;
   const ofGroup = Object.entries(links.byGroup ?? {}).find(([name]) => name === group)?.[1];
   return links.bySlot?.[slot] ?? ofGroup ?? links.byRole?.[roleOf(slot)] ?? links.default;
 }

@@ -1,7 +1,8 @@
 /** The field `network.topology`, which says which programs can reach each other. graph.ts builds its edges. */
+
 import * as z from 'zod';
-import { type Grouping, programGroups } from '../cluster/groups.ts';
 import { SlotName } from '../cluster/identity.ts';
+import { type Layout, programGroups } from '../cluster/members.ts';
 
 export const LatencyMs = z.number().min(0).max(60_000);
 
@@ -39,7 +40,7 @@ const TopologyFields = z
 export const TopologySpec = z.union([Shape, TopologyFields]);
 
 /** The fields of a cluster spec that decide its graph. */
-export interface WithTopology extends Grouping {
+export interface WithTopology extends Layout {
   readonly network?: { readonly topology?: z.infer<typeof TopologySpec> | undefined } | undefined;
 }
 

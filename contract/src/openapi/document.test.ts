@@ -46,7 +46,7 @@ describe('the OpenAPI document', () => {
   it('makes fields with defaults optional in requests and required in responses', () => {
     const { ClusterSpec: output, ClusterSpecInput: input } = document.components.schemas;
     expect(input.required).toEqual(['name']);
-    expect(output.required).toContain('bootstrap');
+    expect(output.required).toContain('graceMs');
   });
 
   it('uses the request form of nested schemas in requests', () => {

@@ -2,16 +2,19 @@
 
 import * as z from 'zod';
 import {
-  type Grouping,
+  countsByRole,
   groupNames,
   hasOnlyPrograms,
+  hasPrograms,
+  isProgram,
   joinRefusal,
-  memberOf,
+  type Layout,
+  membersOf,
   peerNames,
   programGroups,
-} from '../cluster/groups.ts';
-import { clusterKindOf, hasPrograms, isProgram, isTorrentPeer } from '../cluster/kinds.ts';
+} from '../cluster/members.ts';
 import { isUsageMetric } from '../cluster/programs.ts';
+import { clusterKindOf, isPeerOrProgram } from '../cluster/roles.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { CONTROL_API_NODE, Fault, faultDurationMs } from '../faults/fault.ts';
 import { isPathFault } from '../faults/kinds.ts';
@@ -49,11 +52,12 @@ import {
   firstTimeMs,
   isCheck,
   type JoinPlan,
+  joiningGroups,
   peersAdded,
+  plannedMembers,
   type ScriptPlan,
   type TimelineEntry,
   type UpgradePlan,
-  withPlannedPeers,
 } from './timeline.ts';
 import { selectedGroups } from './upgrades.ts';
 import { workloadProblems } from './workload.ts';
@@ -242,8 +246,8 @@ function contentProblems({ content, cluster, timeline, expect }: ScenarioPlan): 
   const isDownloadExpected = expect.downloads !== undefined || expect.lastFinisher !== undefined;
   // The table in support.ts refuses all content in such a cluster.
   if (hasOnlyPrograms(cluster)) return [];
-  const initial = peerNames(cluster).filter(isTorrentPeer);
-  const all = peerNames(withPlannedPeers(cluster, timeline)).filter(isTorrentPeer);
+  const initial = peerNames(membersOf(cluster));
+  const all = peerNames(plannedMembers({ cluster, timeline }));
   return content.flatMap(({ name, seeders, leeches }, index) => {
     const found: Contradiction[] = [];
     const problem = (key: string, message: string) => found.push({ path: ['content', index, key], message });
@@ -260,8 +264,8 @@ function contentProblems({ content, cluster, timeline, expect }: ScenarioPlan): 
       if (unknown !== undefined) problem('seeders', `${unknown} is not one of the initial peers`);
     }
     const seederCount = countSeeders({ seeders });
-    const present = peerNames(withPlannedPeers(cluster, joinsBefore(name, timeline)));
-    const left = Math.max(0, present.filter(isTorrentPeer).length - seederCount);
+    const present = peerNames(plannedMembers({ cluster, timeline: joinsBefore(name, timeline) }));
+    const left = Math.max(0, present.length - seederCount);
     if (typeof leeches === 'number' && leeches > left) {
       problem('leeches', `only ${left} peers are not seeders: increase cluster.peers or use fewer leeches`);
     }
@@ -351,20 +355,24 @@ function slowStartProblems({ cluster }: ScenarioPlan): Contradiction[] {
 }
 
 function topologyProblems({ cluster, network }: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
-  const { roster = [] }: Grouping = withPlannedPeers(cluster, [entry]);
-  return [...new Set(roster.slice(cluster.peers))]
+  return [...new Set(joiningGroups({ cluster, timeline: [entry] }))]
     .flatMap((group) => graphJoinRefusal({ ...cluster, network }, group) ?? [])
     .map((message) => ({ path: [entry.join ? 'join' : 'churn'], message }));
 }
 
+function arrivalRefusal(cluster: Layout, group: string | undefined): string | undefined {
+  if (group !== 'bootstrap' && group !== 'index') return joinRefusal(cluster, group);
+  return 'A timeline adds only peers and programs. Name another group.';
+}
+
 function joinProblems({ cluster }: ScenarioPlan, { group }: JoinPlan): Contradiction[] {
-  const message = joinRefusal(cluster, group);
+  const message = arrivalRefusal(cluster, group);
   return message === undefined ? [] : [{ path: ['join'], message }];
 }
 
 function churnProblems({ cluster }: ScenarioPlan, churn: ChurnPlan): Contradiction[] {
   const { group, arriveEveryMs, returnAfterMs, leaveBy, stayMs, seedForMs, abortAfterMs } = churn;
-  const refusal = group === undefined ? undefined : joinRefusal(cluster, group);
+  const refusal = group === undefined ? undefined : arrivalRefusal(cluster, group);
   if (refusal !== undefined) return [{ path: ['group'], message: refusal }];
   const isOfPrograms = programGroups(cluster).some(({ name }) => name === group);
   const returns = returnAfterMs !== undefined;
@@ -478,13 +486,12 @@ function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Co
 /** A cache, because a timeline can have thousands of selectors. */
 const knownCounts = new WeakMap<ScenarioPlan, Record<string, number>>();
 
-/** The largest possible number of nodes of each kind and group. Each peer's name counts as 1. */
-function countNodes(plan: ScenarioPlan): Record<string, number> {
+/** The largest possible number of nodes of each role and group. The name of each peer and program counts as 1. */
+function countSelectable(plan: ScenarioPlan): Record<string, number> {
   if (knownCounts.has(plan)) return knownCounts.get(plan)!;
-  const { cluster, timeline, content } = plan;
-  const grown = withPlannedPeers(cluster, timeline);
-  const names = peerNames(grown);
-  const torrentPeers = names.filter(isTorrentPeer).length;
+  const { cluster, content } = plan;
+  const members = plannedMembers(plan).filter(({ slot }) => isPeerOrProgram(roleOf(slot)));
+  const torrentPeers = peerNames(members).length;
   const inAllFiles = (count: (file: ContentPlan) => number) =>
     Math.min(
       torrentPeers,
@@ -492,16 +499,15 @@ function countNodes(plan: ScenarioPlan): Record<string, number> {
     );
   const counts = {
     ...Object.fromEntries(groupNames(cluster).map((name) => [name, 0])),
-    bootstrap: cluster.bootstrap,
-    index: cluster.index,
-    peer: names.length,
+    ...countsByRole(cluster),
+    peer: torrentPeers,
+    program: members.length - torrentPeers,
     seeder: inAllFiles(countSeeders),
     leech: inAllFiles((file) => countLeeches(file, torrentPeers)),
   } as Record<string, number>;
-  for (const name of names) {
-    counts[name] = 1;
-    const group = memberOf(grown, name)?.group;
-    if (group !== undefined) counts[group]! += 1;
+  for (const { slot, group } of members) {
+    counts[slot] = 1;
+    if (Object.hasOwn(counts, group)) counts[group]! += 1;
   }
   knownCounts.set(plan, counts);
   return counts;
@@ -534,15 +540,16 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
 }
 
 function choiceProblem(choice: NodeChoice, plan: ScenarioPlan): string | undefined {
-  const [word, counts] = [wordOf(choice), countNodes(plan)];
+  const [word, counts] = [wordOf(choice), countSelectable(plan)];
   const refusal = choiceRefusal(choice, plan.cluster);
   if (refusal !== undefined || word === 'leader' || word === CONTROL_API_NODE) return refusal;
   const count = counts[word];
   if (count === 0) return `there are no ${word} nodes in this scenario: ${nodeHint(plan.cluster)}`;
   if (typeof choice === 'object' && 'some' in choice && countOfShare(choice.some, count!) > count!)
     return `there are only ${count} ${word} nodes: choose fewer`;
-  const [prefix, ordinal] = word.split('-');
-  const exists = count !== undefined || (roleOf(word) !== 'peer' && Number(ordinal) <= counts[prefix!]!);
+  const [prefix, number] = word.split('-');
+  const exists =
+    count !== undefined || (!isPeerOrProgram(roleOf(word)) && Number(number) <= counts[prefix!]!);
   return exists ? undefined : `there is no ${word} in this scenario: ${nodeHint(plan.cluster)}`;
 }
 

@@ -1,11 +1,11 @@
 /** Resolves node selectors against the current state of a cluster. */
 
 import type { ClusterView, NodeView, TorrentView } from '../cluster/cluster.ts';
-import { groupingOf, groupOf } from '../cluster/groups.ts';
 import { parseMachineId } from '../cluster/identity.ts';
-import { isTorrentPeer } from '../cluster/kinds.ts';
+import type { Member } from '../cluster/members.ts';
 import { ownMetricsOf } from '../cluster/node-figures.ts';
 import { hasProcesses } from '../cluster/programs.ts';
+import { isTorrentPeer } from '../cluster/roles.ts';
 import { roleOf } from '../cluster/slot-names.ts';
 import { Fault } from '../faults/fault.ts';
 import { scenarioIssues } from './issues.ts';
@@ -47,7 +47,7 @@ export function leaderSlot({ lease }: Pick<ClusterView, 'lease'>): string | unde
 }
 
 /** The parts of a cluster that selectors read. */
-export interface Swarm extends Pick<ClusterView, 'nodes' | 'lease' | 'spec' | 'roster'> {
+export interface Swarm extends Pick<ClusterView, 'nodes' | 'lease' | 'spec'> {
   /** `all` means every peer that is not a seeder of that file. */
   readonly files: readonly {
     readonly seeders: readonly string[];
@@ -67,12 +67,15 @@ export class SelectorError extends Error {
 /** No node has the role that a selector asks for. That may change soon, as after an election. */
 export class VacantRole extends SelectorError {}
 
-/** True if a word of a selector, such as `peer-3`, `leech` or a group, includes the slot. */
-export function isNamed(word: NodeChoice, slot: string, swarm: Swarm): boolean {
+/** True if a word of a selector, such as `peer-3`, `leech` or a group, includes the node. */
+export function isNamed(
+  word: NodeChoice,
+  { slot, group }: Pick<Member, 'slot' | 'group'>,
+  swarm: Swarm,
+): boolean {
   if (word === 'leader') return slot === leaderSlot(swarm);
   if (word === 'seeder') return swarm.files.some(({ seeders }) => seeders.includes(slot));
-  if (word !== 'leech')
-    return slot === word || roleOf(slot) === word || groupOf(groupingOf(swarm), slot) === word;
+  if (word !== 'leech') return slot === word || roleOf(slot) === word || group === word;
   return swarm.files.some(({ seeders, leeches }) =>
     leeches === 'all' ? isTorrentPeer(slot) && !seeders.includes(slot) : leeches.includes(slot),
   );
@@ -110,7 +113,7 @@ function nodesOf(choice: NodeChoice, swarm: Swarm, draw: Draw, label: string): s
   if (refusal !== undefined) throw new SelectorError(`Invalid selector: ${refusal}.`);
   // The control API checks the name of a single node.
   if (word.includes('-')) return [word];
-  const nodes = swarm.nodes.filter(({ slot, moving }) => moving !== 'leaving' && isNamed(word, slot, swarm));
+  const nodes = swarm.nodes.filter((node) => node.moving !== 'leaving' && isNamed(word, node, swarm));
   if (nodes.length === 0 && word === 'leader') throw new VacantRole('The ring has no leader.');
   if (nodes.length === 0) throw new SelectorError(`The cluster has no ${word} at this time.`);
   if (typeof choice !== 'object') return nodes.map(({ slot }) => slot);

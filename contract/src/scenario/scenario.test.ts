@@ -74,10 +74,8 @@ describe('a scenario', () => {
     expect(Scenario.parse(minimal)).toEqual({
       name: 'minimal',
       cluster: expect.objectContaining({
-        bootstrap: 3,
-        peers: 5,
         graceMs: 6_000,
-        heal: ['bootstrap', 'index', 'peer'],
+        heal: ['bootstrap', 'index', 'peer', 'program'],
       }),
       content: [{ name: 'a.bin', bytes: 1_048_576, seeders: 1, leeches: 'all' }],
       timeline: [],

@@ -3,10 +3,12 @@
  * file form, whose values have units (see file-form.ts). The result is a `ScenarioPlan`, which uses
  * milliseconds, bytes and bytes per second.
  */
+
 import * as z from 'zod';
 import { ClusterSpec } from '../cluster/cluster.ts';
 import { SlotName } from '../cluster/identity.ts';
 import type { RunTarget } from '../cluster/lasting-run.ts';
+import type { RunSettings } from '../cluster/owner.ts';
 import { CustomFaultSettings } from '../faults/fault.ts';
 import { MessagesPlan } from '../study/messages.ts';
 import { RunnerName } from '../study/runner-name.ts';
@@ -188,18 +190,13 @@ export const ScenarioForm = z.strictObject({
   cluster: ClusterSpec.omit({
     name: true,
     network: true,
-    ephemeral: true,
     sources: true,
     directory: true,
     packs: true,
     builds: true,
-    upgradeImages: true,
     seed: true,
     restart: true,
     start: true,
-    watches: true,
-    entryLog: true,
-    capture: true,
   })
     .prefault({})
     .describe('Size and settings of the cluster.'),
@@ -257,7 +254,8 @@ export const ScenarioForm = z.strictObject({
   sources: ClusterSpec.shape.sources,
 });
 export type ScenarioPlan = z.infer<typeof ScenarioForm> &
-  Pick<ClusterSpec, 'directory' | 'packs' | 'builds' | 'capture'> & {
+  Pick<ClusterSpec, 'directory' | 'packs' | 'builds'> &
+  Pick<RunSettings, 'capture'> & {
     /** A hunt sets this while it shrinks a loss. The run then ends without a verdict as soon as values seem to be lost. */
     mayGuess?: true;
     /** Set for a run on a lasting cluster. */

@@ -1,10 +1,17 @@
 /** Selectors name nodes in scenarios, in the REST API, on the command line and in Python. */
 
 import * as z from 'zod';
-import { type Grouping, groupNames, hasOnlyPrograms, slotName } from '../cluster/groups.ts';
 import { Role, SLOT_PATTERN, SlotName } from '../cluster/identity.ts';
-import { clusterKindOf, hasPrograms, isProgram, type NodeKind, nodeKinds } from '../cluster/kinds.ts';
-import { prefixOf, roleOf } from '../cluster/slot-names.ts';
+import {
+  groupNames,
+  hasOnlyPrograms,
+  hasPrograms,
+  type Layout,
+  programGroups,
+  roleOfGroup,
+} from '../cluster/members.ts';
+import { clusterKindOf, type RoleTraits, roleTraits } from '../cluster/roles.ts';
+import { prefixOf } from '../cluster/slot-names.ts';
 import { MAX_REMOTES } from '../faults/conditions.ts';
 import { CONTROL_API_NODE, Fault } from '../faults/fault.ts';
 
@@ -59,32 +66,34 @@ export function wordOf(choice: NodeChoice): string {
   return 'of' in choice ? choice.of : Object.values(choice)[0]!.split('.')[0]!;
 }
 
-type Cluster = Grouping & { readonly bootstrap: number };
-
 /** The groups that errors propose. Without a ring, all nodes run programs, so `others` is empty. */
-export function proposedGroups(cluster: Cluster): string[] {
+export function proposedGroups(cluster: Layout): string[] {
   return clusterKindOf(cluster).hasEngine ? groupNames(cluster) : Object.keys(cluster.groups ?? {});
 }
 
 /** The groups and the other words for sets of nodes that errors propose. */
-function proposedSets(cluster: Cluster): string[] {
+function proposedSets(cluster: Layout): string[] {
   const groups = proposedGroups(cluster);
-  return clusterKindOf(cluster).hasEngine ? [...groups, ...selectorWords] : groups;
+  const words = selectorWords.filter((word) => word !== 'program' || hasPrograms(cluster));
+  return clusterKindOf(cluster).hasEngine ? [...groups, ...words] : groups;
 }
 
 /** Says which words select nodes in this cluster. */
-export function nodeHint(cluster: Cluster): string {
+export function nodeHint(cluster: Layout): string {
   const words = proposedSets(cluster);
   if (clusterKindOf(cluster).electsLeader) words.push('leader');
-  return `name a node such as ${slotName(cluster, 'peer', 1)}, or use ${words.join(', ')}`;
+  const prefix = hasOnlyPrograms(cluster) ? programGroups(cluster)[0]!.name : 'peer';
+  return `name a node such as ${prefix}-1, or use ${words.join(', ')}`;
 }
 
 /** Explains why a choice never selects a node of this cluster. It does not check that a named node exists. */
-export function choiceRefusal(choice: NodeChoice, cluster: Cluster): string | undefined {
+export function choiceRefusal(choice: NodeChoice, cluster: Layout): string | undefined {
   const word = wordOf(choice);
   const isGroup = [...selectorWords, ...groupNames(cluster)].includes(word);
   const groups = proposedGroups(cluster);
   const [example = 'GROUP'] = groups;
+  if (word === 'peer' && !clusterKindOf(cluster).hasEngine)
+    return `this cluster has only programs, and no peers: use program, or ${groups.join(', ')}`;
   if (typeof choice === 'object' && 'of' in choice) {
     if (isGroup) return undefined;
     return `there is no group ${word} to choose from: use ${proposedSets(cluster).join(', ')}`;
@@ -138,15 +147,16 @@ export function choicesOf(selector: NodeSelector): readonly NodeChoice[] {
   return Array.isArray(selector) ? selector : [selector];
 }
 
-/** The kinds of the nodes that a selector can select. */
-export function selectedKinds(cluster: Grouping, selector: NodeSelector): NodeKind[] {
-  return choicesOf(selector).flatMap((choice): NodeKind | NodeKind[] => {
-    const word = wordOf(choice);
-    if (word === CONTROL_API_NODE) return nodeKinds.controlApi;
-    // The role `peer` includes the nodes of programs.
-    if (word === 'peer' && hasPrograms(cluster))
-      return hasOnlyPrograms(cluster) ? nodeKinds.program : [nodeKinds.program, nodeKinds.peer];
-    if (isProgram(cluster.groups?.[prefixOf(word)] ?? {})) return nodeKinds.program;
-    return nodeKinds[word === 'leader' ? 'bootstrap' : roleOf(word)];
-  });
+/** The role of the nodes that a choice can select. It must not name the control API. */
+export function roleOfChoice(cluster: Layout, choice: NodeChoice): Role {
+  const word = wordOf(choice);
+  if (word === 'leader') return 'bootstrap';
+  return word === 'program' ? word : roleOfGroup(cluster, prefixOf(word));
+}
+
+/** The traits of the nodes that a selector can select. */
+export function traitsOfSelected(cluster: Layout, selector: NodeSelector): RoleTraits[] {
+  return choicesOf(selector).map((choice) =>
+    choice === CONTROL_API_NODE ? roleTraits.controlApi : roleTraits[roleOfChoice(cluster, choice)],
+  );
 }

@@ -10,7 +10,6 @@ import {
   Scenario,
   scenarioIssues,
   supportTable,
-  withProgramDefaults,
 } from '../index.ts';
 import { ScenarioForm } from './scenario.ts';
 
@@ -45,8 +44,7 @@ it('has an entry for every field of a scenario, a cluster spec and a fault, and 
   const fields = [
     // The first run of a hunt has all its actions in the timeline, so the rows of the timeline judge them.
     ...fieldsOf(ScenarioForm, '').filter((path) => !path.startsWith('.hunt.actions.')),
-    ...fieldsOf(ClusterSpec.omit({ network: true, watches: true }), '.cluster'),
-    '.cluster.watches',
+    ...fieldsOf(ClusterSpec.omit({ network: true }), '.cluster'),
     ...fieldsOf(Fault, '.timeline.fault'),
   ];
   const entries = supportTable.flatMap(([object, names]) =>
@@ -126,7 +124,7 @@ it.each([
     name: 'bees',
     for: '5s',
     expect: { invariants: true },
-    cluster: withProgramDefaults(cluster),
+    cluster: cluster,
   };
   const { data, error } = Scenario.safeParse({ ...file, ...rest });
   const issues = error ? scenarioIssues(error) : runnerLimits(data, runner);
@@ -134,7 +132,7 @@ it.each([
 });
 
 it('refuses a power cut without root, and in a cluster without disks for it', () => {
-  const spec = ClusterSpec.parse(withProgramDefaults({ name: 'bees', ...app }));
+  const spec = ClusterSpec.parse({ name: 'bees', ...app });
   const cut = { kind: 'crash', nodes: 'app', power: true } as const;
   expect(faultRefusal(cut, spec, runnerAbilities.process)).toContain('`powerCuts: true`');
   const withoutRoot = { ...runnerAbilities.process, rootProblem: () => 'Run Skep as root.' };
@@ -142,7 +140,7 @@ it('refuses a power cut without root, and in a cluster without disks for it', ()
 });
 
 it('lets the disk of a program only be full, and only where it has its own', () => {
-  const spec = ClusterSpec.parse(withProgramDefaults({ name: 'bees', ...app, powerCuts: true }));
+  const spec = ClusterSpec.parse({ name: 'bees', ...app, powerCuts: true });
   const full = { kind: 'disk', nodes: 'app', forMs: 1_000, full: true } as const;
   const { process, docker } = runnerAbilities;
   expect(faultRefusal(full, spec, process)).toBeUndefined();

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { BuildPlan } from '../cluster/builds.ts';
-import { arrivalPattern, type Grouping, initialRoster, OTHERS } from '../cluster/groups.ts';
+import { arrivalPattern, type Layout, type Member, membersOf, OTHERS } from '../cluster/members.ts';
 import { ProgramChange } from '../cluster/programs.ts';
 import { Script } from '../cluster/script.ts';
 import type { CustomFaultSettings } from '../faults/fault.ts';
@@ -155,11 +155,10 @@ export function peersAdded(timeline: readonly TimelineEntry[]): number {
 /** A mistake in the timeline can add peers without end. */
 const MAX_PLANNED_PEERS = 100_000;
 
-/** The cluster after the timeline has added all its peers, if they join in the order of the entries. */
-export function withPlannedPeers<Spec extends Grouping>(
-  cluster: Spec,
-  timeline: readonly TimelineEntry[],
-): Spec {
+type Growing = { readonly cluster: Layout; readonly timeline: readonly TimelineEntry[] };
+
+/** The group of each node that the timeline adds, if they join in the order of the entries. */
+export function joiningGroups({ cluster, timeline }: Growing): string[] {
   const pattern = arrivalPattern(cluster);
   const joined: string[] = [];
   let arrivals = 0;
@@ -170,7 +169,12 @@ export function withPlannedPeers<Spec extends Grouping>(
       else joined.push(entry.churn!.group ?? pattern[arrivals++ % pattern.length]!);
     }
   }
-  return { ...cluster, roster: [...initialRoster(cluster), ...joined] };
+  return joined;
+}
+
+/** All nodes of a run, also those that its timeline adds. */
+export function plannedMembers(plan: Growing): Member[] {
+  return membersOf(plan.cluster, joiningGroups(plan));
 }
 
 /** The shell commands of the scripts and the custom faults, in the form that groups and upgrades have. */

@@ -1,6 +1,8 @@
 /** The images that the upgrades of a scenario need. */
+
 import { type Builds, builtImageOf } from '../cluster/builds.ts';
-import { type Grouping, programGroups } from '../cluster/groups.ts';
+import type { GroupSpec } from '../cluster/group-spec.ts';
+import { type Layout, programGroups } from '../cluster/members.ts';
 import { prefixOf } from '../cluster/slot-names.ts';
 import { choicesOf, type NodeSelector, wordOf } from './selectors.ts';
 import type { UpgradePlan } from './timeline.ts';
@@ -8,7 +10,7 @@ import type { UpgradePlan } from './timeline.ts';
 type Actions = readonly { readonly upgrade?: UpgradePlan | undefined }[];
 
 interface WithUpgrades {
-  readonly cluster: Grouping;
+  readonly cluster: Layout<GroupSpec>;
   readonly timeline?: Actions | undefined;
   readonly hunt?: { readonly actions?: Actions | undefined } | undefined;
   readonly builds?: Builds | undefined;
@@ -25,9 +27,9 @@ export function codeUsersOf(plan: WithUpgrades) {
 }
 
 /** The groups of programs from which a selector can take nodes. */
-export function selectedGroups(cluster: Grouping, selector: NodeSelector) {
+export function selectedGroups(cluster: Layout<GroupSpec>, selector: NodeSelector) {
   const words = choicesOf(selector).map((choice) => prefixOf(wordOf(choice)));
-  return programGroups(cluster).filter(({ name }) => words.includes(name) || words.includes('peer'));
+  return programGroups(cluster).filter(({ name }) => words.includes(name) || words.includes('program'));
 }
 
 /** The image to which an upgrade changes. Undefined if it keeps the image, or if the runner uses none. */
@@ -38,7 +40,7 @@ export function imageOfUpgrade(
   return image ?? builtImageOf(build, builds)?.image;
 }
 
-/** The field `upgradeImages` of the scenario's cluster. Undefined if no upgrade changes an image. */
+/** The field `upgradeImages` of `RunSettings`. Undefined if no upgrade changes an image. */
 export function upgradeImagesOf(plan: WithUpgrades): Record<string, string[]> | undefined {
   const images = new Map<string, Set<string>>();
   for (const upgrade of upgradesOf(plan)) {

@@ -1,7 +1,7 @@
 /** The defaults and the checks of a scenario's `workload`. */
+
 import * as z from 'zod';
-import { programGroups } from '../cluster/groups.ts';
-import { hasOwnCommand } from '../cluster/kinds.ts';
+import { hasOwnCommand, programGroups } from '../cluster/members.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
 import type { ScenarioPlan } from './scenario.ts';
 

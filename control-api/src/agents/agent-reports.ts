@@ -3,13 +3,13 @@
  */
 import {
   type Command,
-  groupingOf,
-  groupOf,
+  fractionOf,
+  lastNumberOf,
   type MachineId,
   type NodeListParts,
+  numberOf,
   type Report,
   type ReportAnswer,
-  runsProgram,
   type SlotName,
 } from '@skep/contract';
 import type { Clock } from '@skep/host';
@@ -29,7 +29,7 @@ import { isPeerOfLargeCluster } from '../decisions/decision.ts';
 import { ProblemError, tooMany } from '../decisions/problem-error.ts';
 import { decideStart, isDueToStart } from '../decisions/programs.ts';
 import { changesAnything, decideReport, hasNewTags, isOver, journalCharacters } from '../decisions/report.ts';
-import { type MachineRow, machineKey } from '../decisions/rows.ts';
+import { type MachineRow, machineKey, type SlotRow } from '../decisions/rows.ts';
 import { StoreError } from '../ports/store.ts';
 import { Allowance } from './allowance.ts';
 import { Copies } from './copies.ts';
@@ -160,7 +160,7 @@ export class AgentReports {
   #remember(record: ClusterRecord, report: Report): void {
     const { clusters, liveness } = this.#components;
     const torrents = knownTorrents(record, report, liveness.of(record.uid, report.machine)?.report);
-    const group = groupOf(groupingOf(record.about), report.machine.slot);
+    const { group } = record.slots.get(report.machine.slot)!;
     liveness.record(record.uid, { ...report, torrents }, clusters.now(), group);
   }
 
@@ -292,10 +292,15 @@ export class AgentReports {
 function longPollMs(record: ClusterRecord, { machine, waitMs }: Report, nowMs: number): number {
   if (!isPeerOfLargeCluster(record, machine)) return waitMs;
   const intervalMs = reportIntervalOf(record, 'peer');
-  const { ordinal } = record.slots.get(machine.slot)!;
-  const position = runsProgram(machine.slot) ? ordinal - (ordinal % PROGRAMS_AT_ONCE) : ordinal;
-  const offsetMs = (intervalMs * position) / record.slots.size;
+  const offsetMs = intervalMs * phaseOf(record, record.slots.get(machine.slot)!);
   return Math.min(waitMs, intervalMs - (Math.floor(nowMs + offsetMs) % intervalMs));
+}
+
+/** A slot's point of the interval, as a share of it. Each group of programs spreads over the whole interval, from its own start. */
+function phaseOf({ about, slots }: ClusterRecord, { slot, role, group, numberInGroup }: SlotRow): number {
+  if (role === 'peer') return numberOf(slot) / slots.size;
+  const position = numberInGroup - (numberInGroup % PROGRAMS_AT_ONCE);
+  return fractionOf(group) + position / lastNumberOf(about.lastNumbers, group);
 }
 
 /** Estimates the size as JSON, without copying large texts such as .torrent files and scripts. */

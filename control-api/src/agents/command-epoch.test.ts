@@ -87,7 +87,7 @@ it('advances on changes that affect commands, but not on routine commits', () =>
           T0,
         ),
     ],
-    ['a slot is added', true, () => decideAddNode(state, { role: 'bootstrap' }, addresses, T0)],
+    ['a slot is added', true, () => decideAddNode(state, { group: 'bootstrap' }, addresses, T0)],
     ['the new slot is removed', true, () => decideRemoveNode(state, 'bootstrap-4', reports, 0, T0)],
     ['a voter is demoted', true, () => decideRemoveNode(state, 'bootstrap-3', reports, 0, T0)],
     ['the demoted member leaves the ring', true, () => decideRingStep(state, reports, 0, T0)],

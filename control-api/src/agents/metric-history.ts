@@ -1,5 +1,7 @@
 /** Keeps the metrics of one cluster's programs and strategies in memory, for pages that open later. */
+
 import type { Report } from '@skep/contract';
+import { OTHERS } from '@skep/contract';
 import { ownMetricsOf } from '@skep/contract/cluster/node-figures';
 import { type MetricLine, Readings } from '@skep/contract/study/readings';
 import { MIN_STEP_MS } from './sample-history.ts';
@@ -10,7 +12,7 @@ export class MetricHistory {
   readonly #last = new Map<string, { readonly atMs: number; readonly generation: number }>();
 
   /** Records the values that have changed. The values of a replaced machine end at its last report. */
-  record({ machine, state, program, strategy, traffic }: Report, atMs: number, group?: string): void {
+  record({ machine, state, program, strategy, traffic }: Report, atMs: number, group = OTHERS): void {
     const { slot, generation } = machine;
     const last = this.#last.get(slot);
     if (last && atMs - last.atMs < MIN_STEP_MS) return;

@@ -62,7 +62,7 @@ it('sends an uninvolved node little for a partition, a crash, a join, a tag or a
   expect(await follower.update()).toBeLessThan(1_200);
   await admin.injectFault({ params, body: { kind: 'crash', nodes: ['app-9'], forMs: 5_000 } });
   expect(await follower.update()).toBeLessThan(1_200);
-  await admin.addNode({ params, body: { role: 'peer', group: 'app' } });
+  await admin.addNode({ params, body: { group: 'app' } });
   await (await world.agent(`app-${MANY + 1}`)).serve();
   expect(await follower.update()).toBeLessThan(MAX_BYTES);
   await tag('new');

@@ -1,18 +1,17 @@
 /** Describes each node, from its rows and its machine's latest report. */
 import {
   formatMachineId,
-  groupingOf,
-  groupOf,
   healthOf,
   isNearlyFull,
   isTroubled,
-  kindOf,
   type NodeView,
   partsOf,
+  rulesOf,
   runsProgram,
+  traitsOf,
 } from '@skep/contract';
 import { addressOf } from '../decisions/addresses.ts';
-import { type ClusterState, currentMachine, inSlotOrder, isLasting } from '../decisions/decision.ts';
+import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
 import type { MachineRow, SlotRow } from '../decisions/rows.ts';
 import { slotChanges } from '../decisions/updates/update-row.ts';
 import type { Liveness } from './liveness.ts';
@@ -24,7 +23,6 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   const report = latest?.report;
   const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
   const address = addressOf(state, slot);
-  const group = groupOf(groupingOf(state.about), slot.slot);
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
   // A serving machine without a report has been silent at least since the control API restarted.
   const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
@@ -34,6 +32,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   return {
     slot: slot.slot,
     role: slot.role,
+    group: slot.group,
+    numberInGroup: slot.numberInGroup,
     generation: machine.generation,
     attempt: machine.attempt,
     state: machine.state,
@@ -50,7 +50,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(isSilent ? { silent: true as const } : {}),
     ...(slot.role === 'bootstrap' && suspicionOf(state, formatMachineId(machine), liveness)),
     ...(report === undefined ? {} : { lamport: report.lamport }),
-    ...(report && kindOf(slot.slot).hasEngine && { dhtNodes: report.dhtNodes }),
+    ...(report && traitsOf(slot.slot).hasEngine && { dhtNodes: report.dhtNodes }),
     ...(report?.index && slot.role === 'index' && { index: report.index }),
     ...(report?.kernel && { kernel: report.kernel }),
     ...(report?.traffic && { traffic: report.traffic }),
@@ -59,7 +59,6 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report?.ring === undefined || slot.role !== 'bootstrap'
       ? {}
       : { ringRole: report.ring.role, term: report.ring.term }),
-    ...(group && { group }),
     ...(slot.tags && { tags: slot.tags }),
     ...(report?.strategy && { strategy: report.strategy }),
     ...(report?.program && { program: report.program }),
@@ -122,7 +121,7 @@ export function countHealth(
     const nodes = nodeViews(cluster, liveness, now);
     counts.ServingNodes += nodes.filter(({ health }) => health === 'healthy').length;
     counts.NearlyFullDisks += nodes.filter(({ program }) => isNearlyFull(program?.disk)).length;
-    if (isLasting(cluster))
+    if (rulesOf(cluster.about).raisesAlarms)
       counts.UnreadyPrograms += nodes.filter((node) => runsProgram(node.slot) && isTroubled(node)).length;
   }
   return counts;

@@ -5,7 +5,7 @@
  * silent, the control API is probably the one that is cut off. That silence counts only after `orphanMs`,
  * when agents without contact have shut themselves down.
  */
-import { orphanMsOf, peerReportIntervalMs, type Role } from '@skep/contract';
+import { isPeerOrProgram, peerReportIntervalMs, type Role } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { currentMachine } from '../decisions/decision.ts';
 import type { Liveness } from './liveness.ts';
@@ -31,8 +31,11 @@ export interface ReachablePeriod {
 
 type Sized = Pick<ClusterRecord, 'about' | 'slots'>;
 
-export function reportIntervalOf({ about: { spec }, slots }: Sized, role: Role | undefined): number {
-  return role === 'peer' ? peerReportIntervalMs(spec, slots.size) : spec.reportIntervalMs;
+export function reportIntervalOf(
+  { about: { spec, orphanMs }, slots }: Sized,
+  role: Role | undefined,
+): number {
+  return isPeerOrProgram(role) ? peerReportIntervalMs(spec, slots.size, orphanMs) : spec.reportIntervalMs;
 }
 
 /** The longest expected gap between two reports of a healthy machine: one long poll and a margin. */
@@ -69,11 +72,10 @@ export class Reachability {
     this.#detectStall(now);
     const { atMs, sinceMs } = this.#updateContact(record);
     const quietMs = now - atMs;
-    const seemsCutOff =
-      quietMs > maxReportGapMs(record, 'bootstrap') && quietMs < orphanMsOf(record.about.spec);
+    const seemsCutOff = quietMs > maxReportGapMs(record, 'bootstrap') && quietMs < record.about.orphanMs;
     const silenceSinceMs = seemsCutOff && hasSeveralMachines(record) ? now : sinceMs;
     // Without this limit, one peer could excuse a hung ring for ever, by leaving gaps between its reports.
-    const latestMs = this.#ringHeardMs(record) + orphanMsOf(record.about.spec);
+    const latestMs = this.#ringHeardMs(record) + record.about.orphanMs;
     return { sinceMs: Math.min(sinceMs, latestMs), silenceSinceMs: Math.min(silenceSinceMs, latestMs) };
   }
 

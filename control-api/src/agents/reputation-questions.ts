@@ -1,5 +1,5 @@
 /** Asks machines for their reputation tables, which are too large to be part of every report. */
-import { formatMachineId, kindOf, type MachineId, type ReputationView } from '@skep/contract';
+import { formatMachineId, type MachineId, type ReputationView, traitsOf } from '@skep/contract';
 import { peerNameOf } from '@skep/p2p-core/reputation';
 import { machineTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
@@ -25,7 +25,7 @@ export class ReputationQuestions {
 
   /** Returns the machine's table, with slot names. Rejects with ProblemError `node-silent` after 5 s. */
   async ask(record: ClusterRecord, machine: MachineId): Promise<ReputationView> {
-    if (!kindOf(machine.slot).hasEngine)
+    if (!traitsOf(machine.slot).hasEngine)
       throw new ProblemError({
         code: 'node-not-found',
         detail: `${machine.slot} runs a program. Name a BitTorrent peer.`,

@@ -66,7 +66,7 @@ function nodesToAsk(state: ClusterState, slot?: string, pageMachine?: string): S
   }
   const all = indexNodes(state);
   if (all.length === 0) {
-    const detail = `Cluster ${name} has no index nodes. Add one with \`skep nodes add --role index\`.`;
+    const detail = `Cluster ${name} has no index nodes. Add one with \`skep nodes add --group index\`.`;
     throw new ProblemError({ code: 'no-index', detail });
   }
   const named = all.filter(({ machine }) => slot === undefined || machine.slot === slot);

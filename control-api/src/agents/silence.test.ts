@@ -23,7 +23,11 @@ function silentOf(
   const machine = record.machines.get('peer-1@1')!;
   for (let ordinal = 1; ordinal <= peers; ordinal++) {
     const name = `peer-${ordinal}` as const;
-    record.apply({ table: 'slots', id: name, value: { ...slot, slot: name, ordinal } });
+    record.apply({
+      table: 'slots',
+      id: name,
+      value: record.slots.get(name) ?? { ...slot, slot: name, numberInGroup: ordinal },
+    });
     record.apply({
       table: 'machines',
       id: `${name}@1`,

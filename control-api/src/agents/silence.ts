@@ -12,17 +12,16 @@
 import {
   hasPrograms,
   isOutage,
-  kindOf,
-  memberOf,
-  orphanMsOf,
   type Role,
+  rulesOf,
   runsProgram,
   slowRetryMs,
   strategyLimits,
+  traitsOf,
 } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/commands.ts';
-import { isLasting, specOf } from '../decisions/decision.ts';
+import { policyOf, templateOf } from '../decisions/groups.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import { isUp } from '../decisions/updates/health.ts';
 import type { Liveness } from './liveness.ts';
@@ -59,11 +58,11 @@ export class Silence {
 
   /** Updates the list and returns whether it changed. Silence before `silenceSinceMs` does not count. */
   check(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
-    const { graceMs, heal } = record.about.spec;
-    const maxWaitMs = Math.min(orphanMsOf(record.about.spec), MAX_WAIT_MS);
+    const { graceMs } = record.about.spec;
+    const maxWaitMs = Math.min(record.about.orphanMs, MAX_WAIT_MS);
     const timeoutOf = (role: Role) => Math.max(graceMs, MIN_GRACE_MS) + maxReportGapMs(record, role);
     const retryMsOf = (role: Role) => slowRetryMs(record.about.spec, reportIntervalOf(record, role));
-    const lastOutageMs = this.#trackOutage(record, timeoutOf('peer'), now);
+    const lastOutageMs = this.#trackOutage(record, timeoutOf('program'), now);
     let silent: Silent[] = [];
     let unprobed = 0;
     let silentUnprobed = 0;
@@ -73,7 +72,7 @@ export class Silence {
       if (!reporting.has(machine.state)) continue;
       const slot = record.slots.get(machine.slot);
       if (slot?.generation !== machine.generation || slot.leaving || slot.held) continue;
-      if (!heal.includes(slot.role)) continue;
+      if (!policyOf(record, slot).heals) continue;
       const isProbed = slot.role === 'bootstrap';
       if (!isProbed) unprobed += 1;
       const reportedAtMs = this.#liveness.of(record.uid, machine)?.atMs ?? machine.sinceMs;
@@ -87,12 +86,12 @@ export class Silence {
       // The program may still run, and a replacement would spoil an experiment, or cost its data.
       if (
         now - Math.max(sinceMs, lastOutageMs) <= maxWaitMs + this.#liveness.delayOf(record, slot) &&
-        kindOf(slot.slot).isOnlyWatched
+        traitsOf(slot.slot).isOnlyWatched
       )
         continue;
       // A stuck strategy blocks its agent until the call times out. Only then can the agent name the cause.
       const mayBeStuck = now - sinceMs <= timeoutMs + strategyLimits.callMs;
-      if (mayBeStuck && memberOf(specOf(record, slot), slot.slot)?.strategy) continue;
+      if (mayBeStuck && templateOf(record, slot).machine.strategy) continue;
       silent.push({ slot: slot.slot, generation: slot.generation, sinceMs });
       if (!isProbed) silentUnprobed += 1;
     }
@@ -113,7 +112,7 @@ export class Silence {
 
   /** Returns the last time at which many programs of a lasting cluster were silent, or 0. */
   #trackOutage(record: ClusterRecord, timeoutMs: number, now: number): number {
-    if (!isLasting(record) || !hasPrograms(record.about.spec)) return 0;
+    if (!rulesOf(record.about).protectsNodes || !hasPrograms(record.about.spec)) return 0;
     const running = [...record.machines.values()].filter(
       (machine) => isUp(machine) && runsProgram(machine.slot),
     );

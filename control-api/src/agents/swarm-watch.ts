@@ -1,7 +1,5 @@
 /** Collects the pieces and transfers of the torrents that callers watch. They are too large for every report. */
 import {
-  attackOf,
-  groupingOf,
   isTorrentPeer,
   type Link,
   MAX_DETAILED_TORRENTS,
@@ -148,8 +146,7 @@ function peerNamer(record: ClusterRecord): (address: string) => string {
   const attackers = new Map<number, string>();
   for (const { row, address } of addressedSlots(record)) {
     slots.set(formatAddress(address), row.slot);
-    const attack = attackOf(groupingOf(record.about), row.slot);
-    if (attack) attackers.set(attack.index, row.slot);
+    if (row.attackerIndex !== undefined) attackers.set(row.attackerIndex, row.slot);
   }
   return (address) => {
     if (slots.has(address)) return slots.get(address)!;

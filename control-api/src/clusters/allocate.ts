@@ -1,6 +1,7 @@
-import { type ClusterSpec, hasGroupWith, hasPrograms } from '@skep/contract';
+import { hasGroupWith, hasPrograms } from '@skep/contract';
 import { isKept } from '../decisions/addresses.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
+import type { AboutRow } from '../decisions/rows.ts';
 import { LaunchError, type Launcher, type NewSlot, type SlotPlace, slotPorts } from '../ports/launcher.ts';
 import type { Clusters } from './clusters.ts';
 
@@ -8,7 +9,7 @@ import type { Clusters } from './clusters.ts';
 export async function allocate(
   { clusters, launcher }: { clusters: Clusters; launcher: Launcher },
   slots: readonly NewSlot[],
-  spec: ClusterSpec,
+  { spec, shaping }: Pick<AboutRow, 'spec' | 'shaping'>,
   clusterUid: string,
 ): Promise<readonly SlotPlace[]> {
   if (launcher.allocate === undefined) return slots.map(() => slotPorts);
@@ -23,7 +24,7 @@ export async function allocate(
       hasPrograms(spec) ||
       hasGroupWith(spec, 'client') ||
       hasGroupWith(spec, 'attack');
-    const shapesInKernel = spec.shaping === 'kernel';
+    const shapesInKernel = shaping === 'kernel';
     return await launcher.allocate(slots.length, taken, { clusterUid, ownHosts, shapesInKernel, slots });
   } catch (error) {
     if (!(error instanceof LaunchError)) throw error;

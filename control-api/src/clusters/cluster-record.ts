@@ -1,7 +1,8 @@
 /** An in-memory copy of one cluster's rows and their versions. Decisions read from it. */
 import {
-  type ClusterSpec,
+  type ClusterWideSpec,
   hasPrograms,
+  isPeerOrProgram,
   type Revision,
   type RingConfiguration,
   type Tags,
@@ -107,7 +108,7 @@ export class ClusterRecord implements ClusterState {
   get update(): UpdateRow | undefined {
     return this.#maps.update.get(SINGLE);
   }
-  get earlierSpecs(): ReadonlyMap<string, ClusterSpec> {
+  get earlierSpecs(): ReadonlyMap<string, ClusterWideSpec> {
     return this.#maps.earlierSpecs;
   }
   get removedSlots(): ReadonlyMap<string, RemovedSlotRow> {
@@ -242,7 +243,7 @@ export class ClusterRecord implements ClusterState {
     if (table !== 'machines' || value === undefined) return false;
     const before = this.#maps.machines.get(id);
     if (value.host !== undefined && (before?.host !== value.host || before.state !== 'joined')) return false;
-    if (this.slots.get(value.slot)?.role !== 'peer' || !['joined', 'serving'].includes(value.state))
+    if (!isPeerOrProgram(this.slots.get(value.slot)?.role) || !['joined', 'serving'].includes(value.state))
       return false;
     // The row `about` is missing until the last commit that creates a large cluster.
     if (!hasPrograms(this.#maps.about.get(SINGLE)?.spec ?? {})) return true;

@@ -1,10 +1,12 @@
 /** Operations that span several commits must finish or roll back, wherever the control API crashes. */
+
 import { ClusterSpec } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
 import type { Row, Write } from '../ports/store.ts';
 import { MemoryStore } from '../stores/memory.ts';
 import { crashAtCommit } from '../testing/dying-store.ts';
+import { newCluster } from '../testing/serving-cluster.ts';
 import { createVirtualHost } from '../testing/virtual-host.ts';
 import { ADMIN_TOKEN, createWorld, type World } from '../testing/world.ts';
 import { Clusters } from './clusters.ts';
@@ -111,8 +113,12 @@ it('fails a slow cluster creation after another control API has swept its rows',
     return commit(writes, events);
   };
   const spec = ClusterSpec.parse(body);
-  const addresses = await world.launcher.allocate(plannedSlots(spec).length);
-  const made = slow!.create('bees', 'f'.repeat(32), decideCreateCluster(spec, 'f'.repeat(32), addresses, 1));
+  const addresses = await world.launcher.allocate(plannedSlots({ spec }).length);
+  const made = slow!.create(
+    'bees',
+    'f'.repeat(32),
+    decideCreateCluster(newCluster(spec), 'f'.repeat(32), addresses, 1),
+  );
   await advance(1_000);
   await other!.sweep();
   expect((await store.list('cluster/')).length).toBeGreaterThan(NODES * 3);

@@ -104,7 +104,7 @@ describe('an order to create a cluster', () => {
   it('keeps the nodes that an operator has added', async () => {
     await submit('a', create);
     await outcome('a');
-    await world.client(ADMIN_TOKEN).addNode({ params: { cluster: 'bees' }, body: { role: 'index' } });
+    await world.client(ADMIN_TOKEN).addNode({ params: { cluster: 'bees' }, body: { group: 'index' } });
     await submit('b', create);
     await outcome('b');
     await world.advance(1_000);

@@ -1,18 +1,18 @@
 /** Gives each node its secrets, and checks them before a machine starts or stops. */
 import {
-  type ClusterSpec,
-  groupingOf,
-  hasGroupWith,
+  type Group,
   isPerNode,
-  memberOf,
-  peerNames,
+  membersOf,
+  type NodeTemplate,
+  prefixOf,
   secretLimits,
   sourceFor,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { toBase64 } from '@skep/host/bytes';
 import { KeyedQueue } from '@skep/host/timing';
-import { type ClusterState, specOf } from '../decisions/decision.ts';
+import type { ClusterState } from '../decisions/decision.ts';
+import { targetGroups, templateOf } from '../decisions/groups.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { SecretStore } from '../ports/secret-store.ts';
 import type { Clusters } from './clusters.ts';
@@ -28,23 +28,29 @@ interface SecretUse {
 
 const READS_AT_ONCE = 16;
 
-function usesOf(spec: ClusterSpec, slot: string): SecretUse[] {
-  return Object.entries(memberOf(spec, slot)?.secrets ?? {}).map(([file, source]) => ({
+function usesOf(template: NodeTemplate | undefined, slot: string): SecretUse[] {
+  const { sources = {}, directory } = template?.machine.secrets ?? {};
+  return Object.entries(sources).map(([file, source]) => ({
     slot,
     file,
     source: sourceFor(source, slot),
     isOwn: isPerNode(source),
-    directory: spec.directory,
+    directory,
   }));
 }
 
+/** By group: the template that its new machines get. */
+type Templates = ReadonlyMap<string, Pick<Group, 'template'>>;
+
+/** Only programs have secrets, and their names say their groups. */
+const usesIn = (groups: Templates, slot: string) => usesOf(groups.get(prefixOf(slot))?.template, slot);
+
 /** The secrets that a cluster's nodes have now, and those that they get in an update. */
 function usesInCluster(state: ClusterState): SecretUse[] {
-  const { spec } = state.about;
-  const future = new Set([...peerNames(spec), ...state.slots.keys()]);
+  const future = new Set([...membersOf(state.about.spec).map(({ slot }) => slot), ...state.slots.keys()]);
   return [
-    ...[...state.slots.values()].flatMap((row) => usesOf(specOf(state, row), row.slot)),
-    ...[...future].flatMap((slot) => usesOf(groupingOf(state.about), slot)),
+    ...[...state.slots.values()].flatMap((row) => usesOf(templateOf(state, row), row.slot)),
+    ...[...future].flatMap((slot) => usesIn(targetGroups(state.about), slot)),
   ];
 }
 
@@ -67,21 +73,22 @@ export class Secrets {
   }
 
   /** The values in base64, by the names of their files. */
-  async filesOf(spec: ClusterSpec, slot: string): Promise<Record<string, string>> {
-    const files = usesOf(spec, slot).map(async (use) => [use.file, toBase64(await this.#read(use))]);
+  async filesOf(template: NodeTemplate, slot: string): Promise<Record<string, string>> {
+    const files = usesOf(template, slot).map(async (use) => [use.file, toBase64(await this.#read(use))]);
     return Object.fromEntries(await Promise.all(files));
   }
 
-  /** Calls `commit` if new machines with this spec can get their secrets. `slots` returns their names. */
+  /** Calls `commit` if new machines with these templates can get their secrets. `slots` returns their names. */
   check<T>(
-    spec: ClusterSpec,
+    cluster: string,
+    groups: Templates,
     slots: () => readonly string[] | Promise<readonly string[]>,
     commit: () => Promise<T>,
   ): Promise<T> {
-    if (!hasGroupWith(spec, 'secrets')) return commit();
+    if (!groups.values().some(({ template }) => template.machine.secrets)) return commit();
     return this.#queue.run('', async () => {
-      const uses = (await slots()).flatMap((slot) => usesOf(spec, slot));
-      this.#requireUnused(spec.name, uses);
+      const uses = (await slots()).flatMap((slot) => usesIn(groups, slot));
+      this.#requireUnused(cluster, uses);
       const distinct = [...Map.groupBy(uses, ({ source }) => source).values()].map(([first]) => first!);
       for (let at = 0; at < distinct.length; at += READS_AT_ONCE) {
         const reads = distinct.slice(at, at + READS_AT_ONCE).map((use) => this.#read(use));

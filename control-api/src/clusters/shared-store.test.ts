@@ -1,4 +1,5 @@
 /** Two control APIs share a store, as when the watchdog Lambda takes over from an unreachable control API. */
+
 import { ClusterSpec } from '@skep/contract';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
@@ -6,6 +7,7 @@ import { type ClusterState, type Decision, put, refuse } from '../decisions/deci
 import { decideJoin } from '../decisions/join.ts';
 import { MemoryStore } from '../stores/memory.ts';
 import { MemoryLauncher } from '../testing/memory-launcher.ts';
+import { newCluster } from '../testing/serving-cluster.ts';
 import { createVirtualHost, type VirtualHost } from '../testing/virtual-host.ts';
 import { ADMIN_TOKEN, createWorld } from '../testing/world.ts';
 import type { ClusterRecord } from './cluster-record.ts';
@@ -19,9 +21,9 @@ let store: MemoryStore;
 beforeEach(async () => {
   virtual = createVirtualHost();
   store = new MemoryStore();
-  const addresses = await new MemoryLauncher().allocate(plannedSlots(spec).length);
+  const addresses = await new MemoryLauncher().allocate(plannedSlots({ spec }).length);
   const maker = new Clusters({ host: virtual.host, store, journal: store });
-  await maker.create(spec.name, uid, decideCreateCluster(spec, uid, addresses, 1));
+  await maker.create(spec.name, uid, decideCreateCluster(newCluster(spec), uid, addresses, 1));
 });
 
 async function open(isShared: boolean): Promise<{ clusters: Clusters; record: ClusterRecord }> {

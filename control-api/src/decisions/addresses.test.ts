@@ -3,7 +3,7 @@ import { ClusterSpec, Fault } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { slotPorts } from '../ports/launcher.ts';
-import { apply, networkContext, silentFollower, T0 } from '../testing/serving-cluster.ts';
+import { apply, networkContext, newCluster, silentFollower, T0 } from '../testing/serving-cluster.ts';
 import { decideCreateCluster, plannedSlots } from './cluster-creation.ts';
 import { commandsFor, type PublicCommand, revisionOf } from './commands.ts';
 import { currentMachine, put } from './decision.ts';
@@ -16,8 +16,8 @@ import { nodeList } from './programs.ts';
 function create(overrides: object = {}) {
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 2, ...overrides });
   const state = new ClusterRecord('u');
-  const places = plannedSlots(spec).map(() => slotPorts);
-  apply(state, decideCreateCluster(spec, 'u', places, T0));
+  const places = plannedSlots({ spec }).map(() => slotPorts);
+  apply(state, decideCreateCluster(newCluster(spec), 'u', places, T0));
   const machineIn = (slot: string) => currentMachine(state, state.slots.get(slot)!);
   const launch = (slot: string, host: string) => {
     const effect = { ...machineIn(slot), kind: 'launch', notBeforeMs: T0 } as const;
@@ -102,7 +102,7 @@ describe('the address of a machine', () => {
   });
 
   it('is awaited by the programs of other peers, and then follows replacements', () => {
-    const cluster = create({ groups: { app: { count: 2, command: 'app' } } });
+    const cluster = create({ peers: 0, groups: { app: { count: 2, command: 'app' } } });
     const listed = () =>
       cluster.command('app-1', 'run-program') && nodeList(cluster.state).map(({ address }) => address);
     cluster.start('app-1', '10.0.0.1');
@@ -119,7 +119,10 @@ describe('the address of a machine', () => {
   });
 
   it('is not enough for a program that starts after another, which must be ready', () => {
-    const cluster = create({ groups: { db: { command: 'db' }, app: { command: 'app', after: ['db'] } } });
+    const cluster = create({
+      peers: 0,
+      groups: { db: { command: 'db' }, app: { command: 'app', after: ['db'] } },
+    });
     cluster.start('db-1', '10.0.0.1');
     cluster.start('app-1', '10.0.0.2');
     expect(cluster.commands('db-1').map(({ kind }) => kind)).toEqual(['run-program']);
@@ -127,7 +130,7 @@ describe('the address of a machine', () => {
   });
 
   it('tells clients where the tracker has moved', () => {
-    const cluster = create({ groups: { app: { count: 2, client: 'aria2' } } });
+    const cluster = create({ peers: 0, groups: { app: { count: 2, client: 'aria2' } } });
     cluster.start('peer-1', '10.0.0.1');
     expect(cluster.command('peer-1', 'run-client')).toBeUndefined();
     cluster.start('bootstrap-1', '10.0.0.2');

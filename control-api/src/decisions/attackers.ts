@@ -1,6 +1,6 @@
 /** Derives the commands of peers in a cluster with attackers. */
 
-import { attackOf, type Command, groupingOf, hasGroupWith } from '@skep/contract';
+import { type Command, hasGroupWith } from '@skep/contract';
 import { addressedSlots } from './addresses.ts';
 import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
@@ -10,9 +10,8 @@ export function attackCommands(
   state: ClusterState,
   self: SlotRow,
 ): Extract<Command, { kind: 'attack' | 'measure-attack' }>[] {
-  const spec = groupingOf(state.about);
-  if (!hasGroupWith(spec, 'attack')) return [];
-  const attacks = ({ slot }: SlotRow) => attackOf(spec, slot) !== undefined;
+  if (!hasGroupWith(state.about.spec, 'attack')) return [];
+  const attacks = ({ attackerIndex }: SlotRow) => attackerIndex !== undefined;
   const others = addressedSlots(state).filter(({ row }) => row.slot !== self.slot);
   const targets = others.flatMap(({ row, address }) => (attacks(row) ? [] : { ...address, role: row.role }));
   if (!attacks(self)) return [{ kind: 'measure-attack', honestHosts: targets.map(({ host }) => host) }];

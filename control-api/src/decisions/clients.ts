@@ -1,17 +1,9 @@
 /** Derives the settings of machines in a cluster whose peers run a mix of clients. */
 
-import {
-  hasGroupWith,
-  linkOf,
-  type MachineId,
-  memberOf,
-  packsOf,
-  type RunClient,
-  type ServeTracker,
-  uploadLimitOf,
-} from '@skep/contract';
+import { hasGroupWith, linkOf, type MachineId, type RunClient, type ServeTracker } from '@skep/contract';
 import { addressedSlots, addressOf, isKept } from './addresses.ts';
-import { type ClusterState, specOf } from './decision.ts';
+import type { ClusterState } from './decision.ts';
+import { templateOf } from './groups.ts';
 import type { SlotRow } from './rows.ts';
 
 /** The commands of a mix of clients, without their passkeys. */
@@ -31,30 +23,31 @@ export function trackerCommands(state: ClusterState): PublicClientCommand[] {
 
 /** The command that starts a peer's client. There is none while the tracker's address is not known. */
 export function clientCommands(state: ClusterState, slot: SlotRow, host: string): PublicClientCommand[] {
-  const spec = specOf(state, slot);
+  const { spec, shaping } = state.about;
   if (!hasGroupWith(spec, 'client')) return [];
-  const { client = 'skep', command, image, env } = memberOf(spec, slot.slot)!;
+  const { machine, program, launch } = templateOf(state, slot);
+  const { client = 'skep' } = launch;
   const first = state.slots.get(state.ring.members[0]!.slot)!;
   const tracker = addressOf(state, first, first.addresses.healthPort);
   if (tracker === undefined) return [];
-  const link = spec.shaping === 'client' && spec.network ? linkOf(spec.network, spec, slot.slot) : {};
+  const link = shaping === 'client' && spec.network ? linkOf(spec.network, slot) : {};
   return [
     {
       kind: 'run-client',
       client,
       ...(client === 'custom' && {
-        command,
-        image,
-        env,
-        directory: spec.directory,
-        packs: packsOf(spec, slot.slot),
+        command: program.command,
+        image: machine.image,
+        env: program.env,
+        directory: launch.directory,
+        packs: program.packs,
       }),
       // Peers are not in the ring, so their ring port is free.
       listen: { host, port: slot.addresses.ringPort },
       tracker,
       ...(!isKept(first.addresses) && { trackerMoves: true }),
-      upBytesPerSecond: lowerLimit(uploadLimitOf(spec, slot.slot), link?.upBytesPerSecond),
-      downBytesPerSecond: lowerLimit(spec.downloadBytesPerSecond, link?.downBytesPerSecond),
+      upBytesPerSecond: lowerLimit(machine.uploadBytesPerSecond, link?.upBytesPerSecond),
+      downBytesPerSecond: lowerLimit(machine.downloadBytesPerSecond, link?.downBytesPerSecond),
     },
   ];
 }

@@ -1,102 +1,98 @@
 /** Builds the initial rows of clusters and slots. */
 import {
   type ClusterSpec,
-  countTorrentPeers,
+  countsByRole,
+  membersOf,
+  Numbering,
   numberOf,
-  type Owner,
-  prefixOf,
+  type Ownership,
   programGroups,
   type RingConfiguration,
-  type Role,
-  slotName,
+  type RunnerSettings,
+  roleOfGroup,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import type { NewSlot } from '../ports/launcher.ts';
 import { keptRingAddress } from './addresses.ts';
 import { type Change, type ClusterState, type Decided, put } from './decision.ts';
 import { getsDisk } from './disks.ts';
+import { targetGroups } from './groups.ts';
 import { placementFor } from './placement.ts';
-import type { SlotPlace, SlotRow } from './rows.ts';
+import type { AboutRow, SlotPlace, SlotRow } from './rows.ts';
+
+/** What decides the rows of a new cluster. */
+export type NewCluster = { readonly spec: ClusterSpec } & Ownership & RunnerSettings;
 
 /** The slots of a new cluster, in the order of address allocation. */
-export function plannedSlots(spec: ClusterSpec, owner?: Owner): NewSlot[] {
-  const zones = spec.placement?.zones;
-  const slotsOf = (role: Role, length: number) =>
-    Array.from({ length }, (_, at): NewSlot => {
-      const slot = slotName(spec, role, at + 1);
-      if (getsDisk({ spec, owner }, slot)) return { role, zones, group: { name: prefixOf(slot), hosts: [] } };
-      return { role, zones: zones && [zones[at % zones.length]!] };
-    });
-  return [
-    ...slotsOf('bootstrap', spec.bootstrap),
-    ...slotsOf('index', spec.index),
-    ...slotsOf('peer', spec.peers),
-  ];
+export function plannedSlots(cluster: Pick<AboutRow, 'spec' | 'owner' | 'run'>): NewSlot[] {
+  return membersOf(cluster.spec).map(({ slot, group }): NewSlot => {
+    const { role, template } = targetGroups(cluster).get(group)!;
+    const { zones } = template.launch;
+    if (getsDisk(cluster, group)) return { role, group, zones, groupHosts: [] };
+    return { role, group, zones: zones && [zones[(numberOf(slot) - 1) % zones.length]!] };
+  });
 }
 
-/** A slot that joins a running cluster. `name` may have any number, because only its group matters. */
-export function plannedSlot({ about, slots }: ClusterState, role: Role, name: string): NewSlot {
-  if (!getsDisk(about, name)) return { role };
-  const hosts = [...slots.values()]
-    .filter(({ slot, leaving }) => prefixOf(slot) === prefixOf(name) && !leaving)
+/** A slot that joins a group of a running cluster. */
+export function plannedSlot({ about, slots }: ClusterState, group: string): NewSlot {
+  const role = roleOfGroup(about.spec, group);
+  if (!getsDisk(about, group)) return { role, group };
+  const groupHosts = [...slots.values()]
+    .filter((row) => row.group === group && !row.leaving)
     .flatMap(({ addresses }) => addresses.listen.host ?? []);
-  return { role, zones: about.spec.placement?.zones, group: { name: prefixOf(name), hosts } };
+  return { role, group, zones: targetGroups(about).get(group)!.template.launch.zones, groupHosts };
 }
 
 /** Creates the slots, their first machines, the launch effects and the initial ring configuration. */
 export function decideCreateCluster(
-  spec: ClusterSpec,
+  cluster: NewCluster,
   uid: string,
   addresses: readonly SlotPlace[],
   now: number,
-  owner?: Owner,
 ): Decided<undefined> {
-  const left = [...addresses];
-  const slotsOf = (role: Role, count: number) =>
-    left.splice(0, count).map((addresses, index): SlotRow => {
-      const ordinal = index + 1;
-      return {
-        slot: slotName(spec, role, ordinal),
-        role,
-        ordinal,
-        addresses,
-        generation: 1,
-        specVersion: 1,
-        batch: 0,
-      };
-    });
-  const slots = [
-    ...slotsOf('bootstrap', spec.bootstrap),
-    ...slotsOf('index', spec.index),
-    ...slotsOf('peer', spec.peers),
-  ];
+  const { spec } = cluster;
+  const groups = targetGroups(cluster);
+  const numbering = new Numbering();
+  let attackers = 0;
+  const slots = membersOf(spec).map(({ slot, group }, at): SlotRow => {
+    const { role, template } = groups.get(group)!;
+    return {
+      ...numbering.add(slot, group),
+      role,
+      ...(template.launch.attack && { attackerIndex: attackers++ }),
+      addresses: addresses[at]!,
+      generation: 1,
+      specVersion: 1,
+      batch: 0,
+    };
+  });
+  const counts = countsByRole(spec);
   const programs = programGroups(spec).map(({ name, count }) => `${name}=${count}`);
   return {
     answer: undefined,
     changes: [
       put.about({
+        ...defined(cluster),
         name: spec.name,
         uid,
-        spec,
         specVersion: 1,
-        ...(owner && { owner }),
         state: 'active',
         createdAtMs: now,
-        nextPeer: spec.peers + 1,
-        lastNumbers: Object.fromEntries(slots.map(({ slot }) => [prefixOf(slot), numberOf(slot)])),
+        lastNumbers: numbering.lastNumbers,
         lastBatch: 0,
       }),
       put.lease({ term: 0, untilMs: now }),
       put.ring(firstRing(slots)),
-      ...slots.flatMap((slot) => firstMachine(spec, slot, now)),
-      ...slots.filter(({ slot }) => getsDisk({ spec, owner }, slot)).map(({ slot }) => put.disk({ slot })),
+      ...slots.flatMap((slot) => firstMachine(cluster, slot, now)),
+      ...slots.filter(({ group }) => getsDisk(cluster, group)).map(({ slot }) => put.disk({ slot })),
     ],
     events: [
       {
         kind: 'cluster-created',
         data: {
-          bootstrap: spec.bootstrap,
-          ...(spec.index === 0 ? {} : { index: spec.index }),
-          peers: countTorrentPeers(spec),
+          bootstrap: counts.bootstrap,
+          ...(counts.index === 0 ? {} : { index: counts.index }),
+          peers: counts.peer,
           ...(programs.length > 0 && { programs: programs.join(' ') }),
         },
       },
@@ -104,10 +100,10 @@ export function decideCreateCluster(
   };
 }
 
-/** The rows of a new slot: the slot itself, its first machine and the launch effect. */
-export function firstMachine(spec: ClusterSpec, slot: SlotRow, now: number): Change[] {
+/** The rows of a new slot, which has the latest spec: the slot itself, its first machine and the launch effect. */
+export function firstMachine(about: Pick<AboutRow, 'spec'>, slot: SlotRow, now: number): Change[] {
   const machine = { slot: slot.slot, generation: slot.generation, attempt: 1 };
-  const placement = placementFor(spec, slot, machine.attempt);
+  const placement = placementFor(targetGroups(about).get(slot.group)!.template, slot, machine.attempt);
   return [
     put.slot(slot),
     put.machine({

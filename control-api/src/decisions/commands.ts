@@ -7,17 +7,17 @@ import {
   type Command,
   type Conditions,
   hasGroupWith,
-  isBehindNat,
-  kindOf,
   type MachineId,
   namesControlApi,
   runsProgram,
+  traitsOf,
 } from '@skep/contract';
 import { addressOf, isKept } from './addresses.ts';
 import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext, withinReach } from './conditions.ts';
-import { type ClusterState, specOf, stopGraceOf } from './decision.ts';
+import type { ClusterState } from './decision.ts';
+import { isBehindNat, policyOf, stopGraceOf } from './groups.ts';
 import { serveIndexCommand, useIndexCommands } from './index-nodes.ts';
 import { metainfoOf } from './metainfo-parts.ts';
 import { type ProgramCommand, programCommands } from './programs.ts';
@@ -70,7 +70,7 @@ export function commandsFor(
     ...scriptCommands(state, address, machine),
     ...(state.about.runKey ? [{ kind: 'join-run', runKey: state.about.runKey } as const] : []),
   ];
-  if (!kindOf(slot.slot).hasEngine) return [...common, ...programCommands(state, slot)];
+  if (!traitsOf(slot.slot).hasEngine) return [...common, ...programCommands(state, slot)];
   const commands: PublicCommand[] = [
     { kind: 'bootstrap-from', addresses: bootstrapAddresses(state, slot) },
     ...common,
@@ -147,7 +147,7 @@ function bootstrapAddresses(state: ClusterState, slot: SlotRow) {
 
 /** A ping cannot pass a NAT. At an address that the runner reuses, another machine could answer it. */
 function needsHeartbeats(state: ClusterState, row: SlotRow): boolean {
-  return row.role !== 'bootstrap' && (isBehindNat(specOf(state, row), row.slot) || !isKept(row.addresses));
+  return row.role !== 'bootstrap' && (isBehindNat(state, row.slot) || !isKept(row.addresses));
 }
 
 /** A bootstrap node receives heartbeats on the UDP port that has the number of its health port. */
@@ -168,9 +168,9 @@ function conditionsCommand(
 ): PublicCommand[] {
   const { about, faults } = cluster;
   const { network } = about.spec;
-  if (about.spec.shaping === 'client') return [];
+  if (about.shaping === 'client') return [];
   // A program does not use the control API. Its agent's reports only measure it, so they must arrive on time.
-  const spared = kindOf(slot.slot).isOnlyWatched ? networkContext.controlApiHosts : [];
+  const spared = traitsOf(slot.slot).isOnlyWatched ? networkContext.controlApiHosts : [];
   const spare = (conditions: Conditions): Conditions =>
     conditions.paths && spared.length > 0
       ? { ...conditions, paths: [{ with: spared }, ...conditions.paths] }
@@ -199,7 +199,7 @@ function knownDeaths(state: ClusterState) {
     if (at !== 'dead' || deaths.length >= MAX_LISTED) continue;
     const row = state.slots.get(slot);
     if (row?.generation !== generation) continue;
-    if (row.role !== 'bootstrap' && !state.about.spec.heal.includes(row.role)) continue;
+    if (row.role !== 'bootstrap' && !policyOf(state, row).heals) continue;
     deaths.push({ machine: { slot, generation }, evidence: reason ?? 'exited' });
   }
   return deaths;

@@ -8,9 +8,9 @@
 import {
   CONTROL_API_NODE,
   type Conditions,
+  controlApiMember,
   type Fault,
   type FaultNode,
-  groupingOf,
   isPathFault,
   isProgramFault,
   latencyBetweenMs,
@@ -52,12 +52,10 @@ export function baseConditions(
   { controlApiHosts, modelsNetwork }: NetworkContext,
 ): Conditions {
   if (modelsNetwork) return {};
-  const link = linkOf(network, groupingOf(state.about), slot.slot);
+  const link = linkOf(network, slot);
   const { jitterMs, lossRate } = network;
   const pathTo = (delayMs?: number): Path => defined({ delayMs: delayMs || undefined, jitterMs, lossRate });
-  const toControlApi = bothWays(
-    pathTo(latencyBetweenMs(network, groupingOf(state.about), slot.slot, CONTROL_API_NODE)),
-  );
+  const toControlApi = bothWays(pathTo(latencyBetweenMs(network, state.about.spec, slot, controlApiMember)));
   const isInGraph = graphOf(state)?.includes(slot.slot);
   const uniform = typeof network.latencyMs === 'number' && !isInGraph;
   // A node of a graph drops all unknown senders. A list of senders to drop would miss a node that has just joined or moved.
@@ -90,9 +88,8 @@ function pathsByLatency(network: NetworkSpec, state: ClusterState, slot: SlotRow
   for (const other of reached) {
     const row = state.slots.get(other);
     const host = row && hostOf(state, row);
-    if (other === slot.slot || host === undefined) continue;
-    const latencyMs =
-      edges?.get(other)?.latencyMs ?? latencyBetweenMs(network, groupingOf(state.about), slot.slot, other);
+    if (row === undefined || other === slot.slot || host === undefined) continue;
+    const latencyMs = edges?.get(other)?.latencyMs ?? latencyBetweenMs(network, state.about.spec, slot, row);
     const hosts = byLatency.get(latencyMs);
     if (hosts === undefined) byLatency.set(latencyMs, [host]);
     else hosts.push(host);

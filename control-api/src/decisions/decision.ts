@@ -3,21 +3,17 @@
  * `Clusters.transact` commits the result by compare-and-set, and repeats the decision after a conflict.
  */
 import {
-  type ClusterSpec,
-  groupingOf,
+  type ClusterWideSpec,
   groupNames,
   isLargeCluster,
+  isPeerOrProgram,
   type JournalEvent,
-  memberOf,
   numberOf,
-  PROGRAM_STOP_MS,
   type ProblemCode,
   prefixOf,
-  READY_WITHIN_MS,
   type Revision,
   type RingConfiguration,
   Role,
-  runsProgram,
   type Tags,
 } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
@@ -58,7 +54,7 @@ export interface ClusterState {
   readonly baseRevision?: Revision | undefined;
   readonly update?: UpdateRow | undefined;
   /** By version: the specs that slots still run, and the one before the current one. */
-  readonly earlierSpecs: ReadonlyMap<string, ClusterSpec>;
+  readonly earlierSpecs: ReadonlyMap<string, ClusterWideSpec>;
   readonly removedSlots: ReadonlyMap<string, RemovedSlotRow>;
   readonly disks: ReadonlyMap<string, DiskRow>;
   readonly slots: ReadonlyMap<string, SlotRow>;
@@ -127,7 +123,7 @@ export const put = {
   ring: (value: RingConfiguration): Change => ({ table: 'ring', id: SINGLE, value }),
   baseRevision: (value: Revision): Change => ({ table: 'baseRevision', id: SINGLE, value }),
   update: (value: UpdateRow): Change => ({ table: 'update', id: SINGLE, value }),
-  earlierSpec: (version: number, value: ClusterSpec): Change => ({
+  earlierSpec: (version: number, value: ClusterWideSpec): Change => ({
     table: 'earlierSpecs',
     id: String(version),
     value,
@@ -168,35 +164,8 @@ export function currentMachine(state: ClusterState, slot: SlotRow): MachineRow {
   return machine;
 }
 
-/** The spec whose settings a slot has, together with the roster. During an update, that may be an earlier one. */
-export function specOf({ about, earlierSpecs }: ClusterState, { specVersion }: SlotRow): ClusterSpec {
-  return groupingOf({ spec: earlierSpecs.get(String(specVersion)) ?? about.spec, roster: about.roster });
-}
-
-/** The current settings of a slot's group, for the fields that apply at once. A group that has left the spec keeps its own. */
-function currentGroupOf(state: ClusterState, slot: SlotRow) {
-  return memberOf(state.about.spec, slot.slot) ?? memberOf(specOf(state, slot), slot.slot);
-}
-
-/** The time that a slot's program may take to become ready. */
-export function readyWithinOf(state: ClusterState, slot: SlotRow): number {
-  return currentGroupOf(state, slot)?.ready?.withinMs ?? READY_WITHIN_MS;
-}
-
-/** The time that a slot's program gets to end in a planned stop. 0 for other nodes. */
-export function stopGraceOf(state: ClusterState, slot: SlotRow): number {
-  if (!runsProgram(slot.slot)) return 0;
-  const { stopGracePeriodMs = PROGRAM_STOP_MS } = currentGroupOf(state, slot)!;
-  // A run that has ended has its verdict, and must not wait for long.
-  const hasRunEnded = state.about.state === 'deleting' && !isLasting(state);
-  return hasRunEnded ? Math.min(stopGracePeriodMs, PROGRAM_STOP_MS) : stopGracePeriodMs;
-}
-
-/** Whether no run owns the cluster. A rule that protects an experiment must not harm such a cluster. */
-export const isLasting = ({ about }: Pick<ClusterState, 'about'>): boolean => about.owner !== 'run';
-
 /** The current spec, and the earlier ones that are still stored. */
-export function storedSpecs({ about, earlierSpecs }: ClusterState): ClusterSpec[] {
+export function storedSpecs({ about, earlierSpecs }: ClusterState): ClusterWideSpec[] {
   return [about.spec, ...earlierSpecs.values()];
 }
 
@@ -217,9 +186,9 @@ export function inSlotOrder(state: ClusterState): (one: { slot: string }, other:
   return (one, other) => rankOf(one) - rankOf(other) || numberOf(one.slot) - numberOf(other.slot);
 }
 
-/** Only these machines wait when the control API is overloaded. */
+/** Only the peers and programs of a large cluster wait when the control API is overloaded. */
 export function isPeerOfLargeCluster({ about, slots }: ClusterState, { slot }: { slot: string }): boolean {
-  return isLargeCluster(about.spec, slots.size) && slots.get(slot)?.role === 'peer';
+  return isLargeCluster(about.spec, slots.size) && isPeerOrProgram(slots.get(slot)?.role);
 }
 
 /** The answer that a decision would give. Undefined for a refusal. */

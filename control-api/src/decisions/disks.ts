@@ -1,5 +1,7 @@
 /** The disks of programs. A disk belongs to its slot, and only the user deletes one that may have data. */
-import { type ClusterSpec, type DiskOrder, type DiskView, diskGiBOfSlot, type Owner } from '@skep/contract';
+
+import type { DiskOrder, DiskView } from '@skep/contract';
+import { rulesOf } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import {
   type Change,
@@ -9,23 +11,20 @@ import {
   put,
   refuse,
   remove,
-  specOf,
 } from './decision.ts';
-import type { SlotRow } from './rows.ts';
+import { currentGroups, policyOf, templateOf } from './groups.ts';
+import type { AboutRow, SlotRow } from './rows.ts';
 
-/** Whether a new slot gets a disk. The clusters of runs have none. */
-export function getsDisk(
-  { spec, owner }: { spec: ClusterSpec; owner?: Owner | undefined },
-  slot: string,
-): boolean {
-  return owner !== 'run' && diskGiBOfSlot(spec, slot) > 0;
+/** Whether a new slot of this group gets a disk. */
+export function getsDisk(about: Pick<AboutRow, 'spec' | 'owner' | 'run'>, group: string): boolean {
+  return rulesOf(about).hasDisks && (currentGroups(about).get(group)?.policy.diskGiB ?? 0) > 0;
 }
 
 /** The disk of the slot's current generation. Healing never grows it, but a smaller size in the spec applies at once. */
 export function diskOrderOf(state: ClusterState, slot: SlotRow): DiskOrder | undefined {
   const disk = state.disks.get(slot.slot);
   if (disk === undefined) return undefined;
-  const sizes = [specOf(state, slot), state.about.spec].map((spec) => diskGiBOfSlot(spec, slot.slot));
+  const sizes = [templateOf(state, slot).launch.diskGiB, policyOf(state, slot).diskGiB];
   return {
     minGiB: Math.min(...sizes.filter((size) => size > 0)),
     isUsed: (disk.usedSince ?? Infinity) < slot.generation,

@@ -35,6 +35,7 @@ import {
   remove,
 } from './decision.ts';
 import { attemptOf, FaultBatch, isPresent, runningMachines } from './fault-batch.ts';
+import { declaredSpec } from './groups.ts';
 import { type Attempt, type EffectRow, effectKey, type FaultRow, machineKey } from './rows.ts';
 
 export interface FaultInput {
@@ -175,7 +176,11 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       `${about.name} already has ${active} active faults. Cancel one or wait for one to expire.`,
     );
   }
-  const unable = faultRefusal(fault, about.spec, input.abilities);
+  const unable = faultRefusal(
+    fault,
+    { ...declaredSpec(about.spec), shaping: about.shaping },
+    input.abilities,
+  );
   if (unable !== undefined) return impossible(unable);
   switch (faultKinds[fault.kind].actsOn) {
     case 'processes':

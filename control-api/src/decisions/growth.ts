@@ -2,7 +2,9 @@
  * Healing comes before growth. All clusters of a control API share one quota, so a new slot could take the room
  * that a dead machine has left for its replacement.
  */
+import { rulesOf } from '@skep/contract';
 import { type Change, type ClusterState, put, remove } from './decision.ts';
+import { policyOf } from './groups.ts';
 import { cancelled } from './healing/redeployment-progress.ts';
 import { type EffectRow, effectKey, machineKey } from './rows.ts';
 
@@ -31,8 +33,7 @@ export function waitsForHealing(
 
 function needsRoom(state: ClusterState, now: number): boolean {
   const { about, machines, redeployments, slots } = state;
-  // A run kills and adds nodes on a timeline. A wait would change what it measures.
-  if (about.state === 'deleting' || about.spec.ephemeral) return false;
+  if (about.state === 'deleting' || !rulesOf(about).healsBeforeGrowth) return false;
   for (const { slot, state: step, times } of redeployments.values()) {
     const lacksMachine = step === 'stopping' || step === 'launching';
     if (lacksMachine && now - times.acceptedMs < MAX_WAIT_MS && !isNewSlot(state, slot)) return true;
@@ -41,7 +42,7 @@ function needsRoom(state: ClusterState, now: number): boolean {
   for (const machine of machines.values()) {
     const slot = machine.state === 'dead' ? slots.get(machine.slot) : undefined;
     if (slot?.generation !== machine.generation || slot.leaving || slot.held) continue;
-    if (about.spec.heal.includes(slot.role)) return true;
+    if (policyOf(state, slot).heals) return true;
   }
   return false;
 }

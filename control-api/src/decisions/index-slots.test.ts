@@ -20,7 +20,7 @@ const addressesOf = (ordinal: number) => ({
   healthPort: 102,
 });
 const add = (state: ClusterRecord, ordinal: number) =>
-  apply(state, decideAddNode(state, { role: 'index' }, addressesOf(ordinal), T0)).slot;
+  apply(state, decideAddNode(state, { group: 'index' }, addressesOf(ordinal), T0)).slot;
 const commandsOf = (state: ClusterRecord, slot: string) =>
   commandsFor(state, currentMachine(state, state.slots.get(slot)!), networkContext, T0);
 const film = {

@@ -1,47 +1,43 @@
 /** Nodes that join a group of a running cluster. */
-import { groupingOf, isBehindNat } from '@skep/contract';
+
 import { expect, it } from 'vitest';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { apply, serving, T0 } from '../testing/serving-cluster.ts';
 import { currentMachine, put } from './decision.ts';
+import { isBehindNat } from './groups.ts';
 import { decideAddNode } from './healing/ring-change.ts';
 import { decideChangeProgram, programCommands } from './programs.ts';
 
 const programs = { store: { count: 3, command: 'v1' }, client: { command: 'client' } };
 
-function decideJoin(state: ClusterRecord, group?: string, startsWith?: string) {
+function decideJoin(state: ClusterRecord, group = 'others', startsWith?: string) {
   const listen = { host: `127.88.0.${state.slots.size}`, port: 100 };
-  return decideAddNode(
-    state,
-    { role: 'peer', group, startsWith },
-    { listen, ringPort: 101, healthPort: 102 },
-    T0,
-  );
+  return decideAddNode(state, { group, startsWith }, { listen, ringPort: 101, healthPort: 102 }, T0);
 }
 const join = (state: ClusterRecord, group?: string, startsWith?: string) =>
   apply(state, decideJoin(state, group, startsWith));
 
 it('adds nodes only to the named group', () => {
-  const state = serving({ peers: 4, groups: programs });
+  const state = serving({ peers: 0, groups: programs });
   const slots = ['store', 'store', 'client'].map((group) => join(state, group).slot);
   expect(slots).toEqual(['store-4', 'store-5', 'client-2']);
 });
 
 it('names the groups if a cluster of programs is asked for an ordinary peer', () => {
-  expect(decideJoin(serving({ peers: 4, groups: programs }))).toMatchObject({
+  expect(decideJoin(serving({ peers: 0, groups: programs }))).toMatchObject({
     refusal: { code: 'bad-request', detail: expect.stringContaining('store, client') },
   });
 });
 
 it('remembers the group of a BitTorrent peer', () => {
-  const state = serving({ peers: 6, groups: { ...programs, home: { nat: 'symmetric' } } });
+  const state = serving({ peers: 2, groups: { ...programs, home: { nat: 'symmetric' } } });
   const slots = [undefined, 'store', 'home', undefined].map((group) => join(state, group).slot);
   expect(slots).toEqual(['peer-3', 'store-4', 'peer-4', 'peer-5']);
-  expect(slots.filter((slot) => isBehindNat(groupingOf(state.about), slot))).toEqual(['peer-4']);
+  expect(slots.filter((slot) => isBehindNat(state, slot))).toEqual(['peer-4']);
 });
 
 it('starts a new node like the node of its group that was upgraded last', () => {
-  const state = serving({ peers: 4, groups: programs });
+  const state = serving({ peers: 0, groups: programs });
   const commandAfterJoin = (group: string) => programCommands(state, join(state, group))[0];
   apply(state, decideChangeProgram(state, 'store-2', { command: 'v2' }));
   expect(commandAfterJoin('store')).toMatchObject({ command: 'v2', index: 3 });
@@ -58,7 +54,7 @@ const mayStart = (state: ClusterRecord, slot: string) =>
   programCommands(state, state.slots.get(slot)!).length > 0;
 
 it('lets a node that joins wait for its own join, and for no other', () => {
-  const state = serving({ peers: 4, groups: programs });
+  const state = serving({ peers: 0, groups: programs });
   join(state, 'store');
   join(state, 'store');
   join(state, 'store', 'store-5');
@@ -74,7 +70,7 @@ it('lets a node that joins wait for its own join, and for no other', () => {
 
 it('lets a node with `after` wait for the earlier nodes of that group only', () => {
   const state = serving({
-    peers: 4,
+    peers: 0,
     groups: { ...programs, client: { command: 'client', after: ['store'] } },
   });
   for (const group of ['store', 'client', 'store']) join(state, group);

@@ -1,9 +1,10 @@
 /** Decisions about a run on a lasting cluster. Everything that the run brings has its key, so its end can remove that. */
-import { type ClusterState, type Decision, isLasting, put, refuse } from './decision.ts';
+import { rulesOf } from '@skep/contract';
+import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 
 export function decideBeginRun(state: ClusterState, runKey: string): Decision<undefined> {
   const { about } = state;
-  if (!isLasting(state))
+  if (!rulesOf(state.about).acceptsRuns)
     return refuse('bad-request', `${about.name} belongs to another run. Name a lasting cluster.`);
   return { answer: undefined, changes: [put.about({ ...about, runKey })] };
 }

@@ -5,7 +5,7 @@
  * joining is a death, and the leader or the watchdog must request the replacement.
  */
 
-import { runsProgram } from '@skep/contract';
+import { rulesOf, runsProgram } from '@skep/contract';
 import type { LaunchedMachine } from '../ports/launcher.ts';
 import { completeRing } from './addresses.ts';
 import {
@@ -13,12 +13,11 @@ import {
   type ClusterState,
   currentMachine,
   type Decided,
-  isLasting,
   pendingLaunches,
   put,
   remove,
-  specOf,
 } from './decision.ts';
+import { templateOf } from './groups.ts';
 import { holdRefusedSlot, isNewSlot } from './growth.ts';
 import { reached, resetForRetry } from './healing/redeployment-progress.ts';
 import { describePlacement, placementFor } from './placement.ts';
@@ -168,7 +167,7 @@ export function decideNextAttempt(
   const { slot, generation, attempt } = machine;
   const redeployment = state.redeployments.get(machineKey(slot, generation));
   const row = state.slots.get(slot)!;
-  const placement = placementFor(specOf(state, row), row, attempt + 1);
+  const placement = placementFor(templateOf(state, row), row, attempt + 1);
   const { name: _name, host: _host, revision: _revision, placement: failed, ...kept } = machine;
   return {
     answer: undefined,
@@ -260,7 +259,7 @@ export function needsProofOfEnd(
   state: ClusterState,
   { kind, slot, generation, attempt, isForced }: EffectRow,
 ): boolean {
-  if (kind !== 'stop' || isForced || !runsProgram(slot) || !isLasting(state)) return false;
+  if (kind !== 'stop' || isForced || !runsProgram(slot) || !rulesOf(state.about).protectsNodes) return false;
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine?.attempt !== attempt || machine.tokenSha256 === undefined) return false;
   const next = state.machines.get(machineKey(slot, generation + 1));

@@ -3,30 +3,37 @@
  * gets the same one. All instance types are tried before the next zone, because a slot's network interface
  * and disk are tied to their zone.
  */
-import { type ClusterSpec, type MachinePlacement, placementOf } from '@skep/contract';
+import {
+  type ClusterSpec,
+  isPeerOrProgram,
+  type MachinePlacement,
+  type NodeTemplate,
+  numberOf,
+  placementOf,
+} from '@skep/contract';
 import type { SlotRow } from './rows.ts';
 
-type PlacedSlot = Pick<SlotRow, 'slot' | 'role' | 'ordinal' | 'addresses'>;
+type PlacedSlot = Pick<SlotRow, 'slot' | 'role' | 'addresses'>;
 
-/** A peer with an address of its own has a disk. Its address decides its zone, so only its instance type can change. */
+/** A program with an address of its own has a disk. Its address decides its zone, so only its instance type can change. */
 function zonesFor(placement: ClusterSpec['placement'], { role, addresses }: PlacedSlot) {
-  const hasFixedZone = role === 'peer' && addresses.listen.host !== undefined;
+  const hasFixedZone = isPeerOrProgram(role) && addresses.listen.host !== undefined;
   return hasFixedZone ? [undefined] : (placement?.zones ?? [undefined]);
 }
 
-/** Returns undefined if the spec leaves placement to the runner. `spec` needs the roster (see `groupingOf`). */
+/** Returns undefined if the spec leaves placement to the runner. */
 export function placementFor(
-  spec: ClusterSpec,
+  template: NodeTemplate,
   slot: PlacedSlot,
   attempt: number,
 ): MachinePlacement | undefined {
-  const placement = placementOf(spec, slot.slot);
+  const placement = placementOf(template);
   if (placement === undefined) return undefined;
   const { instanceTypes = [undefined] } = placement;
   const zones = zonesFor(placement, slot);
   const tried = attempt - 1;
   const instanceType = instanceTypes[tried % instanceTypes.length];
-  const zone = zones[(slot.ordinal - 1 + Math.floor(tried / instanceTypes.length)) % zones.length];
+  const zone = zones[(numberOf(slot.slot) - 1 + Math.floor(tried / instanceTypes.length)) % zones.length];
   return {
     ...(instanceType === undefined ? {} : { instanceType }),
     ...(zone === undefined ? {} : { zone }),
@@ -34,8 +41,8 @@ export function placementFor(
 }
 
 /** The number of combinations of instance type and zone. */
-export function placementCount(spec: ClusterSpec, slot: PlacedSlot): number {
-  const placement = placementOf(spec, slot.slot);
+export function placementCount(template: NodeTemplate, slot: PlacedSlot): number {
+  const placement = placementOf(template);
   return (placement?.instanceTypes?.length ?? 1) * zonesFor(placement, slot).length;
 }
 

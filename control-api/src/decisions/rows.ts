@@ -1,18 +1,22 @@
 /** The stored rows of a cluster. Each row type has a table, with keys `cluster/<uid>/<table>/<id>`. */
+
 import type {
-  ClusterSpec,
+  ClusterWideSpec,
   Edge,
   EmptyData,
   FaultView,
+  LastNumbers,
   MachinePlacement,
+  Member,
   NewUpdate,
   NodeState,
-  Owner,
+  Ownership,
   ProgramChange,
   RedeploymentView,
   Revision,
   RingConfiguration,
   Role,
+  RunnerSettings,
   Script,
   Seed,
   SelfTestResult,
@@ -25,23 +29,17 @@ import type {
 import type { SlotPlace } from '../ports/launcher.ts';
 import type { Actor, LeaseHolder } from './actor.ts';
 
-export interface AboutRow {
+export interface AboutRow extends Ownership, RunnerSettings {
   readonly name: string;
   readonly uid: string;
-  /** The latest declared spec, with the runner's defaults. For the settings of one node, use `specOf`. */
-  readonly spec: ClusterSpec;
+  /** The latest spec, as it was declared. For the settings of a slot, see groups.ts. */
+  readonly spec: ClusterWideSpec;
   readonly specVersion: number;
-  readonly owner?: Owner;
   /** The latest deployment: the time that identifies it, and its update if it needed one. */
   readonly deployment?: { readonly declaredAtMs: number; readonly update?: number };
-  /** The group of each BitTorrent peer. Missing as long as that follows from the spec. */
-  readonly roster?: readonly string[];
   readonly state: 'active' | 'deleting';
   readonly createdAtMs: number;
-  /** The ordinal of the next slot with the role `peer`, which programs have too. Ordinals are never reused. */
-  readonly nextPeer: number;
-  /** By pool: the highest number that a slot has had. */
-  readonly lastNumbers: Readonly<Record<string, number>>;
+  readonly lastNumbers: LastNumbers;
   /** The highest `batch` so far. */
   readonly lastBatch: number;
   /** Missing before the first fault. */
@@ -75,10 +73,10 @@ export interface LeaseRow {
 
 export type { SlotPlace };
 
-export interface SlotRow {
-  readonly slot: string;
+export interface SlotRow extends Member {
   readonly role: Role;
-  readonly ordinal: number;
+  /** Numbers the attackers of all groups, from 0. It decides their spare addresses. */
+  readonly attackerIndex?: number;
   /** Use addresses.ts to find the address of the slot's current machine. */
   readonly addresses: SlotPlace;
   /** The IP address after the latest move. `addresses` keeps the first one, so that no other slot gets that. */
@@ -178,7 +176,7 @@ export interface NodeFacts {
   /** An operator has added the node, and the spec now counts it. */
   readonly toAdopt?: true | undefined;
   /**
-   * It is among the latest removed nodes, until they are gone and the rest of their pool has stayed ready for a while.
+   * It is among the latest removed nodes, until they are gone and the rest of their group has stayed ready for a while.
    * This is no phase, because a rollback takes over the wait, and may add the node again meanwhile.
    */
   readonly inRemovalBatch?: true | undefined;
@@ -188,8 +186,9 @@ export interface NodeFacts {
 
 /** The phase of a node in a rolling update. updates/progress.ts has the diagram. */
 export type NodePhase =
-  | { readonly phase: 'idle' | 'to-remove' | 'removed' }
+  | { readonly phase: 'idle' | 'to-remove' }
   | { readonly phase: 'to-add'; readonly group: string }
+  | { readonly phase: 'removed'; readonly group: string }
   | { readonly phase: 'pending'; readonly generation: number }
   | StartingMachine
   | { readonly phase: 'done'; readonly generation: number };
@@ -240,7 +239,9 @@ export interface UpdateRow
   readonly batch?: number;
   /** The groups that get their new nodes before all other work, because the group may need those for its quorum. */
   readonly firstGroups: readonly string[];
-  /** Since when the rest of a pool has been ready without the nodes that are `inRemovalBatch`. */
+  /** The group of the nodes that are `inRemovalBatch`. */
+  readonly shrinkingGroup?: string | undefined;
+  /** Since when the rest of that group has been ready without those nodes. */
   readonly survivedSinceMs?: number;
   /** When the update last made progress, or stopped. */
   readonly changedAtMs: number;
@@ -308,7 +309,7 @@ export interface TestRow {
   readonly untilMs: number;
   /** Runs instead of the built-in checks. */
   readonly script?: Script;
-  /** Keys of the tested machines, by role and ordinal. Keys are short, so 10,000 fit in one stored row. */
+  /** Keys of the tested machines, in the order of their slots. Keys are short, so 10,000 fit in one stored row. */
   readonly machines: readonly string[];
   /** Keys of the machines that should be tested too, but do not serve. */
   readonly absent: readonly string[];
@@ -345,7 +346,7 @@ export interface Tables {
   ring: RingConfiguration;
   baseRevision: Revision;
   update: UpdateRow;
-  earlierSpecs: ClusterSpec;
+  earlierSpecs: ClusterWideSpec;
   removedSlots: RemovedSlotRow;
   disks: DiskRow;
   slots: SlotRow;

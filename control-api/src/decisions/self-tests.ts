@@ -10,16 +10,15 @@ import {
   type Command,
   clusterKindOf,
   combinedOutcome,
-  groupingOf,
-  isBehindNat,
-  kindOf,
   type MachineId,
   parseMachineId,
+  rulesOf,
   type Script,
   type SelfTestReport,
   type SelfTestResult,
   scriptLimits,
   scriptTitle,
+  traitsOf,
 } from '@skep/contract';
 import { addressOf } from './addresses.ts';
 import {
@@ -29,11 +28,11 @@ import {
   type Decided,
   type Decision,
   inSlotOrder,
-  isLasting,
   put,
   refuse,
   remove,
 } from './decision.ts';
+import { isBehindNat } from './groups.ts';
 import { type MachineRow, machineKey, type TestResultRow, type TestRow, testResultKey } from './rows.ts';
 
 /** Timeout of a run. Longer than the timeouts of a node's checks. */
@@ -87,7 +86,7 @@ function startRun(
   }
   const { script } = run;
   // The built-in checks test Skep's engine, but a script can run on any node.
-  const all = currentMachines(state).filter(({ slot }) => script || kindOf(slot).hasEngine);
+  const all = currentMachines(state).filter(({ slot }) => script || traitsOf(slot).hasEngine);
   const serving = all.filter((machine) => machine.state === 'serving');
   const named = new Set(script?.nodes);
   const machines = serving.filter(({ slot }) => named.size === 0 || named.has(slot));
@@ -105,7 +104,10 @@ function startRun(
     );
   }
   // A scenario stops nodes on purpose. Elsewhere, a run without them would report a success for the whole cluster.
-  const down = named.size === 0 && isLasting(state) ? all.filter((each) => each.state !== 'serving') : [];
+  const down =
+    named.size === 0 && rulesOf(state.about).raisesAlarms
+      ? all.filter((each) => each.state !== 'serving')
+      : [];
   const keyOf = ({ slot, generation }: MachineRow) => machineKey(slot, generation);
   const row: TestRow = { ...run, state: 'running', machines: machines.map(keyOf), absent: down.map(keyOf) };
   return {
@@ -204,8 +206,7 @@ export function selfTestCommand(
   const { id, machines } = row;
   let step = 1;
   const next = () => machines[(place + step) % machines.length]!;
-  while (step < machines.length && isBehindNat(groupingOf(state.about), parseMachineId(next())!.slot))
-    step += 1;
+  while (step < machines.length && isBehindNat(state, parseMachineId(next())!.slot)) step += 1;
   const partner = state.machines.get(next());
   const home = partner && state.slots.get(partner.slot);
   const address = home && addressOf(state, { ...home, generation: partner.generation });

@@ -9,7 +9,7 @@ import { neighboursOf } from './topology.ts';
 function cluster() {
   const groups = { app: { count: 3, command: 'app' }, boot: { command: 'boot' } };
   const topology = { groups: ['app'], edges: [{ between: ['app-1', 'app-2'], latencyMs: 40 }] };
-  const state = serving({ bootstrap: 1, peers: 4, groups, network: { latencyMs: 5, topology } });
+  const state = serving({ bootstrap: 1, peers: 0, groups, network: { latencyMs: 5, topology } });
   const context = { controlApiHosts: [], modelsNetwork: false };
   const pathOf = (slot: string, other: string) => {
     const { paths } = baseConditions(state.about.spec.network!, state, state.slots.get(slot)!, context);
@@ -42,7 +42,7 @@ it('lets a node that leaves say goodbye, but no longer lists it', () => {
 
 it('accepts joins only outside a fixed graph', () => {
   const place = { listen: { host: '127.88.0.1', port: 100 }, ringPort: 101, healthPort: 102 };
-  const join = (group: string) => decideAddNode(cluster().state, { role: 'peer', group }, place, T0);
+  const join = (group: string) => decideAddNode(cluster().state, { group }, place, T0);
   expect(join('app')).toMatchObject({ refusal: { code: 'bad-request' } });
   expect(join('boot')).toMatchObject({ answer: { slot: 'boot-2' } });
 });

@@ -1,4 +1,5 @@
 /** The current graph of a cluster with `network.topology`. Only the edges that were added later are stored. */
+
 import {
   type Edge,
   edgeRecord,
@@ -9,12 +10,13 @@ import {
   topologyOf,
 } from '@skep/contract';
 import { type ClusterState, type DecidedEvent, inSlotOrder } from './decision.ts';
+import { declaredSpec } from './groups.ts';
 import type { AboutRow } from './rows.ts';
 
 function buildGraph({ about, slots }: ClusterState) {
   const { spec, uid, firstEdges, addedEdges = [] } = about;
   const { groups, random } = topologyOf(spec)!;
-  const seed = spec.seed ?? uid;
+  const seed = declaredSpec(spec).seed ?? uid;
   const edges = [...(firstEdges ?? initialEdges(spec, seed)), ...addedEdges];
   const includes = (slot: string) => groups.includes(prefixOf(slot));
   const outside = [...slots.keys()].filter((slot) => !includes(slot));
@@ -34,7 +36,7 @@ export function graphOf(state: ClusterState) {
 /** The value of `firstEdges` for a new spec. Other counts or another seed would otherwise give a new random graph. */
 export function firstEdgesFor({ spec, uid, firstEdges }: AboutRow): readonly Edge[] | undefined {
   if (topologyOf(spec)?.random === undefined) return undefined;
-  return firstEdges ?? initialEdges(spec, spec.seed ?? uid);
+  return firstEdges ?? initialEdges(spec, declaredSpec(spec).seed ?? uid);
 }
 
 const stays = ({ slots }: ClusterState, slot: string) => slots.has(slot) && !slots.get(slot)!.leaving;

@@ -1,4 +1,5 @@
 /** New slots must not take the room in a quota that a replacement needs. */
+import type { RunSettings } from '@skep/contract';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { ADMIN_TOKEN, createWorld, type World } from '../testing/world.ts';
 
@@ -15,10 +16,10 @@ const growths = [
   ['wasps', 'bootstrap-1', addCluster],
 ] as const;
 
-async function fillQuota({ hasQuota = true, ephemeral = false } = {}) {
+async function fillQuota({ hasQuota = true, run }: { hasQuota?: boolean; run?: RunSettings } = {}) {
   Object.assign(world.launcher, { quota: 2, abilities: { hasQuota } });
-  const body = { name: 'bees', bootstrap: 1, peers: 1, watchdogMs: 600_000, ephemeral };
-  await admin().createCluster({ body });
+  const body = { name: 'bees', bootstrap: 1, peers: 1, watchdogMs: 600_000, run };
+  await admin().createCluster({ body, query: { owner: run && 'run' } });
   for (const slot of ['bootstrap-1', 'peer-1']) await (await world.agent(slot)).serve();
 }
 
@@ -83,7 +84,8 @@ it('keeps retrying a refused replacement', async () => {
 it.each([
   [{}, 300],
   [{ hasQuota: false }, 0],
-  [{ ephemeral: true }, 0],
+  [{ run: {} }, 0],
+  [{ run: { isKept: true as const } }, 0],
 ])('with %j, a replacement that hangs delays growth by %d s', async (options, seconds) => {
   await fillQuota(options);
   world.launcher.quota = 3;

@@ -3,23 +3,19 @@
  * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
  * slot's effects run in order; different slots run concurrently.
  */
-import { diskGiBOfSlot, launchedRevision, PROGRAM_STOP_MS, placementOf, runsProgram } from '@skep/contract';
+
+import { launchedRevision, PROGRAM_STOP_MS, placementOf, rulesOf, runsProgram } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { rowsTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import {
-  type ClusterState,
-  currentMachine,
-  type Decision,
-  specOf,
-  stopGraceOf,
-} from '../decisions/decision.ts';
+import { type ClusterState, currentMachine, type Decision } from '../decisions/decision.ts';
 import { decideDelete, isEnded } from '../decisions/deletion.ts';
 import { diskOrderOf } from '../decisions/disks.ts';
 import { decideDone } from '../decisions/faults.ts';
+import { stopGraceOf, templateOf } from '../decisions/groups.ts';
 import { waitsForHealing } from '../decisions/growth.ts';
 import {
   decideExit,
@@ -208,17 +204,17 @@ export class Reconciler {
     const machine = this.#ref(record, effect);
     const { emptyDisk, placement } = record.machines.get(machineKey(effect.slot, effect.generation)) ?? {};
     const slot = record.slots.get(effect.slot)!;
-    const spec = specOf(record, slot);
+    const template = templateOf(record, slot);
     const disk = diskOrderOf(record, slot);
-    const startsEmpty = emptyDisk || (runsProgram(slot.slot) && diskGiBOfSlot(spec, slot.slot) === 0);
+    const startsEmpty = emptyDisk || (runsProgram(slot.slot) && template.launch.diskGiB === 0);
     try {
       const launched = await this.#limited(() =>
         this.#launchWithRevision({
           machine,
           config: this.#options.configFor(record, machine),
-          ephemeral: record.about.spec.ephemeral,
+          rules: rulesOf(record.about),
           ...(startsEmpty && { emptyDisk: true }),
-          ...defined({ disk, placement, choices: placementOf(spec, slot.slot) }),
+          ...defined({ disk, placement, choices: placementOf(template) }),
         }),
       );
       if (this.#stopped || record.ended) return;
@@ -232,7 +228,7 @@ export class Reconciler {
       if (code === 'called-off' || code === 'no-capacity') {
         // No machine was created. If capacity is short, back off only after trying every placement, which is
         // when `round` is a whole number.
-        const round = effect.attempt / (code === 'no-capacity' ? placementCount(spec, slot) : 1);
+        const round = effect.attempt / (code === 'no-capacity' ? placementCount(template, slot) : 1);
         const delayMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
         const lacksRoom = code === 'no-capacity' && Number.isInteger(round);
         await this.#transact(record, (state, now) =>

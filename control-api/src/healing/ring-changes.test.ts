@@ -18,7 +18,7 @@ describe('the ring over the API', () => {
   });
 
   const admin = () => world.client(ADMIN_TOKEN);
-  const grow = () => admin().addNode({ params, body: { role: 'bootstrap' } });
+  const grow = () => admin().addNode({ params, body: { group: 'bootstrap' } });
   const remove = (slot: string) => admin().removeNode({ params: { ...params, slot: slot as 'peer-1' } });
   const reportVersion = async (ringVersion: number, ...slots: string[]) => {
     for (const slot of slots) await agents.get(slot)!.report('serving', { term: 3, ringVersion });

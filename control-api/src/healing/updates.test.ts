@@ -159,7 +159,7 @@ async function serving(fields: object, behaviour: Behaviour = () => false) {
 
 const programs = (store: object = {}) => ({
   bootstrap: 0,
-  peers: 2,
+  peers: 0,
   groups: { store: { count: 2, image: 'store:1', ...store } },
 });
 
@@ -175,6 +175,18 @@ describe('a rolling update', () => {
       'bootstrap-2, bootstrap-3, bootstrap-1, index-1, index-2, peer-1, peer-2 peer-3, peer-4 peer-5, peer-6 peer-7',
     );
     expect([await cluster.outdated(), cluster.world.launcher.maxAlive]).toEqual([[], 1]);
+  });
+
+  it('replaces one group of peers after another, although their slots alternate', async () => {
+    const cluster = await serving({
+      peers: 10,
+      maxUnavailable: 2,
+      groups: { a: { count: 5 }, b: { count: 5 } },
+    });
+    expect(await cluster.update('v2')).toMatchObject({ state: 'complete', pending: [] });
+    expect(cluster.batches.join(', ').replace(/peer-|@2/g, '')).toBe(
+      'bootstrap-1, 1, 3 5, 7 9, 2, 4 6, 8 10',
+    );
   });
 
   it.each<[string, Behaviour, RegExp]>([
@@ -347,7 +359,7 @@ describe('a rolling update', () => {
 describe('a deployment', () => {
   it('keeps the nodes that an operator has added, until a higher count adopts them', async () => {
     const cluster = await serving({ peers: 2 });
-    for (const role of ['peer', 'index'] as const) await cluster.api.addNode({ params, body: { role } });
+    for (const group of ['others', 'index']) await cluster.api.addNode({ params, body: { group } });
     expect(await cluster.deploy({})).toBeUndefined();
     await cluster.deploy({ peers: 3, bootstrap: 3 });
     expect(await cluster.machines()).toBe(
@@ -361,7 +373,7 @@ describe('a deployment', () => {
     const cluster = await serving({ peers: 2, groups: { half: { count: '50%' } } });
     const groups = async () =>
       (await cluster.world.nodes('bees'))
-        .flatMap(({ group, moving }) => (moving ? [] : (group ?? [])))
+        .flatMap(({ role, group, moving }) => (moving || role !== 'peer' ? [] : group))
         .join(' ');
     for (const peers of [4, 6]) await cluster.deploy({ peers });
     expect(await groups()).toBe('others half half others half others');
@@ -443,7 +455,7 @@ describe('a deployment', () => {
     await cluster.api.changeProgram({ params: { ...params, slot: 'store-1' }, body: { command: 'other' } });
     cluster.image = image;
     expect(await cluster.deploy({})).toMatchObject({ state: 'complete' });
-    await cluster.api.addNode({ params, body: { role: 'peer', group: 'store' } });
+    await cluster.api.addNode({ params, body: { group: 'store' } });
     await cluster.pass(5);
     expect([...cluster.commands.values()].map(({ command }) => command)).toEqual(['serve', 'serve', 'serve']);
   });

@@ -1,5 +1,6 @@
 /** Drives rolling updates: it passes the reports and the launcher's revision to the decisions in decisions/updates/. */
-import { isUpdating, type NewUpdate, outdatedParts, roleOf } from '@skep/contract';
+
+import { isUpdating, type NewUpdate, outdatedParts, resolveGroups } from '@skep/contract';
 import { agentLinesOf } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
@@ -13,6 +14,7 @@ import { readMachineLog } from '../clusters/machine-log.ts';
 import type { Secrets } from '../clusters/secrets.ts';
 import { plannedSlot } from '../decisions/cluster-creation.ts';
 import { answerOf, type ClusterState, put } from '../decisions/decision.ts';
+import { targetGroups } from '../decisions/groups.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { UpdateRow } from '../decisions/rows.ts';
 import { type Applied, type ApplyRequest, decideApply } from '../decisions/updates/apply.ts';
@@ -88,7 +90,9 @@ export class Updates {
         : decideUpdateSelected(state, request, slots, now);
     const newMachines = () =>
       slotsOf(inPhase(recordsOf(answerOf(decide(record, clusters.now()))), 'pending'));
-    return secrets.check(record.about.spec, newMachines, () => clusters.transact(record, decide));
+    return secrets.check(record.about.name, targetGroups(record.about), newMachines, () =>
+      clusters.transact(record, decide),
+    );
   }
 
   /** Stores a spec, and starts the update that it needs. Rejects with ProblemError. */
@@ -102,7 +106,7 @@ export class Updates {
       const { plan } = await apply({ ...request, isDryRun: true });
       return [...plan.add, ...slotsOf([...plan.replace, ...plan.stayOutdated])];
     };
-    return secrets.check(request.spec, newMachines, () => apply(request));
+    return secrets.check(request.spec.name, resolveGroups(request.spec), newMachines, () => apply(request));
   }
 
   #tick(): void {
@@ -177,11 +181,11 @@ export class Updates {
   async #grow(record: ClusterRecord, { id }: UpdateRow, addition: Addition): Promise<void> {
     const { clusters } = this.#components;
     try {
-      const slots = [plannedSlot(record, roleOf(addition.slot), addition.slot)];
+      const slots = [plannedSlot(record, addition.group)];
       const reserved = record.removedSlots.get(addition.slot)?.addresses;
       const [addresses] = reserved
         ? [reserved]
-        : await allocate(this.#components, slots, record.about.spec, record.uid);
+        : await allocate(this.#components, slots, record.about, record.uid);
       await clusters.transact(record, (state, now) => decideGrow(state, addition, addresses!, now));
     } catch (error) {
       if (!(error instanceof ProblemError)) throw error;

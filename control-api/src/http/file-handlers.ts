@@ -37,8 +37,8 @@ export function createFileHandlers(
     );
   };
   const reachable = (record: ClusterRecord): ClusterRecord => {
-    const { name, spec } = record.about;
-    if (spec.shaping !== 'kernel' || !components.launcher.abilities?.loopback) return record;
+    const { name, shaping } = record.about;
+    if (shaping !== 'kernel' || !components.launcher.abilities?.loopback) return record;
     return refuse(
       `The nodes of ${name} have a network of their own, so files cannot enter or leave it. Use the docker runner, or a cluster without kernel shaping.`,
     );

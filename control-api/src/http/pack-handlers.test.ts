@@ -18,7 +18,7 @@ it('gives a node the packs of its own cluster only, and refuses a cluster whose 
   Object.assign(world.launcher, { abilities: { runsPrograms: true } });
   const create = (name: string, id: string) => {
     const groups = { [name]: { command: './app', files: ['app'] } };
-    const body = { name, bootstrap: 0, peers: 1, groups, packs: { app: { id, sha256: id } } };
+    const body = { name, groups, packs: { app: { id, sha256: id } } };
     return world.client(ADMIN_TOKEN).createCluster({ body });
   };
   await create('bees', own);

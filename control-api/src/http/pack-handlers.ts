@@ -1,7 +1,9 @@
 /** The handlers that take the files of groups from users, and give them to the nodes. */
+
 import { hasEnded, type Packs } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { storedSpecs } from '../decisions/decision.ts';
+import { declaredSpec } from '../decisions/groups.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { PackStore } from '../ports/packs.ts';
 import { badRequest } from '../seedbox/sources.ts';
@@ -10,6 +12,7 @@ import type { HandlerComponents, Handlers } from './handler-types.ts';
 
 const idsOf = (record: ClusterRecord) =>
   storedSpecs(record)
+    .map(declaredSpec)
     .flatMap(({ packs = {} }) => Object.values(packs))
     .map(({ id }) => id);
 

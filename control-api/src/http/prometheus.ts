@@ -5,6 +5,7 @@ import {
   Fault,
   type FaultView,
   isNearlyFull,
+  isPeerOrProgram,
   type Link,
   NodeHealth,
   NodeState,
@@ -78,7 +79,7 @@ export function prometheusText({ nowMs, clusters, studies, downloads }: Snapshot
     if (cluster.detail) addDetail(text, labels, cluster.detail);
     if (cluster.reputation) addReputation(text, labels, cluster.reputation);
     for (const node of cluster.nodes)
-      if (eachPeer || node.role !== 'peer') addNode(text, { ...labels, slot: node.slot }, node);
+      if (eachPeer || !isPeerOrProgram(node.role)) addNode(text, { ...labels, slot: node.slot }, node);
   }
   addStudies(text, studies);
   for (const download of downloads) addDownload(text, download);
@@ -243,7 +244,7 @@ function addNode(text: MetricsText, labels: Labels, node: NodeView): void {
     text.add(
       'node_metric',
       'A metric of a program or strategy.',
-      { ...labels, group: node.group ?? '', name },
+      { ...labels, group: node.group, name },
       value,
     );
   for (const holding of node.torrents)

@@ -40,7 +40,7 @@ it('returns the viewer token only to admins', async () => {
 it('shows the env of a group only to admins', async () => {
   Object.assign(world.launcher, { abilities: { runsPrograms: true } });
   const groups = { db: { count: 1, command: ['db'], env: { PASSWORD: 'hunter2' } } };
-  const body = JSON.stringify({ name: 'bees', bootstrap: 1, peers: 1, groups });
+  const body = JSON.stringify({ name: 'bees', bootstrap: 1, groups });
   await world.request('POST', '/v1/clusters', { token: ADMIN_TOKEN, body });
   for (const path of ['/v1/clusters', '/v1/clusters/bees']) {
     const read = async (token: string) => (await world.request('GET', path, { token })).text();

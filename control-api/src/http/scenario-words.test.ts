@@ -17,11 +17,11 @@ it('takes a cluster spec with the units and the defaults of a file', async () =>
   const { world, post, cluster } = await prepare();
   expect(cluster.spec.graceMs).toBe(4_000);
   Object.assign(world.launcher, { abilities: { runsPrograms: true } });
-  const { spec } = await post('/v1/clusters', {
+  const { nodes } = await post('/v1/clusters', {
     name: 'ants',
     groups: { app: { count: 2, command: 'app' } },
   });
-  expect(spec).toMatchObject({ bootstrap: 0, peers: 2 });
+  expect(nodes).toMatchObject([{ slot: 'app-1' }, { slot: 'app-2' }]);
 });
 
 it('returns the nodes that a selector has chosen', async () => {

@@ -1,4 +1,5 @@
 /** Builds API responses from a cluster's rows and its machines' latest reports. */
+
 import {
   type ClusterView,
   type FaultView,
@@ -10,11 +11,13 @@ import {
   scriptTitle,
   type TorrentView,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import type { Liveness } from '../agents/liveness.ts';
 import { nodeViews } from '../agents/node-views.ts';
 import { formatActor } from '../decisions/actor.ts';
 import type { ClusterState } from '../decisions/decision.ts';
 import { diskViews } from '../decisions/disks.ts';
+import { declaredSpec } from '../decisions/groups.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
 import type { FaultRow, LeaseRow, RedeploymentRow, TestRow, TorrentRow } from '../decisions/rows.ts';
 import { resultsOf } from '../decisions/self-tests.ts';
@@ -38,16 +41,27 @@ export function clusterView(
   now: number,
   nodes = nodeViews(state, liveness, now),
 ): ClusterView {
-  const { name, uid, state: stage, spec, specVersion, owner, roster, createdAtMs } = state.about;
-  const reportDelayMs = isLargeCluster(spec, state.slots.size) ? liveness.delayMs : 0;
-  return {
+  const {
     name,
     uid,
     state: stage,
     spec,
     specVersion,
-    ...(owner && { owner }),
-    ...(roster && { roster }),
+    owner,
+    run,
+    shaping,
+    orphanMs,
+    createdAtMs,
+  } = state.about;
+  const reportDelayMs = isLargeCluster(spec, state.slots.size) ? liveness.delayMs : 0;
+  return {
+    name,
+    uid,
+    state: stage,
+    spec: declaredSpec(spec),
+    specVersion,
+    ...defined({ owner, run, shaping }),
+    orphanMs,
     createdAtMs,
     lease: leaseView(state.lease, now),
     ...(reportDelayMs > 0 && { reportDelayMs }),

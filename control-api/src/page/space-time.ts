@@ -4,7 +4,14 @@
  *
  * The SVG is self-contained and follows the viewer's light or dark theme. All text from machines is escaped.
  */
-import { type ClusterEvent, CONTROL_API_NODE, causesOf, kindOf, mergedOrder, originOf } from '@skep/contract';
+import {
+  type ClusterEvent,
+  CONTROL_API_NODE,
+  causesOf,
+  mergedOrder,
+  originOf,
+  traitsOf,
+} from '@skep/contract';
 import { type Change, type Life, storyOf } from '@skep/contract/events/story';
 
 type Subject = 'membership' | 'death' | 'leadership' | 'redeployment' | 'other';
@@ -84,7 +91,7 @@ export function spaceTimeDiagram(events: readonly ClusterEvent[], cluster: strin
     `<rect class="page" width="${width}" height="${height}"/>`,
     `<text class="title" x="${TIME_X}" y="28">${escaped(cluster)}: what happened where</text>`,
     `<text class="soft" x="${TIME_X}" y="46">${escaped(note)}</text>`,
-    ...legend(lanes.some((lane) => kindOf(lane).hasEngine)),
+    ...legend(lanes.some((lane) => traitsOf(lane).hasEngine)),
     `<text class="soft" x="${TIME_X}" y="${HEAD_HEIGHT}">time (UTC)</text>`,
     `<text class="soft count" x="${STAMP_X}" y="${HEAD_HEIGHT}">stamp</text>`,
   ];

@@ -1,5 +1,7 @@
 /** The compliance suite that every launcher must pass. A `LauncherWorld` adapts it to one launcher. */
+
 import type { Role } from '@skep/contract';
+import { OTHERS, rulesOf } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { isKept } from '../decisions/addresses.ts';
 import {
@@ -64,7 +66,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       taken: readonly SlotPlace[] = [],
       ownHosts = false,
     ) => {
-      const slots = Array.from({ length: count }, () => ({ role }));
+      const slots = Array.from({ length: count }, () => ({ role, group: role === 'peer' ? OTHERS : role }));
       const places = await launcher.allocate?.(count, taken.filter(isKept), { clusterUid, slots, ownHosts });
       return places ?? slots.map((): SlotPlace => slotPorts);
     };
@@ -77,6 +79,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
         clusterUid,
         slot,
         role: 'peer',
+        group: OTHERS,
         generation,
         attempt,
         joinSecret: 'a'.repeat(64),
@@ -88,7 +91,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
         uploadBytesPerSecond: 0,
         downloadBytesPerSecond: 0,
       };
-      return world.behaving({ machine, config, ephemeral: false }, behaviour);
+      return world.behaving({ machine, config, rules: rulesOf({}) }, behaviour);
     }
     const names = async (from = launcher) => (await from.list(clusterUid)).map((machine) => machine.name);
 

@@ -8,6 +8,7 @@
  * - `allocate` returns no host for it, or the launcher has no `allocate`. Each machine of the slot then gets its
  *   own address, which `launch` returns as `host`.
  */
+
 import type {
   Abilities,
   Address,
@@ -15,6 +16,7 @@ import type {
   ClusterSpec,
   DiskOrder,
   MachinePlacement,
+  OwnerRules,
   Revision,
   Role,
   Volume,
@@ -45,9 +47,10 @@ export type SlotPlace = Omit<SlotAddresses, 'listen'> & Pick<LaunchRequest['conf
 /** A slot that needs addresses. The runner uses one of the preferred `zones` if it can. */
 export interface NewSlot {
   readonly role: Role;
+  readonly group: string;
   readonly zones?: readonly string[] | undefined;
-  /** Set for a slot with a disk: its group, and the IP addresses that the other slots of that group have so far. */
-  readonly group?: { readonly name: string; readonly hosts: readonly string[] };
+  /** Set for a slot with a disk: the IP addresses that the other slots of its group have so far. */
+  readonly groupHosts?: readonly string[];
 }
 
 /** The ports of a machine that has its own IP address. */
@@ -65,8 +68,8 @@ export interface LaunchRequest {
   > & {
     readonly listen: { readonly host?: string; readonly port: number };
   };
-  /** Whether the machine deletes its data when it shuts down permanently. */
-  readonly ephemeral: boolean;
+  /** The rules of the machine's cluster. */
+  readonly rules: Pick<OwnerRules, 'endsWithControlApi' | 'protectsNodes'>;
   /** Whether the machine starts with an empty disk instead of the slot's existing data. */
   readonly emptyDisk?: boolean;
   /** Set if the slot has a disk, which outlives its machines. If a used one is lost, the launch is `refused`. */

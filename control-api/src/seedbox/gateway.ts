@@ -2,7 +2,8 @@
  * Moves files into clusters and out of them. It starts a seedbox on first use. That seedbox has no DHT and no
  * trackers, and accepts no connections, so it reaches only the peers that the gateway names.
  */
-import { groupingOf, isBehindNat, isTorrentPeer, type NodeView } from '@skep/contract';
+
+import { isTorrentPeer, type NodeView } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { fromBase64 } from '@skep/host/bytes';
 import { type Backoff, backoffMs, KeyedQueue, sleep } from '@skep/host/timing';
@@ -10,6 +11,7 @@ import type { Liveness } from '../agents/liveness.ts';
 import { nodeViews } from '../agents/node-views.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
+import { isBehindNat } from '../decisions/groups.ts';
 import { metainfoOf } from '../decisions/metainfo-parts.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { TorrentRow } from '../decisions/rows.ts';
@@ -162,7 +164,7 @@ export class Gateway {
       return void (await seedbox.set(infoHash, { ...settings, stopped: true }));
     for (const record of records) {
       const nodes = nodeViews(record, liveness, clusters.now());
-      const reachable = nodes.filter(({ slot }) => !isBehindNat(groupingOf(record.about), slot));
+      const reachable = nodes.filter(({ slot }) => !isBehindNat(record, slot));
       const peers = peersToCall(reachable, infoHash, isImport);
       torrent.addPeers(
         peers.flatMap(({ address }) => address ?? []),

@@ -1,8 +1,9 @@
 /** A healthy cluster's rows, as the starting point for decision tests. */
-import { ClusterSpec, type Report } from '@skep/contract';
+
+import { ClusterSpec, isPeerOrProgram, type Report, rulesOf, runnerSettingsOf } from '@skep/contract';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { machineActor } from '../decisions/actor.ts';
-import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
+import { decideCreateCluster, type NewCluster, plannedSlots } from '../decisions/cluster-creation.ts';
 import type { Decision } from '../decisions/decision.ts';
 import { decideLease } from '../decisions/healing/lease.ts';
 import type { RedeploymentInput } from '../decisions/healing/redeployment.ts';
@@ -51,20 +52,27 @@ export function apply<A>(state: ClusterRecord, decision: Decision<A>): A {
   return decision.answer;
 }
 
+/** A lasting cluster on a runner without abilities. */
+export const newCluster = (spec: ClusterSpec): NewCluster => ({
+  spec,
+  ...runnerSettingsOf(spec, rulesOf({})),
+});
+
 /** Three bootstrap nodes and two peers, all serving, led by bootstrap-1@1 in term 5. */
 export function serving(overrides: object = {}): ClusterRecord {
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, peers: 2, ...overrides });
-  const addresses = plannedSlots(spec).map(({ role, group }, index) => ({
+  const cluster = newCluster(spec);
+  const addresses = plannedSlots(cluster).map(({ role, groupHosts }, index) => ({
     listen: {
-      // Only AWS has a placement. There, EC2 chooses the address of a peer without a disk.
-      ...(!(spec.placement && role === 'peer' && !group) && { host: `127.77.0.${index + 1}` }),
+      // Only AWS has a placement. There, EC2 chooses the address of a peer, and of a program without a disk.
+      ...(!(spec.placement && isPeerOrProgram(role) && !groupHosts) && { host: `127.77.0.${index + 1}` }),
       port: 100 + index * 3,
     },
     ringPort: 101 + index * 3,
     healthPort: 102 + index * 3,
   }));
   const state = new ClusterRecord('u');
-  apply(state, decideCreateCluster(spec, 'u', addresses, T0));
+  apply(state, decideCreateCluster(cluster, 'u', addresses, T0));
   for (const effect of [...state.effects.values()])
     apply(state, decideLaunched(state, effect, { name: 'm' }, T0));
   for (const machine of [...state.machines.values()]) {

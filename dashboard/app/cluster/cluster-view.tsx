@@ -1,5 +1,7 @@
 /** The Cluster view. */
 
+import type { Role } from '@skep/contract/cluster/identity';
+import { isPeerOrProgram } from '@skep/contract/cluster/roles';
 import { verdictWords } from '@skep/contract/study/command-state';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import type { Words } from '../model/headline.ts';
@@ -108,11 +110,14 @@ function Side({ player, view }: { player: Player; view: View }) {
 }
 
 /** The nodes that a fault can hit. The selected one comes first, so that dialogs propose it. */
-function targets({ actionMoment: { nodes }, recording }: Player, role?: string): string[] {
+function targets(
+  { actionMoment: { nodes }, recording }: Player,
+  hasRole: (role: Role) => boolean = () => true,
+): string[] {
   const rank = ({ slot, leads }: NodeMoment) =>
     slot === selected.peek() ? 0 : leads || slot === 'peer-1' ? 2 : 1;
   return nodes
-    .filter((node) => isRunning(node) && (role === undefined || node.role === role))
+    .filter((node) => isRunning(node) && hasRole(node.role))
     .filter((node) => recording.showsRing || node.role !== 'bootstrap')
     .sort((a, b) => rank(a) - rank(b))
     .map(({ slot }) => slot);
@@ -164,7 +169,7 @@ function Toolbar({ player }: { player: Player }) {
           Kill the leader
         </Action>
       )}
-      <Action kind="harm" onClick={() => askFault(player, 'crash', targets(player, 'peer'))}>
+      <Action kind="harm" onClick={() => askFault(player, 'crash', targets(player, isPeerOrProgram))}>
         Kill a {kind.peerNoun}
       </Action>
       {(kind.hasEngine || !refusalOf(player, 'partition')) && (

@@ -2,7 +2,7 @@
 
 import type { Fault } from '@skep/contract';
 import { ApiError } from '@skep/contract/api/api-error';
-import { kindOf } from '@skep/contract/cluster/kinds';
+import { traitsOf } from '@skep/contract/cluster/roles';
 import { roleOf } from '@skep/contract/cluster/slot-names';
 import { isPathFault, isProcessFault } from '@skep/contract/faults/kinds';
 import type { ComponentChildren } from 'preact';
@@ -188,7 +188,7 @@ function FaultDialog({
       isHarmful
     >
       <p>
-        {(kindOf(slot).faultTarget === 'program' && programEffects[kind]) ||
+        {(traitsOf(slot).faultTarget === 'program' && programEffects[kind]) ||
           form.effect ||
           consequences(player, kind, slot, isLeader)}
       </p>

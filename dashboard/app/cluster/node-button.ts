@@ -1,7 +1,7 @@
 /** What the picture and the list have in common for a node. */
 
 import { computed } from '@preact/signals';
-import { isTorrentPeer } from '@skep/contract/cluster/kinds';
+import { isTorrentPeer } from '@skep/contract/cluster/roles';
 import { formatShare } from '../model/format.ts';
 import type { SignName } from '../model/lines.ts';
 import { type NodeMoment, states } from '../model/moment.ts';

@@ -1,7 +1,7 @@
 /** The card of the selected node: its pieces, rates, transfers and actions. */
 
-import { kindOf } from '@skep/contract/cluster/kinds';
 import { describeParts, shortRevision } from '@skep/contract/cluster/revision-words';
+import { traitsOf } from '@skep/contract/cluster/roles';
 import { PieceBar } from '../files/piece-bar.tsx';
 import { formatRate, formatReading, formatShare } from '../model/format.ts';
 import { type NodeMoment, RATE_WINDOW_MS, states } from '../model/moment.ts';
@@ -15,7 +15,7 @@ import type { Player } from './player.ts';
 export function NodeCard({ player, node }: { player: Player; node: NodeMoment }) {
   const { recording, live } = player;
   const { slot, state, generation, share } = node;
-  const { hasEngine, sharesFiles } = kindOf(slot);
+  const { hasEngine, sharesFiles } = traitsOf(slot);
   const { torrent, timeMs, rateMs, term } = player.moment.value;
   const series = recording.series.get(torrent?.infoHash ?? '')?.get(slot);
   const rateOf = (name: 'downloadedBytes' | 'uploadedBytes') =>

@@ -10,13 +10,13 @@ import type { Player } from './player.ts';
 
 /** Extra rows above and below the view, so that the Tab key always finds a next row. */
 const SPARE_ROWS = 4;
-const titles = { bootstrap: 'Ring', index: 'Index', peer: 'Swarm' };
+const titles = { bootstrap: 'Ring', index: 'Index', peer: 'Swarm', program: 'Programs' };
 
 type Heading = { readonly title: string; readonly summary: string };
 
-function rowsOf({ nodes, spread }: Moment, { kind, showsRing }: Recording): (NodeMoment | Heading)[] {
+function rowsOf({ nodes, spread }: Moment, { showsRing }: Recording): (NodeMoment | Heading)[] {
   let rows: (NodeMoment | Heading)[] = [];
-  for (const [wanted, title] of Object.entries(kind.hasEngine ? titles : { peer: 'Programs' })) {
+  for (const [wanted, title] of Object.entries(titles)) {
     if (wanted === 'bootstrap' && !showsRing) continue;
     const group = nodes.filter(({ role }) => role === wanted);
     const summary =

@@ -1,5 +1,7 @@
 /** The actions that change a cluster's size, and that create and delete clusters. */
+
 import type { NewNode } from '@skep/contract';
+import { OTHERS } from '@skep/contract/cluster/members';
 import { attempt, Dialog, Field, show, type Values } from '../shell/dialog.tsx';
 import { amend, visitCluster } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
@@ -8,16 +10,16 @@ import type { Player } from './player.ts';
 type Addition = readonly [label: string, node: NewNode];
 
 const skepNodes: readonly Addition[] = [
-  ['Add a peer', { role: 'peer' }],
-  ['Add a bootstrap node', { role: 'bootstrap' }],
-  ['Add an index node', { role: 'index' }],
+  ['Add a peer', { group: OTHERS }],
+  ['Add a bootstrap node', { group: 'bootstrap' }],
+  ['Add an index node', { group: 'index' }],
 ];
 
 /** The nodes that can join this cluster. Attackers cannot. */
 export function additionsOf({ recording: { spec, kind } }: Player): Addition[] {
   const ofGroups = Object.entries(spec?.groups ?? {})
     .filter(([, { attack }]) => !attack)
-    .map(([group]): Addition => [`Add a node to ${group}`, { role: 'peer', group }]);
+    .map(([group]): Addition => [`Add a node to ${group}`, { group }]);
   return kind.hasEngine ? [...skepNodes, ...ofGroups] : ofGroups;
 }
 

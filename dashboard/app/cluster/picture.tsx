@@ -1,5 +1,6 @@
 /** The picture of the cluster at the playhead. */
 
+import { isPeerOrProgram } from '@skep/contract/cluster/roles';
 import { numberOf } from '@skep/contract/cluster/slot-names';
 import { countWhile } from '@skep/contract/study/readings';
 import { useMemo } from 'preact/hooks';
@@ -26,7 +27,8 @@ export function Picture({ player }: { player: Player }) {
   const { ref, width, height } = useSize<HTMLDivElement>();
   const moment = player.moment.value;
   const nodesOf = (wanted: string) => moment.nodes.filter(({ role }) => role === wanted);
-  const [members, index, all] = [nodesOf('bootstrap'), nodesOf('index'), nodesOf('peer')];
+  const [members, index] = [nodesOf('bootstrap'), nodesOf('index')];
+  const all = moment.nodes.filter(({ role }) => isPeerOrProgram(role));
   const peers = representatives(all);
   const layout = useMemo(
     () => layOut(width, height, members.length, peers.length),

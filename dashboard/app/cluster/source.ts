@@ -3,6 +3,8 @@
 import { signal } from '@preact/signals';
 import type { ClusterEvent, ClusterView, NodeChanges, Page, RunSample, Sample } from '@skep/contract';
 import { EventStreamParser } from '@skep/contract/api/server-sent-events';
+import { effectiveSpec } from '@skep/contract/cluster/effective-spec';
+import { measuredGroupOf } from '@skep/contract/cluster/members';
 import { ownMetricsOf, sendersAmong } from '@skep/contract/cluster/node-figures';
 import { faultEventOf } from '@skep/contract/events/story';
 import { unpackDetail } from '@skep/contract/study/recorded-detail';
@@ -47,12 +49,10 @@ export class LiveSource implements Source {
   #redrawTimer: ReturnType<typeof setTimeout> | undefined;
 
   /** `simulation` is the clock of a simulated cluster. It may stand still, and its connection is never lost. */
-  constructor(
-    { name, uid, createdAtMs, spec, specVersion }: ClusterView,
-    simulation?: Pick<Source, 'nowMs'>,
-  ) {
+  constructor(view: ClusterView, simulation?: Pick<Source, 'nowMs'>) {
     this.simulation = simulation;
-    this.recording = new Recording({ name, startMs: createdAtMs, spec });
+    const { name, uid, createdAtMs, specVersion } = view;
+    this.recording = new Recording({ name, startMs: createdAtMs, spec: effectiveSpec(view) });
     this.#params = { cluster: name };
     this.#uid = uid;
     this.#specVersion = specVersion;
@@ -153,9 +153,9 @@ export class LiveSource implements Source {
   }
 
   async #readSpec(): Promise<void> {
-    const { spec, specVersion } = await api.getCluster({ params: this.#params });
-    this.recording.spec = spec;
-    this.#specVersion = specVersion;
+    const view = await api.getCluster({ params: this.#params });
+    this.recording.spec = effectiveSpec(view);
+    this.#specVersion = view.specVersion;
     this.#redrawSoon();
   }
 
@@ -184,7 +184,13 @@ export class LiveSource implements Source {
     for (const slot of removed) recording.readings.add(slot, nowMs);
     const sendersOf = sendersAmong(recording.nodes.values());
     for (const node of changed) {
-      recording.addReadings({ ...node, atMs: nowMs, metrics: ownMetricsOf(node), from: sendersOf(node) });
+      recording.addReadings({
+        ...node,
+        group: measuredGroupOf(recording.spec!, node),
+        atMs: nowMs,
+        metrics: ownMetricsOf(node),
+        from: sendersOf(node),
+      });
       if (node.program?.workload) recording.workload.add(node.slot, nowMs, node.program.workload);
     }
     // The message with the least delay gives the best estimate. `performance.now` may stop while a laptop sleeps.

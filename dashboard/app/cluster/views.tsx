@@ -2,7 +2,7 @@
 
 import { computed, useComputed } from '@preact/signals';
 import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
-import { runsProgram } from '@skep/contract/cluster/kinds';
+import { isPeerOrProgram, runsProgram } from '@skep/contract/cluster/roles';
 import * as dhtView from '../pictures/dht/index.tsx';
 import * as piecesView from '../pictures/pieces/index.tsx';
 import * as programsView from '../pictures/programs/index.tsx';
@@ -47,7 +47,7 @@ export function useView(player: Player): View {
   const name = useComputed(() => player.moment.value && openTab(player)).value;
   const isTooLarge =
     useComputed(
-      () => player.moment.value.nodes.filter(({ role }) => role === 'peer').length > MAX_PICTURED_PEERS,
+      () => player.moment.value.nodes.filter(({ role }) => isPeerOrProgram(role)).length > MAX_PICTURED_PEERS,
     ).value && !['ring', 'programs'].includes(name);
   const [, view] = tabs[name]!;
   return isTooLarge ? tooLarge : view;

@@ -1,6 +1,6 @@
 /** The sentence that says what matters now, and a second one with the background. */
 
-import { kindOf } from '@skep/contract/cluster/kinds';
+import { traitsOf } from '@skep/contract/cluster/roles';
 import type { Healing } from '@skep/contract/events/story';
 import { faultWords, stateDuring } from '@skep/contract/faults/kinds';
 import { countOf, formatDuration, formatShare } from './format.ts';
@@ -86,7 +86,7 @@ function troubleWords({ slot, state, leads }: NodeMoment, count: number): Words 
   const name = leads ? `${slot}, the leader,` : slot;
   const others =
     count > 1 ? ` ${countOf(count - 1, 'other node does', 'other nodes do')} not serve either.` : '';
-  if (kindOf(slot).isOnlyWatched)
+  if (traitsOf(slot).isOnlyWatched)
     return [`${name} ${state === 'failed' ? 'has' : 'is'} ${states[state].word}.`, others];
   if (state === 'suspected' || state === 'silent')
     return [

@@ -1,5 +1,7 @@
 /** The state of a cluster at one time. Everything on the page is drawn from a moment. */
+
 import type { NodeView } from '@skep/contract';
+import type { Role } from '@skep/contract/cluster/identity';
 import { isTrafficMetric } from '@skep/contract/cluster/node-figures';
 import { roleOf } from '@skep/contract/cluster/slot-names';
 import type { Change, FaultSpan, Healing, Life } from '@skep/contract/events/story';
@@ -14,7 +16,7 @@ export type State = Exclude<Life, 'removed'> | 'paused' | 'cut' | 'silent';
 
 export interface NodeMoment {
   readonly slot: string;
-  readonly role: string;
+  readonly role: Role;
   readonly state: State;
   readonly sinceMs: number;
   readonly generation: number;

@@ -11,8 +11,8 @@ import type {
   TorrentView,
   UpdateView,
 } from '@skep/contract';
-import { type ClusterKind, clusterKinds } from '@skep/contract/cluster/kinds';
-import { peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
+import { orphanMsOf, peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
+import { type ClusterKind, clusterKinds } from '@skep/contract/cluster/roles';
 import { numberOf, prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
 import { isForPeople } from '@skep/contract/events/raw-data';
 import { type Change, type Life, type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
@@ -35,7 +35,7 @@ const MAX_EVENTS = 30_000;
 const MAX_DETAIL_ENTRIES = 100_000;
 /** A live cluster's detail describes the time after it only for this long. A run records only changes. */
 const DETAIL_LIFE_MS = 6_000;
-const roleOrder = ['bootstrap', 'index', 'peer'];
+const roleOrder = ['bootstrap', 'index', 'peer', 'program'];
 
 const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
   'program-started': 'starting',
@@ -116,7 +116,9 @@ export class Recording {
 
   /** The newest reports are still on their way, so rates are known only up to this long before the present. */
   get lagMs(): number {
-    return this.spec === undefined ? 0 : peerReportIntervalMs(this.spec, this.nodes.size) + 500;
+    return this.spec === undefined
+      ? 0
+      : peerReportIntervalMs(this.spec, this.nodes.size, orphanMsOf(this.spec)) + 500;
   }
 
   /** Oldest first. */

@@ -10,15 +10,17 @@ import {
   type ClusterSpec,
   type ClusterView,
   type Fault,
-  type Grouping,
-  initialRoster,
+  type Layout,
+  membersOf,
+  Numbering,
   OTHERS,
   type ProgramChange,
   type RunRecord,
+  type RunSettings,
+  roleOfGroup,
   type Script,
   type SelfTestRun,
   scriptTitle,
-  slotName,
   type WorkloadState,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -69,22 +71,22 @@ export class Subject {
   #eventsRead = 0;
   /** Resolves to the slot of the peer that was requested last, once it is added. */
   #newestPeer = Promise.resolve('');
-  /** Includes the peers that have left. */
-  #roster: string[] = [];
+  /** Repeats the control API's numbering, so that a retry knows the name of its new node. */
+  readonly #numbering = new Numbering();
   #arrivals = 0;
-  #groups: Grouping = { peers: 0 };
+  #layout: Layout = {};
 
   constructor(components: SubjectComponents, cluster: string) {
     this.#parts = components;
     this.#cluster = cluster;
   }
 
-  async create(spec: Omit<ClusterSpec, 'name'>): Promise<void> {
-    this.#roster = initialRoster(spec);
-    this.#groups = spec;
+  async create(spec: Omit<ClusterSpec, 'name'>, run: RunSettings): Promise<void> {
+    for (const { slot, group } of membersOf(spec)) this.#numbering.add(slot, group);
+    this.#layout = spec;
     await this.#retry('create the cluster', async () => {
       await this.#parts.api
-        .createCluster({ query: { owner: 'run' }, body: { name: this.#cluster, ...spec } })
+        .createCluster({ query: { owner: 'run' }, body: { name: this.#cluster, ...spec, run } })
         .catch(ignoreCodes('cluster-exists'));
     });
   }
@@ -147,16 +149,12 @@ export class Subject {
    * Adds a peer and returns its slot. Calls take turns, so a retry knows which slot to look for. For `startsWith`, see
    * `NewNode`.
    */
-  addPeer(group?: string, startsWith?: string): Promise<string> {
+  addPeer(group = OTHERS, startsWith?: string): Promise<string> {
     const { api } = this.#parts;
     const params = this.#params;
-    const body = {
-      ...(group !== undefined && group !== OTHERS && { group }),
-      ...(startsWith && { startsWith }),
-    };
+    const body = { group, ...(startsWith && { startsWith }) };
     this.#newestPeer = this.#newestPeer.then(async () => {
-      this.#roster.push(group ?? OTHERS);
-      const name = slotName({ ...this.#groups, roster: this.#roster }, 'peer', this.#roster.length);
+      const name = this.#numbering.next(roleOfGroup(this.#layout, group), group).slot;
       let attempts = 0;
       await this.#retry('add a peer', async () => {
         const nodes = attempts++ === 0 ? [] : await api.listNodes({ params });
@@ -169,7 +167,7 @@ export class Subject {
 
   /** Adds a peer for churn. These peers keep the mix of groups that the cluster started with. */
   addArrival(): Promise<string> {
-    const pattern = arrivalPattern(this.#groups);
+    const pattern = arrivalPattern(this.#layout);
     const group = pattern[this.#arrivals % pattern.length];
     this.#arrivals += 1;
     return this.addPeer(group);

@@ -6,7 +6,7 @@
  *
  * Source: Kumar and Ross, Peer-Assisted File Distribution: The Minimum Distribution Time, HotWeb 2006.
  */
-import { linkOf, type NetworkSpec, type ScenarioPlan, uploadLimitOf } from '@skep/contract';
+import { declaredGroup, linkOf, type Member, type NetworkSpec, type ScenarioPlan } from '@skep/contract';
 
 export interface SwarmRates {
   /** Total for all seeders. Infinity if unlimited. */
@@ -30,15 +30,16 @@ export function minimumDistributionMs(lengthBytes: number, rates: SwarmRates): n
 
 /** A slot's effective rates: the lower of its link rates and the cluster's per-node limits. */
 export function slotRates(
-  slot: string,
+  node: Pick<Member, 'slot' | 'group'>,
   {
     network,
     cluster,
   }: { readonly network?: NetworkSpec | undefined; readonly cluster: ScenarioPlan['cluster'] },
 ): { upBytesPerSecond: number; downBytesPerSecond: number } {
-  const link = (network && linkOf(network, cluster, slot)) ?? {};
+  const link = (network && linkOf(network, node)) ?? {};
+  const { uploadBytesPerSecond = cluster.uploadBytesPerSecond } = declaredGroup(cluster, node.group) ?? {};
   return {
-    upBytesPerSecond: Math.min(link.upBytesPerSecond ?? Infinity, uploadLimitOf(cluster, slot) || Infinity),
+    upBytesPerSecond: Math.min(link.upBytesPerSecond ?? Infinity, uploadBytesPerSecond || Infinity),
     downBytesPerSecond: Math.min(
       link.downBytesPerSecond ?? Infinity,
       cluster.downloadBytesPerSecond || Infinity,

@@ -11,7 +11,6 @@ import {
   type Variant,
   type VaryParameters,
   withIdleClients,
-  withProgramDefaults,
 } from '@skep/contract';
 import { stringify } from 'yaml';
 import * as z from 'zod';
@@ -232,15 +231,10 @@ function checkVariant(
       issues.push({ path: setting.path, message: error.message });
     }
   }
-  const { data: plan, error } = Scenario.safeParse(withPeers(withIdleClients(value)));
+  const { data: plan, error } = Scenario.safeParse(withIdleClients(value));
   if (plan && target) Object.assign(plan, { target });
   issues.push(...(error ? scenarioIssues(error) : (check?.(plan, choice.name || plan.name) ?? [])));
   return { name: choice.name, value, plan, mistakes: issues.map((issue) => locate(source, issue, choice)) };
-}
-
-function withPeers(scenario: unknown): unknown {
-  const { data } = z.looseObject({ cluster: z.looseObject({}) }).safeParse(scenario);
-  return data ? { ...(scenario as object), cluster: withProgramDefaults(data.cluster) } : scenario;
 }
 
 function unknownVariants({ expect }: ScenarioPlan, choices: readonly Choice[]): ScenarioIssue[] {

@@ -1,13 +1,15 @@
 /** Predicts the size of a run from its plan. Each runner turns that size into time, memory and money. */
 import {
   type ContentPlan,
+  countsByRole,
   firstTimeMs,
   isTorrentPeer,
-  peerNames,
+  type Member,
   peersAdded,
+  plannedMembers,
   recoveryOf,
+  runsProgram,
   type ScenarioPlan,
-  withPlannedPeers,
 } from '@skep/contract';
 import { minimumDistributionMs, slotRates } from './bound.ts';
 
@@ -37,10 +39,12 @@ const bundleBytes = { report: 30_000, perNode: 800, perSample: 110, perTorrentSa
 /** Assumes that the run meets its expectations, and that each `when` holds at once. */
 export function runSizeOf(plan: ScenarioPlan): RunSize {
   const { cluster, content, timeline } = plan;
-  const peers = cluster.peers + peersAdded(timeline);
-  const nodes = cluster.bootstrap + cluster.index + peers;
-  const grown = { ...plan, cluster: withPlannedPeers(cluster, timeline) };
-  const downloads = content.map((file) => downloadOf(grown, file));
+  const { bootstrap, index, peer, program } = countsByRole(cluster);
+  const peers = peer + program + peersAdded(timeline);
+  const nodes = bootstrap + index + peers;
+  const members = plannedMembers(plan);
+  const torrentPeers = members.filter(({ slot }) => isTorrentPeer(slot));
+  const downloads = content.map((file) => downloadOf(plan, torrentPeers, file));
   const downloadMs = downloads.reduce((sum, { tookMs }) => sum + tookMs, 0);
   const ends = timeline.map((entry) => {
     const { untilMs = firstTimeMs(entry), fault, churn, join, addContent } = entry;
@@ -56,7 +60,7 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
     plan,
     peers,
     nodes,
-    programs: peerNames(grown.cluster).filter((slot) => !isTorrentPeer(slot)).length,
+    programs: members.filter(({ slot }) => runsProgram(slot)).length,
     durationMs,
     contentBytes: content.reduce((sum, { bytes }) => sum + bytes, 0),
     transferBytes: downloads.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -64,18 +68,23 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
   };
 }
 
-function downloadOf(plan: ScenarioPlan, file: ContentPlan): { bytes: number; tookMs: number } {
-  const pick = (slots: string[], choice: ContentPlan['leeches']) =>
-    typeof choice === 'object' ? choice : slots.slice(0, choice === 'all' ? undefined : choice);
-  const slots = peerNames(plan.cluster).filter(isTorrentPeer);
-  const seeders = pick(slots, file.seeders);
+function downloadOf(
+  plan: ScenarioPlan,
+  peers: Member[],
+  file: ContentPlan,
+): { bytes: number; tookMs: number } {
+  const pick = (among: Member[], choice: ContentPlan['leeches']) =>
+    typeof choice === 'object'
+      ? among.filter(({ slot }) => choice.includes(slot))
+      : among.slice(0, choice === 'all' ? undefined : choice);
+  const seeders = pick(peers, file.seeders);
   const leeches = pick(
-    slots.filter((slot) => !seeders.includes(slot)),
+    peers.filter((peer) => !seeders.includes(peer)),
     file.leeches,
   );
   const boundMs = minimumDistributionMs(file.bytes, {
-    seedUpBytesPerSecond: seeders.reduce((sum, slot) => sum + slotRates(slot, plan).upBytesPerSecond, 0),
-    leeches: leeches.map((slot) => slotRates(slot, plan)),
+    seedUpBytesPerSecond: seeders.reduce((sum, peer) => sum + slotRates(peer, plan).upBytesPerSecond, 0),
+    leeches: leeches.map((peer) => slotRates(peer, plan)),
   });
   const bytes = file.bytes * leeches.length;
   return { bytes, tookMs: boundMs === undefined ? bytes / UNLIMITED_BYTES_PER_MS : boundMs * TIMES_BOUND };

@@ -1,6 +1,7 @@
 /** Plans a run on a lasting cluster. See docs/how-to/test-a-deployed-cluster.md. */
 import {
   type ClusterView,
+  effectiveSpec,
   fileField,
   fileForm,
   formatTime,
@@ -8,19 +9,18 @@ import {
   hasOwnCommand,
   hasSeparateClients,
   isProgram,
-  isTorrentPeer,
   isUpdating,
   lastingRefusals,
   numberOf,
   prefixOf,
   type RunTarget,
   type RunView,
+  rulesOf,
   ScenarioForm,
   type ScenarioIssue,
   type ScenarioPlan,
   sizedGroups,
   withNodePaths,
-  withProgramDefaults,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { ScenarioError, ScenarioSource } from './scenario-source.ts';
@@ -38,7 +38,7 @@ export function optionsForCluster(
   const target = { cluster: view.name, shape: shapeOf(view), ...(awaitsUpdate && { awaitsUpdate }) };
   const check = (plan: ScenarioPlan) => [
     ...differences(new ScenarioSource(text).value, view),
-    ...lastingRefusals(plan, view.spec, runner),
+    ...lastingRefusals(plan, effectiveSpec(view), runner),
   ];
   return { target, check, runner };
 }
@@ -62,8 +62,8 @@ export function settingsOfTarget({ shape, awaitsUpdate }: RunTarget, written: ob
 
 /** Nodes may have come and gone since the deployment, so each size is the highest number that a node has. */
 function shapeOf({ spec, nodes }: ClusterView): RunTarget['shape'] {
-  const sizeOf = (pool: string) =>
-    Math.max(0, ...nodes.flatMap(({ slot }) => (prefixOf(slot) === pool ? numberOf(slot) : [])));
+  const sizeOf = (prefix: string) =>
+    Math.max(0, ...nodes.flatMap(({ slot }) => (prefixOf(slot) === prefix ? numberOf(slot) : [])));
   const groups = sizedGroups(spec).map((group) => {
     const { name, client, attack, stopGracePeriodMs } = group;
     const isIdle = hasSeparateClients({ cluster: spec, workload: { nodes: name } });
@@ -77,11 +77,10 @@ function shapeOf({ spec, nodes }: ClusterView): RunTarget['shape'] {
       stopGracePeriod: stopGracePeriodMs === undefined ? undefined : formatTime(stopGracePeriodMs),
     });
   });
-  const programs = groups.filter(isProgram).reduce((sum, { count }) => sum + count, 0);
   return defined({
     bootstrap: sizeOf('bootstrap'),
     index: sizeOf('index'),
-    peers: programs + (nodes.some(({ slot }) => isTorrentPeer(slot)) ? sizeOf('peer') : 0),
+    peers: sizeOf('peer'),
     heal: spec.heal,
     grace: formatTime(spec.graceMs),
     reportInterval: formatTime(spec.reportIntervalMs),
@@ -93,9 +92,11 @@ function shapeOf({ spec, nodes }: ClusterView): RunTarget['shape'] {
 const Sections = fileForm(ScenarioForm.pick({ cluster: true, network: true }));
 
 /** Compares the fields that the scenario has in `cluster` and `network` with the deployed ones. */
-function differences(scenario: unknown, { name, spec }: ClusterView): ScenarioIssue[] {
+function differences(scenario: unknown, view: ClusterView): ScenarioIssue[] {
+  const { name } = view;
+  const spec = effectiveSpec(view);
   const { cluster, network } = Object(scenario);
-  const { data } = Sections.safeParse(defined({ cluster: withProgramDefaults(cluster), network }));
+  const { data } = Sections.safeParse(defined({ cluster, network }));
   const parsed = data && { ...data, cluster: withNodePaths(data.cluster) };
   const path = findDifference(defined({ cluster, network }), parsed, {
     cluster: spec,
@@ -131,8 +132,8 @@ export function whyUnfit(
   view: ClusterView,
   faults: readonly { id: string; state: string }[],
 ): string | undefined {
-  const { name, owner, state, update, nodes } = view;
-  if (owner === 'run') return `${name} belongs to another run. Name a lasting cluster.`;
+  const { name, state, update, nodes } = view;
+  if (!rulesOf(view).acceptsRuns) return `${name} belongs to another run. Name a lasting cluster.`;
   if (state === 'deleting') return `${name} is being deleted.`;
   if (isUpdating(update))
     return `A rolling update of ${name} is under way. Start the run before an update, or after it.`;

@@ -1,9 +1,9 @@
 /** Measures attacks and the cost of a reputation policy. All byte counts come from honest nodes. */
 import {
-  attackOf,
   type Behaviour,
   type ClusterView,
   countAttackers,
+  type GroupSpec,
   hasGroupWith,
   isRunning,
   type ReputationTally,
@@ -20,6 +20,7 @@ const riders: ReadonlySet<Behaviour | undefined> = new Set(['free-ride', 'collud
 /** The parts of the monitor that this module reads. `downloads` has only the honest leeches. */
 interface Sources {
   readonly view: ClusterView;
+  groupSpecOf(slot: string): GroupSpec | undefined;
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
 }
@@ -39,13 +40,13 @@ export class AttackWatch {
   }
 
   isHonest(slot: string): boolean {
-    return attackOf(this.#sources.view.spec, slot) === undefined;
+    return this.#sources.groupSpecOf(slot)?.attack === undefined;
   }
 
   trackDownloads(start: DownloadStart): void {
     const { view } = this.#sources;
     const leeches = (start.leeches === 'all' ? torrentPeers(view) : start.leeches).filter((slot) =>
-      riders.has(attackOf(view.spec, slot)?.behaviour),
+      riders.has(this.#sources.groupSpecOf(slot)?.attack),
     );
     const tracker = new DownloadTracker({ ...start, leeches });
     tracker.update(view.nodes, start.addedAtMs);

@@ -8,16 +8,17 @@ import {
   faultDurationMs,
   formatMetric,
   isPathFault,
+  isPeerOrProgram,
   isProcessFault,
   isProgramFault,
   isRunning,
   type JournalEvent,
-  kindOf,
   type NodeView,
   namesControlApi,
   nodesHitIn,
   otherSideOf,
   type ScenarioPlan,
+  traitsOf,
   unknownFault,
 } from '@skep/contract';
 import { isProgramBusy } from '../basics/selectors.ts';
@@ -145,7 +146,7 @@ export class Audit {
     if (
       kind === 'node-dead' &&
       atMs > 0 &&
-      kindOf(slot).faultTarget === 'program' &&
+      traitsOf(slot).faultTarget === 'program' &&
       !this.departed.has(slot)
     )
       this.flagCause(
@@ -220,7 +221,7 @@ export class Audit {
     if (missing !== undefined) this.flag(unplanned(`${missing} left the cluster`));
     this.#nodeDoubt = undefined;
     this.#busy = new Set([...present.values()].filter(isProgramBusy).map(({ slot }) => slot));
-    const silenceMs = this.#silenceMs(nodes.find(({ role }) => role === 'peer') ?? {});
+    const silenceMs = this.#silenceMs(nodes.find(({ role }) => isPeerOrProgram(role)) ?? {});
     const excuses = this.#faults.all
       .map(({ fault, endMs }) => ({ fault, untilMs: endMs + this.#plan.cluster.graceMs + silenceMs }))
       .filter(({ untilMs }) => untilMs >= this.#observedAtMs);
@@ -259,7 +260,7 @@ export class Audit {
     const isLost = state === 'dead' || generation !== watched.generation;
     const isExcused = this.#updateExcuse(node, watched, excuses);
     // Faults hit only the processes of a program, so they never explain the loss of its machine.
-    if (isLost && kindOf(slot).faultTarget === 'program') {
+    if (isLost && traitsOf(slot).faultTarget === 'program') {
       this.#lostMachine ??= unplanned(`The machine of ${slot} died`);
       this.flag(this.#lostMachine);
     }
@@ -295,7 +296,7 @@ export class Audit {
 
   /** How the fault shows in a node's state. Undefined if samples cannot show it. */
   #signOf(fault: Fault, before: NodeView): Effect['isSeen'] | undefined {
-    if (isProcessFault(fault) && kindOf(before.slot).faultTarget === 'program') return undefined;
+    if (isProcessFault(fault) && traitsOf(before.slot).faultTarget === 'program') return undefined;
     const isNamed = fault.nodes.includes(before.slot);
     const isReplaced = (node: NodeView) =>
       node.generation > before.generation || node.attempt > before.attempt;
@@ -336,7 +337,7 @@ export class Audit {
 
 /** True if the fault can silence the node or cause its replacement. */
 function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
-  if (kindOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
+  if (traitsOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
   if (fault.nodes.includes(slot)) return true;
   if (!isPathFault(fault)) return false;
   const others = otherSideOf(fault);
@@ -345,7 +346,7 @@ function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
 }
 
 function blocksReports(fault: Fault, slot: string): boolean {
-  if (kindOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
+  if (traitsOf(slot).isOnlyWatched && !namesControlApi(fault)) return false;
   if (fault.kind !== 'partition') return fault.kind === 'pause' && fault.nodes.includes(slot);
   const separates = (inside: string, outside: string) =>
     fault.nodes.includes(inside) && !fault.nodes.includes(outside) && (fault.from?.includes(outside) ?? true);

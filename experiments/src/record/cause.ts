@@ -30,7 +30,10 @@ function causeOf(tracker: DownloadTracker, monitor: Monitor): string | undefined
     return 'the links are too slow to deliver the file in that time';
   if (complete === leeches) return undefined;
   const nowMs = monitor.now();
-  const intervalMs = Math.max(peerReportIntervalMs(plan.cluster, view.nodes.length), plan.sampleIntervalMs);
+  const intervalMs = Math.max(
+    peerReportIntervalMs(plan.cluster, view.nodes.length, view.orphanMs),
+    plan.sampleIntervalMs,
+  );
   const isStalled = nowMs - tracker.progressedAtMs > STALL_REPORTS * intervalMs;
   const hasSource = view.nodes.some(
     (node) =>

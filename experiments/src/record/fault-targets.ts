@@ -4,10 +4,10 @@ import {
   type Fault,
   faultKinds,
   isUp,
-  kindOf,
   type NodeView,
   nodesHitIn,
   otherSideOf,
+  traitsOf,
 } from '@skep/contract';
 
 /** Returns what the fault lacks among these nodes, as whole sentences. Undefined if it lacks nothing. */
@@ -33,7 +33,7 @@ const isInUse = ({ program }: NodeView) => program?.state !== 'stopped' && progr
 
 function hasOtherSide(fault: Fault, own: readonly string[], usable: readonly string[]): boolean {
   // A program's node keeps its way to the control API, unless the fault names that.
-  const reachesApi = own.some((slot) => slot !== CONTROL_API_NODE && !kindOf(slot).isOnlyWatched);
+  const reachesApi = own.some((slot) => slot !== CONTROL_API_NODE && !traitsOf(slot).isOnlyWatched);
   const named = otherSideOf(fault) ?? [...usable, ...(reachesApi ? [CONTROL_API_NODE] : [])];
   const present = new Set([...usable, CONTROL_API_NODE]);
   const others = named.filter((slot) => present.has(slot));

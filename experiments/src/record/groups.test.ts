@@ -1,4 +1,4 @@
-import { type RunSample, Scenario } from '@skep/contract';
+import { membersOf, type RunSample, Scenario } from '@skep/contract';
 import { expect, test } from 'vitest';
 import { GroupWatch } from './groups.ts';
 
@@ -12,7 +12,14 @@ test('clustering counts only the regular unchokes of leeches', () => {
     expect: { downloads: { within: '1m' } },
   });
   const view = { spec: plan.cluster, nodes: [{ slot: 'peer-9', group: 'fast' }] };
-  const watch = new GroupWatch({ plan, view, downloads: [], attacks: { riderDownloads: [] } } as never);
+  const members = new Map(membersOf(plan.cluster).map((member) => [member.slot, member]));
+  const watch = new GroupWatch({
+    plan,
+    view,
+    members,
+    downloads: [],
+    attacks: { riderDownloads: [] },
+  } as never);
   const sample = (state: string, reasons: Record<number, string>) => {
     const served = Object.entries(reasons).map(([peer, reason]) => [Number(peer), 1_000, reason]);
     return { group: 'fast', torrents: [{ state, detail: { served } }] } as RunSample;

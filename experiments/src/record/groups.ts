@@ -4,9 +4,9 @@ import {
   type ChokeReason,
   type ClusterView,
   type GroupMetricName,
-  groupingOf,
   groupNames,
-  memberOf,
+  type Member,
+  measuredGroupOf,
   type RunningClient,
   type RunRecord,
   type RunSample,
@@ -23,6 +23,7 @@ import type { Traffic } from './traffic.ts';
 interface Sources {
   readonly plan: ScenarioPlan;
   readonly view: ClusterView;
+  readonly members: ReadonlyMap<string, Member>;
   readonly downloads: readonly DownloadTracker[];
   readonly attacks: { readonly riderDownloads: readonly DownloadTracker[] };
   readonly traffic: Traffic;
@@ -48,9 +49,10 @@ export class GroupWatch {
 
   /** Call this with each new view. Throws InconclusiveRun if a strategy has failed. */
   update(): void {
-    const { nodes } = this.#sources.view;
+    const { nodes, spec } = this.#sources.view;
     for (const node of nodes) {
-      const { slot, group: name, client, strategy } = node;
+      const { slot, client, strategy } = node;
+      const name = measuredGroupOf(spec, node);
       if (name === undefined) continue;
       const group: Group = this.#groups.get(name) ?? { slots: { all: 0, own: 0 } };
       this.#groups.set(name, group);
@@ -62,7 +64,7 @@ export class GroupWatch {
 
   /** Counts who holds the upload slots. Only some samples have that detail. */
   countSlots(samples: readonly RunSample[]): void {
-    const spec = groupingOf(this.#sources.view);
+    const { members } = this.#sources;
     for (const { group = '', torrents } of samples) {
       const slots = this.#groups.get(group)?.slots;
       const served = torrents.flatMap(
@@ -72,7 +74,7 @@ export class GroupWatch {
       const regular = served.filter(([, , reason]) => !unearnedReasons.includes(reason));
       slots.all += regular.length;
       slots.own += regular.filter(
-        ([peer]) => typeof peer === 'number' && memberOf(spec, `peer-${peer}`)?.group === group,
+        ([peer]) => typeof peer === 'number' && members.get(`peer-${peer}`)?.group === group,
       ).length;
     }
   }
@@ -108,12 +110,12 @@ export class GroupWatch {
   }
 
   #each() {
-    const { view, downloads, attacks } = this.#sources;
-    const spec = groupingOf(view);
+    const { view, members, downloads, attacks } = this.#sources;
+    const { spec } = view;
     const all = [...downloads, ...attacks.riderDownloads].flatMap(({ leeches, start: { content } }) =>
       leeches.map(({ slot, finished }) => ({ slot, infoHash: content.infoHash, tookMs: finished?.tookMs })),
     );
-    const byGroup = Map.groupBy(all, ({ slot }) => memberOf(spec, slot)?.group);
+    const byGroup = Map.groupBy(all, ({ slot }) => members.get(slot)?.group);
     return groupNames(spec).flatMap((name) => {
       const group = this.#groups.get(name);
       return group

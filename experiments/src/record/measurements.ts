@@ -2,10 +2,9 @@
 
 import {
   clusterKindOf,
-  groupingOf,
   hasGroupWith,
   type MessageMetricName,
-  memberOf,
+  measuredGroupOf,
   type RunRecord,
   regionIn,
   type runMetrics,
@@ -57,7 +56,7 @@ export function measurementsOf(monitor: Monitor): Measurements {
     downloads: downloads.map((tracker) => tracker.summary()),
     peers: traffic.slots.map((slot) => ({
       slot,
-      ...defined({ group: memberOf(groupingOf(monitor.view), slot)?.group }),
+      ...defined({ group: measuredGroupOf(monitor.view.spec, monitor.members.get(slot)!) }),
       seeder: downloads.some(({ start }) => start.seeders.includes(slot)),
       uploadedBytes: traffic.total('uploadedBytes', (each) => each === slot),
       downloadedBytes: traffic.total('downloadedBytes', (each) => each === slot),
@@ -65,7 +64,7 @@ export function measurementsOf(monitor: Monitor): Measurements {
     regions: regionsOf(monitor),
     groups: monitor.groups.records(),
     downloadCounts: monitor.attacks.downloadCounts(),
-    shaping: monitor.view.spec.shaping,
+    shaping: monitor.view.shaping,
     kernel: monitor.kernel,
     overflowed: monitor.overflowed.size === 0 ? undefined : [...monitor.overflowed],
     lateness: monitor.lateness.summary,
@@ -87,9 +86,11 @@ export function measurementsOf(monitor: Monitor): Measurements {
   });
 }
 
-function regionsOf({ view, audit }: Monitor): RunRecord['regions'] {
+function regionsOf({ view, audit, members }: Monitor): RunRecord['regions'] {
   const slots = [...view.nodes.map(({ slot }) => slot), ...audit.departed];
-  const entries = slots.map((slot) => [slot, regionIn(groupingOf(view), slot)]);
+  const entries = slots
+    .flatMap((slot) => members.get(slot) ?? [])
+    .map((member) => [member.slot, regionIn(view.spec, member)]);
   return entries.some(([, region]) => region) ? Object.fromEntries(entries) : undefined;
 }
 
@@ -115,7 +116,7 @@ export function runMetricsOf(monitor: Monitor): RunRecord['metrics'] {
     return Number.isFinite(median) ? median : undefined;
   };
   const hasCustomSeeder = downloads.some(({ start }) =>
-    start.seeders.some((slot) => memberOf(groupingOf(monitor.view), slot)?.client === 'custom'),
+    start.seeders.some((slot) => monitor.groupSpecOf(slot)?.client === 'custom'),
   );
   const healedAfterMs = monitor.healing.healedAfterMs(monitor.now());
   return defined({

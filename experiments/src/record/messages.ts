@@ -4,6 +4,7 @@ import {
   formatMetric,
   type JournalEvent,
   type MessagesPlan,
+  memberNamed,
   prefixOf,
   type RunRecord,
   recoveryOf,
@@ -170,7 +171,7 @@ export class MessageRecorder implements Recorder {
   save(collector: Collector): Partial<RunRecord> {
     const tables = tablesOf(this.#all);
     for (const name of ['messages.csv', 'deliveries.csv'] as const) collector.onTable?.(name, tables[name]);
-    const summary = summaryOf(this.#all, (slot) => regionIn(this.#monitor.view.spec, slot));
+    const summary = summaryOf(this.#all, (slot) => regionIn(this.#monitor.view.spec, memberNamed(slot)));
     const messages = { ...this.#times, clockErrorMs: 2 * this.#ledger.clockErrorMs, ...summary };
     return { messages, warnings: this.#warnings() };
   }

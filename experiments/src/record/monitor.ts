@@ -2,11 +2,15 @@
 import {
   type BundleTable,
   type ClusterView,
+  declaredGroup,
   type Fault,
   formatMetric,
+  type GroupSpec,
   isForPeople,
   type JournalEvent,
   type KernelFacts,
+  type Member,
+  OTHERS,
   type RedeploymentRecord,
   type RunAction,
   type RunEvent,
@@ -103,6 +107,8 @@ export class Monitor {
   /** The events of the control API and the ring. `atMs` is the time at which an event happened. */
   readonly #events: StoryEvent[] = [];
   #view: ClusterView;
+  /** By slot: each node that a view has shown, also those that have left. */
+  readonly members = new Map<string, Member>();
   readonly #polls = new SerialQueue();
   readonly #eventReads = new SerialQueue();
   #sampledAtMs = 0;
@@ -114,6 +120,7 @@ export class Monitor {
     this.kernel = view.nodes.find(({ kernel }) => kernel)?.kernel;
     this.#parts = parts;
     this.#view = view;
+    this.#see(view);
     this.#zeroMs = parts.clock.now();
     this.zeroWallMs = parts.clock.wallTime();
     this.healing = new HealingWatch(plan.cluster, this.faults);
@@ -125,6 +132,17 @@ export class Monitor {
 
   get view(): ClusterView {
     return this.#view;
+  }
+
+  #see(view: ClusterView): void {
+    this.#view = view;
+    for (const { slot, group, numberInGroup } of view.nodes)
+      if (!this.members.has(slot)) this.members.set(slot, { slot, group, numberInGroup });
+  }
+
+  /** The fields that the spec declares for a node's group. Undefined for a built-in group. */
+  groupSpecOf(slot: string): GroupSpec | undefined {
+    return declaredGroup(this.#view.spec, this.members.get(slot)?.group ?? OTHERS);
   }
 
   /** Milliseconds since the cluster became ready. */
@@ -139,7 +157,7 @@ export class Monitor {
       const view = await this.#parts.subject.poll();
       if (view === undefined) return false;
       const atMs = this.now();
-      this.#view = view;
+      this.#see(view);
       const isUpdating = this.outside?.update(view);
       this.groups.update();
       this.nodeValues.update(view.nodes, atMs);
@@ -167,7 +185,7 @@ export class Monitor {
     const isFresh =
       (await this.readEvents()) &&
       (await this.poll()) &&
-      (!this.#view.spec.watches || (await this.readEvents()));
+      (!this.#view.run?.watches || (await this.readEvents()));
     const atMs = Math.round(this.now());
     if (atMs - this.#sampledAtMs > this.plan.sampleIntervalMs + MAX_SAMPLE_DELAY_MS) {
       throw new InconclusiveRun(
@@ -176,7 +194,7 @@ export class Monitor {
     }
     if (!isFresh) return undefined;
     this.#sampledAtMs = atMs;
-    const samples = samplesOf(this.#view.nodes, atMs);
+    const samples = samplesOf(this.#view, atMs);
     this.#parts.details.addTo(samples);
     this.groups.countSlots(samples);
     for (const sample of samples) this.#store((collector) => collector.onSample(sample));

@@ -1,5 +1,6 @@
 /** Collects what programs and strategies report about themselves: their latest readings and their histories. */
 import {
+  countNodes,
   incarnationOf,
   isProgram,
   isRunning,
@@ -8,6 +9,7 @@ import {
   type NodeHistory,
   type NodeSummary,
   type NodeView,
+  orphanMsOf,
   peerReportIntervalMs,
   type ScenarioPlan,
 } from '@skep/contract';
@@ -36,7 +38,7 @@ export class NodeValues {
     this.#groups = cluster.groups;
     this.#audit = audit;
     this.#faults = faults;
-    const intervalMs = peerReportIntervalMs(cluster, cluster.bootstrap + cluster.index + cluster.peers);
+    const intervalMs = peerReportIntervalMs(cluster, countNodes(cluster), orphanMsOf(cluster));
     this.#maxAgeMs = Math.max(MIN_VALUE_AGE_MS, CURRENT_REPORTS * intervalMs);
   }
 
@@ -54,7 +56,7 @@ export class NodeValues {
 
   update(nodes: readonly NodeView[], nowMs: number): void {
     for (const node of nodes) {
-      const { slot, group = '', generation, program, heardAgoMs } = node;
+      const { slot, group, generation, program, heardAgoMs } = node;
       const settings = this.#groups?.[group];
       if (settings === undefined || !(settings.strategy || isProgram(settings) || node.traffic)) continue;
       const atMs = Math.round(nowMs - (heardAgoMs ?? 0));

@@ -6,6 +6,8 @@ import {
   isNamed,
   isRunning,
   isTorrentPeer,
+  type Member,
+  memberNamed,
   type NodeView,
   type SampledMetricName,
   type Swarm,
@@ -20,6 +22,7 @@ import type { Traffic } from './traffic.ts';
 export interface Sources {
   readonly audit: Audit;
   readonly view: ClusterView;
+  readonly members: ReadonlyMap<string, Member>;
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
   readonly nodeValues: NodeValues;
@@ -105,9 +108,10 @@ function clusterReading(condition: SampledCondition, sources: Sources, atMs: num
 }
 
 /** Returns a test for the nodes that the `of` of a condition selects. */
-function selectedBy({ of }: Pick<Condition, 'of'>, sources: Pick<Sources, 'view' | 'downloads'>) {
+function selectedBy({ of }: Pick<Condition, 'of'>, sources: Pick<Sources, 'view' | 'downloads' | 'members'>) {
   const swarm = swarmOf(sources);
-  return (slot: string) => !of || choicesOf(of).some((word) => isNamed(word, slot, swarm));
+  return (slot: string) =>
+    !of || choicesOf(of).some((word) => isNamed(word, sources.members.get(slot) ?? memberNamed(slot), swarm));
 }
 
 /** These metrics use the last report of every running peer. The others use only live nodes. */
@@ -128,8 +132,8 @@ function isStale(condition: SampledCondition, sources: Sources): boolean {
   return condition.metric !== 'serving' && silent.length > 0 && silent.length === running.length;
 }
 
-function scopeOf(condition: SampledCondition, { view, downloads, traffic }: Sources): Scope {
-  const includes = selectedBy(condition, { view, downloads });
+function scopeOf(condition: SampledCondition, { view, members, downloads, traffic }: Sources): Scope {
+  const includes = selectedBy(condition, { view, members, downloads });
   const running = view.nodes.filter((node) => includes(node.slot) && isRunning(node));
   return {
     includes,

@@ -1,14 +1,20 @@
 /** Converts node views into the samples that bundles store. */
-import { type NodeView, ownMetricsOf, type RunSample, sendersAmong } from '@skep/contract';
+import {
+  type ClusterView,
+  measuredGroupOf,
+  ownMetricsOf,
+  type RunSample,
+  sendersAmong,
+} from '@skep/contract';
 
-export function samplesOf(nodes: readonly NodeView[], atMs: number): RunSample[] {
+export function samplesOf({ nodes, spec }: ClusterView, atMs: number): RunSample[] {
   const sendersOf = sendersAmong(nodes);
   return nodes.map((node) => ({
     atMs,
     slot: node.slot,
     generation: node.generation,
     state: node.state,
-    ...(node.group === undefined ? {} : { group: node.group }),
+    ...(measuredGroupOf(spec, node) && { group: node.group }),
     ...(node.ringRole === undefined ? {} : { ringRole: node.ringRole }),
     ...(node.term === undefined ? {} : { term: node.term }),
     ...(node.dhtNodes === undefined ? {} : { dhtNodes: node.dhtNodes }),

@@ -4,8 +4,11 @@ import {
   ClusterSpec,
   type ClusterView,
   type Draw,
+  isTorrentPeer,
   type NodeView,
+  numberOf,
   resolveFault,
+  roleOf,
   type ScenarioPlan,
 } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
@@ -25,7 +28,9 @@ const { name: _name, ...spec } = ClusterSpec.parse({ name: 'test', graceMs: 4_00
 function node(slot: string, fields: Partial<NodeView> = {}): NodeView {
   return {
     slot,
-    role: slot.split('-')[0] as NodeView['role'],
+    role: roleOf(slot),
+    group: isTorrentPeer(slot) ? 'others' : roleOf(slot),
+    numberInGroup: numberOf(slot),
     generation: 1,
     attempt: 1,
     state: 'serving',
@@ -62,6 +67,7 @@ function view(nodes: NodeView[], holder = 'bootstrap-1@1'): ClusterView {
     uid: 'c'.repeat(32),
     state: 'active',
     specVersion: 1,
+    orphanMs: 60_000,
     spec: { name: 'test', ...spec },
     createdAtMs: 0,
     lease: { term: 1, holder, held: holder !== '' },
@@ -105,14 +111,18 @@ describe('the minimum distribution time', () => {
       links: { byRole: { peer: { upBytesPerSecond: 100 } }, bySlot: { 'peer-2': { upBytesPerSecond: 900 } } },
     };
     const plan = { network, cluster: { ...spec, uploadBytesPerSecond: 500 } };
-    expect(slotRates('peer-1', plan)).toEqual({ upBytesPerSecond: 100, downBytesPerSecond: Infinity });
-    expect(slotRates('peer-2', plan).upBytesPerSecond).toBe(500);
+    expect(slotRates(node('peer-1'), plan)).toEqual({ upBytesPerSecond: 100, downBytesPerSecond: Infinity });
+    expect(slotRates(node('peer-2'), plan).upBytesPerSecond).toBe(500);
   });
 
   it('uses the link of a peer’s group', () => {
     const network = { latencyMs: 0, links: { byGroup: { slow: { upBytesPerSecond: 7 } } } };
     const plan = { network, cluster: { ...spec, peers: 2, groups: { slow: { count: 1 } } } };
-    expect(['peer-1', 'peer-2'].map((slot) => slotRates(slot, plan).upBytesPerSecond)).toEqual([Infinity, 7]);
+    expect(
+      [node('peer-1'), node('peer-2', { group: 'slow' })].map(
+        (each) => slotRates(each, plan).upBytesPerSecond,
+      ),
+    ).toEqual([Infinity, 7]);
   });
 });
 

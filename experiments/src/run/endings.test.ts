@@ -28,7 +28,7 @@ function planFor(ending: Ending) {
   const badAction = { at: `${TROUBLE_MS - START_MS}ms`, fault: { kind: 'crash', nodes: slot } };
   return Scenario.parse({
     name: 'endings',
-    cluster: { bootstrap: 0, peers: 1, groups: { store: { command: 'store' } } },
+    cluster: { groups: { store: { command: 'store' } } },
     workload: {
       nodes: 'store',
       add: 'add $SKEP_VALUE',
@@ -132,7 +132,6 @@ async function run(
     runner: onAwsLog ? 'aws' : 'process',
     version: '1',
     cluster: 'run',
-    ephemeral: true,
     keeps: true,
   };
   runExperiment(plan, components, { ...options, signal: cancel.signal }).then(keep, () => undefined);

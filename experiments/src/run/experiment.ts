@@ -18,7 +18,7 @@ import {
   hasOwnCommand,
   hasPrograms,
   initialEdges,
-  kindOf,
+  isPeerOrProgram,
   labelsOf,
   leaderSlot,
   type MachineId,
@@ -26,12 +26,14 @@ import {
   type Packs,
   packWith,
   plannedCluster,
+  plannedRun,
   type RunnerName,
   type RunRecord,
   runnerAbilities,
   runsProgram,
   type ScenarioPlan,
   SelectorError,
+  traitsOf,
   withNodePaths,
 } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
@@ -85,8 +87,6 @@ export interface ExperimentOptions {
   readonly version: string;
   /** Name of the cluster. It must not exist, unless the plan has a `target`. The client must then come from `enterCluster`. */
   readonly cluster: string;
-  /** See `ClusterSpec.ephemeral`. */
-  readonly ephemeral: boolean;
   /** Whether the cluster stays if the run does not pass. */
   readonly keeps?: boolean;
   /** Allows more time to create and delete the cluster, for machines such as EC2 instances. */
@@ -290,7 +290,7 @@ class Experiment {
     for (let second = 1; ; second++) {
       await sleep(this.#parts.clock, 1_000, signal);
       const { audit, view } = monitor;
-      const peers = view.nodes.filter(({ slot, role }) => role === 'peer' && !audit.departed.has(slot));
+      const peers = view.nodes.filter(({ slot, role }) => isPeerOrProgram(role) && !audit.departed.has(slot));
       const { minSeconds, maxSeconds, perSecond } = logReading;
       const seconds = Math.min(maxSeconds, Math.max(minSeconds, Math.ceil(peers.length / perSecond)));
       await this.#saveLogs(peers.filter((_, at) => (second + at) % seconds === 0));
@@ -322,19 +322,19 @@ class Experiment {
       clock: runnerAbilities[this.#options.runner]?.isLocal ? 'shared' : 'estimated',
       hasMessages: this.#plan.messages !== undefined,
     } as const;
-    await this.#subject.create({
+    const spec = {
       ...plannedCluster(this.#plan),
-      ephemeral: this.#options.ephemeral,
-      ...(watches.length > 0 && { watches }),
       ...(directory && { directory }),
       ...(this.#packs.length > 0 && { packs: Object.fromEntries(this.#packs) }),
       ...(this.#builds.length > 0 && { builds: Object.fromEntries(this.#builds) }),
-      ...(hasPrograms(cluster) && {
-        seed: this.#options.seed,
-        restart: 'never',
-        start: 'on-request',
-        entryLog,
-      }),
+      ...(hasPrograms(cluster) &&
+        ({ seed: this.#options.seed, restart: 'never', start: 'on-request' } as const)),
+    };
+    await this.#subject.create(spec, {
+      ...plannedRun(this.#plan),
+      ...(this.#options.keeps && { isKept: true }),
+      ...(watches.length > 0 && { watches }),
+      ...(hasPrograms(cluster) && { entryLog }),
     });
     // The monitor must still see all events, so the start has its own position in the journal.
     const journal = this.#newSubject();
@@ -396,7 +396,7 @@ class Experiment {
     const saveLog = (slot: string) => {
       const nodes = monitor.view.nodes.filter((node) => node.slot === slot && this.#hasUserCode);
       // A program has already stopped here. Any other peer still runs, so a wait would delay its departure.
-      return kindOf(slot).faultTarget === 'machine' ? this.#saveLogs(nodes) : this.#saveLogEnds(nodes);
+      return traitsOf(slot).faultTarget === 'machine' ? this.#saveLogs(nodes) : this.#saveLogEnds(nodes);
     };
     const onFault: RunParts['onFault'] = async (logged, run) => {
       this.#parts.onFault?.(logged.fault);

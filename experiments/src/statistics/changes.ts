@@ -1,5 +1,5 @@
 /** Says in words what happened to the cluster: which nodes died, were replaced or left. */
-import { faultKinds, kindOf, nodesHitIn, type RunRecord } from '@skep/contract';
+import { faultKinds, nodesHitIn, type RunRecord, traitsOf } from '@skep/contract';
 
 const MAX_NAMED = 5;
 
@@ -21,7 +21,7 @@ export function describeChanges(runs: readonly RunRecord[]): string {
     if (all.length === 0)
       return change === 'replaced' && runs.flatMap(changes.died!).length > 0 ? 'none was replaced' : [];
     const counts = slots.map(({ length }) => length);
-    const nouns = [...new Set(all.map((slot) => kindOf(slot).noun))];
+    const nouns = [...new Set(all.map((slot) => traitsOf(slot).noun))];
     const noun = nouns.length === 1 ? nouns[0] : 'node';
     const isOne = Math.max(...counts) === 1;
     const names = runs.length === 1 && all.length <= MAX_NAMED ? ` (${all.toSorted().join(', ')})` : '';

@@ -379,7 +379,7 @@ export class RunQueue {
     const record = await runOnCluster(
       { ...plan, packs: job.request.packs, builds: job.request.builds },
       { host, api, listener },
-      { seed, runner, version, cluster, ephemeral: true, slowMachines, scratch, signal, onShortage },
+      { seed, runner, version, cluster, slowMachines, scratch, signal, onShortage },
     ).finally(() => host.files.remove(scratch));
     if (isWaiting(active)) this.#postpone(active, record.problem!);
     if (isPostponed(active)) signal.throwIfAborted();

@@ -50,7 +50,7 @@ export function madeUpStudy(variants: Record<string, RunRecord[]>, fields: objec
 /** The fields of a scenario without content, whose programs record `score`. */
 export const programFields = {
   runners: ['process'],
-  cluster: { peers: 200, groups: { app: { count: 200, command: 'app' } } },
+  cluster: { groups: { app: { count: 200, command: 'app' } } },
   content: [],
   for: '1s',
   expect: { metrics: [{ metric: 'app.score', atLeast: 0 }] },

@@ -248,7 +248,7 @@ export class Launches {
 
   #frozen(order: MachineOrder, place: Place, userDataSha256: string): FrozenParameters {
     const { launchTemplates, baseRevision, expiresAt, stack } = this.#options;
-    const { role } = order.config;
+    const role = order.config.role === 'program' ? 'peer' : order.config.role;
     const template = launchTemplates[role] ?? launchTemplates['*'];
     if (template === undefined) {
       throw new Error(`there is no launch template for the role ${role}: name one in SKEP_LAUNCH_TEMPLATES`);

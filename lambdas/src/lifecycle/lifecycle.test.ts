@@ -1,4 +1,4 @@
-import { ClusterSpec, CONSTRUCT_OUTPUT, runnerAbilities, withRunnerDefaults } from '@skep/contract';
+import { ClusterSpec, CONSTRUCT_OUTPUT, rulesOf, runnerAbilities, runnerSettingsOf } from '@skep/contract';
 import { FunctionError } from '@skep/control-api/launchers/aws-functions';
 import { createVirtualHost } from '@skep/control-api/testing';
 import type { Http, HttpInit } from '@skep/host';
@@ -348,8 +348,6 @@ describe('a rolling update', () => {
     async (count, fields, revision, RollingUpdate, expected) => {
       const specWith = (more = {}) => ({
         name: 'bees',
-        bootstrap: 0,
-        peers: count,
         groups: { store: { count, image: 'store:1', ...more } },
       });
       const check = (Declared: object) => ({
@@ -358,10 +356,12 @@ describe('a rolling update', () => {
         Fixed: { deploymentName: 'Bees' },
         Declared: { ...properties, ...Declared },
       });
-      const spec = withRunnerDefaults(ClusterSpec.parse(specWith()), runnerAbilities.aws);
+      const spec = ClusterSpec.parse(specWith());
+      const settings = runnerSettingsOf(spec, rulesOf({}), runnerAbilities.aws);
       const baseRevision = { image: 'digest of v1' };
       const nodes = Array.from({ length: count }, (_, at) => ({
         slot: `store-${at + 1}`,
+        group: 'store',
         isDeclared: true,
         specVersion: 1,
         machine: 'up',
@@ -378,7 +378,7 @@ describe('a rolling update', () => {
         { ...event, OldResourceProperties: check({}), ResourceProperties: check(after) },
         () => ({
           baseRevision,
-          cluster: { spec, specVersion: 1, earlierSpecs: {}, lastNumbers: {}, disks: [], nodes },
+          cluster: { spec, ...settings, specVersion: 1, earlierSpecs: {}, lastNumbers: {}, disks: [], nodes },
         }),
         {
           parts: {

@@ -33,6 +33,7 @@ export function machineOrder(
       clusterUid,
       slot,
       role: slot.startsWith('bootstrap') ? 'bootstrap' : 'peer',
+      group: slot.startsWith('bootstrap') ? 'bootstrap' : 'others',
       generation,
       attempt,
       joinSecret: 'a'.repeat(64),

@@ -1,15 +1,14 @@
 /** The metrics of the CloudWatch dashboard and alarms (infra/lib/monitoring.ts), read from the table. */
 
-import { tableKeys } from '@skep/contract';
+import { clusterKindOf, rulesOf, tableKeys } from '@skep/contract';
 import type { Store } from '@skep/control-api';
+import type { AboutRow } from '@skep/control-api/decisions';
 import type { Clock } from '@skep/host';
 import * as z from 'zod';
 import { isControlApiUp } from './watchdog.ts';
 
 /** The fields that we read from the control API's rows (control-api/src/decisions/rows.ts). */
 const Name = z.object({ uid: z.string() });
-const Spec = z.object({ bootstrap: z.number(), ephemeral: z.boolean().optional() });
-const About = z.object({ state: z.string(), spec: Spec });
 const Heartbeat = z.object({ health: z.record(z.string(), z.number()) });
 const Lease = z.object({ untilMs: z.number() });
 
@@ -24,11 +23,11 @@ export async function metricsLine(clock: Clock, store: Store, deployment: string
   const values = { ControlApiDown: isUp ? 0 : 1, ClustersWithoutLeader: 0, Nodes: 0, ...health };
   for (const { value } of await store.list('name/')) {
     const { uid } = Name.parse(value);
-    const about = About.safeParse((await store.get(`cluster/${uid}/about/one`))?.value).data;
+    const about = (await store.get(`cluster/${uid}/about/one`))?.value as AboutRow | undefined;
     if (about?.state !== 'active') continue;
     const lease = Lease.safeParse((await store.get(`cluster/${uid}/lease/one`))?.value).data;
-    // Runs kill leaders on purpose, and no leader can renew its lease while the control API is down.
-    const needsLeader = isUp && !about.spec.ephemeral && about.spec.bootstrap > 0;
+    // No leader can renew its lease while the control API is down.
+    const needsLeader = isUp && rulesOf(about).raisesAlarms && clusterKindOf(about.spec).electsLeader;
     if (needsLeader && (lease?.untilMs ?? 0) <= clock.wallTime()) values.ClustersWithoutLeader += 1;
     values.Nodes += (await store.list(`cluster/${uid}/slots/`)).length;
   }

@@ -7,7 +7,7 @@ import { runWatchdog, type WatchdogOptions } from './watchdog.ts';
 const DAY = 86_400_000;
 
 const withRing = { bootstrap: 3, peers: 1 };
-const programs = { bootstrap: 0, peers: 2, groups: { redis: { count: 2, command: 'redis-server' } } };
+const programs = { groups: { redis: { count: 2, command: 'redis-server' } } };
 
 /** A serving cluster whose control API has been down for `silentMs`. */
 async function clusterWithoutControlApi(silentMs: number, spec: object = withRing): Promise<World> {

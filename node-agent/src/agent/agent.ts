@@ -190,7 +190,7 @@ class Machine implements Agent {
       onReplaced: () => this.#end('over', 'replaced by a newer generation'),
       onFailed: (why) => this.#end('failed', why),
     };
-    if (config.programGroup !== undefined) this.#services = createProgramServices(context, nodeLists);
+    if (config.role === 'program') this.#services = createProgramServices(context, nodeLists);
     else {
       if (config.strategy ?? config.baseStrategy) this.#strategy = this.#startStrategy(startStrategy);
       const policies = this.#strategy?.policies;

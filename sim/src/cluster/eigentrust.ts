@@ -1,4 +1,5 @@
-import { attackOf, type ClusterSpec } from '@skep/contract';
+import type { ClusterSpec } from '@skep/contract';
+import { declaredGroup, membersOf, peerNames } from '@skep/contract';
 import { createEigenTrust } from '@skep/node-agent';
 import type { Ledger } from './ledger.ts';
 
@@ -10,8 +11,9 @@ export function sharedEigenTrust(world: { readonly spec: ClusterSpec; readonly l
   let policy: ReturnType<typeof createEigenTrust> | undefined;
   return () => {
     policy ??= createEigenTrust(
-      Array.from({ length: world.spec.peers }, (_, index) => `peer-${index + 1}`)
-        .filter((slot) => attackOf(world.spec, slot) === undefined)
+      peerNames(
+        membersOf(world.spec).filter(({ group }) => declaredGroup(world.spec, group)?.attack === undefined),
+      )
         .slice(-3)
         .flatMap((slot) => world.ledger.addressOf(slot) ?? []),
     );

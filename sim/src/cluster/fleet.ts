@@ -3,7 +3,8 @@
  * and survives control API crashes. Each machine runs the unmodified agent on a SimHost, at its slot's
  * address or at one of its own.
  */
-import type { Abilities, AgentConfig, LinkConditions } from '@skep/contract';
+
+import type { Abilities, AgentConfig, LinkConditions, Member } from '@skep/contract';
 import type { LaunchRequest, MachineRef } from '@skep/control-api';
 import type { Host } from '@skep/host';
 import {
@@ -41,7 +42,7 @@ export interface FleetOptions {
   /** Max offset of a machine's wall clock, ahead or behind. @default 0 */
   readonly clockSkewMs?: number;
   /** Returns the bandwidth limits of a slot. @default no limits */
-  readonly linkOf?: (slot: string) => LinkConditions;
+  readonly linkOf?: (node: Pick<Member, 'slot' | 'group'>) => LinkConditions;
   readonly eigenTrust?: AgentComponents['eigenTrust'];
   /** Returns the observer of a machine's DHT lookups. */
   readonly lookupWatcherOf?: (machine: FleetMachine) => AgentComponents['watchLookup'];
@@ -74,6 +75,7 @@ export type MachineState = 'booting' | 'alive' | 'exited';
 
 export interface FleetMachine {
   readonly ref: MachineRef;
+  readonly request: LaunchRequest;
   readonly name: string;
   readonly address: string;
   readonly image: number;
@@ -321,7 +323,7 @@ export class Fleet {
 
   #boot(entry: Entry): void {
     if (entry.state !== 'booting') return;
-    const { machine, config, ephemeral, emptyDisk } = entry.request;
+    const { machine, config, rules, emptyDisk } = entry.request;
     const isEmpty = emptyDisk || this.#options.updates !== undefined || config.listen.host === undefined;
     if (isEmpty && entry.rebootedAtMs === undefined) this.eraseDisk(entry.address);
     const host = this.#hosts.get(entry.address)?.restart() ?? this.#createHost(entry);
@@ -335,7 +337,7 @@ export class Fleet {
       ...config,
       listen: { ...config.listen, host: entry.address },
       dataDirectory,
-      ...(ephemeral ? { ephemeralDirectory: dataDirectory } : {}),
+      ...(rules.endsWithControlApi ? { ephemeralDirectory: dataDirectory } : {}),
     };
     const log = createLog(host.clock, (line) => {
       entry.log.push(line);
@@ -380,10 +382,10 @@ export class Fleet {
     this.#notify(entry, 'booted');
   }
 
-  #createHost({ address, ref }: Entry): SimHost {
+  #createHost({ address, request }: Entry): SimHost {
     const { clockSkewMs: maxSkewMs = 0, linkOf } = this.#options;
     const skewMs = maxSkewMs === 0 ? 0 : this.random.between(-maxSkewMs, maxSkewMs);
-    return this.#world.createHost({ address, clockSkewMs: skewMs, ...linkOf?.(ref.slot) });
+    return this.#world.createHost({ address, clockSkewMs: skewMs, ...linkOf?.(request.config) });
   }
 
   #exited(entry: Entry, evidence: string): void {

@@ -2,13 +2,7 @@
  * A copy of the control API's rows, built by observing commits. If a cluster is deleted and created again, it
  * gets a new uid. Accessors refer to the newest cluster unless they take a uid.
  */
-import {
-  type Address,
-  type ClusterSpec,
-  groupingOf,
-  type Revision,
-  type RingConfiguration,
-} from '@skep/contract';
+import type { Address, Revision, RingConfiguration } from '@skep/contract';
 import type {
   EffectRow,
   LeaseRow,
@@ -50,8 +44,6 @@ export class Ledger {
   #rows = noRows();
   #uid: string | undefined;
   readonly events: NewEvent[] = [];
-  /** The spec as the control API stores it, with the groups of the peers that have joined. */
-  spec: ClusterSpec | undefined;
   /** When the lease was last granted or renewed, in virtual ms. */
   leaseGrantedAtMs = Number.NEGATIVE_INFINITY;
   /** When the control API decided on the latest commit. A store that hangs applies it much later. */
@@ -124,8 +116,6 @@ export class Ledger {
     const changes: RowChange[] = [];
     for (const { key, put, remove } of writes) {
       const [, uid = '', table, ...rest] = key.split('/');
-      if (table === 'about' && put !== undefined)
-        this.spec = groupingOf(put as unknown as { spec: ClusterSpec });
       if (table === undefined || !Object.hasOwn(this.#rows, table)) continue;
       if (put === undefined && remove === undefined) continue;
       const rows = this.#rowsOf(uid)[table as keyof Tables] as Map<string, unknown>;

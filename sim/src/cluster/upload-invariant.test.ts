@@ -7,8 +7,12 @@ type World = Parameters<NonNullable<ReturnType<typeof freeUploadSlotsAreGiven>['
 
 test('a peer whose connection was stalled before its first message may wait, but only until it reads', () => {
   const invariant = freeUploadSlotsAreGiven();
-  const at = (nowMs: number) => ({ nowMs, ledger: { spec: { uploadBytesPerSecond: 0 } } }) as World;
-  const machine = { state: 'alive', ref: { slot: 'peer-1' } } as FleetMachine;
+  const at = (nowMs: number) => ({ nowMs }) as World;
+  const machine = {
+    state: 'alive',
+    ref: { slot: 'peer-1' },
+    request: { config: { uploadBytesPerSecond: 0 } },
+  } as FleetMachine;
   const connection = { queuedBytes: 400 };
   invariant.onPeerMessage!(at(25_000), machine, {
     connection,

@@ -1,5 +1,4 @@
 /** Checks that a node unchokes interested peers while it has free upload slots. */
-import { uploadLimitOf } from '@skep/contract';
 import type { FleetMachine } from './fleet.ts';
 import type { Invariant } from './invariant.ts';
 import type { PeerMessage } from './peer-wire.ts';
@@ -61,13 +60,13 @@ export function freeUploadSlotsAreGiven(): Invariant {
       return undefined;
     },
     assert(world) {
-      const spec = world.ledger.spec ?? world.spec;
       for (const [machine, ofMachine] of peers) {
         if (machine.state !== 'alive') {
           peers.delete(machine);
           continue;
         }
-        const slots = uploadLimitOf(spec, machine.ref.slot) > 0 ? uploadSlots.limited : uploadSlots.unlimited;
+        const { uploadBytesPerSecond } = machine.request.config;
+        const slots = uploadBytesPerSecond > 0 ? uploadSlots.limited : uploadSlots.unlimited;
         const interested: PeerState[] = [];
         for (const [{ queuedBytes }, peer] of ofMachine) {
           trackReads(peer, queuedBytes, world.nowMs);

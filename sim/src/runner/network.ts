@@ -1,5 +1,5 @@
 /** Converts a scenario's network conditions to simulator options. */
-import { type FaultNode, type Grouping, latencyBetweenMs, linkOf, type NetworkSpec } from '@skep/contract';
+import { latencyBetweenMs, linkOf, type Member, type NetworkSpec, type WithRegions } from '@skep/contract';
 import { ADMIN_ADDRESS } from '../cluster/control-plane.ts';
 import type { FleetOptions } from '../cluster/index.ts';
 import type { FabricOptions } from '../host/index.ts';
@@ -10,8 +10,8 @@ const MIN_LATENCY_MS = 0.05;
 /** `nodeAt` returns the node at an address, or undefined for an address outside the cluster. */
 export function networkOptions(
   spec: NetworkSpec | undefined,
-  cluster: () => Grouping,
-  nodeAt: (address: string) => FaultNode | undefined,
+  cluster: WithRegions,
+  nodeAt: (address: string) => Member | undefined,
 ): FabricOptions {
   if (spec === undefined) return { latencyMs: MIN_LATENCY_MS };
   const { latencyMs, jitterMs, lossRate } = spec;
@@ -29,8 +29,8 @@ export function networkOptions(
 /** Caches the latency of each pair of addresses, because every packet needs it. */
 function latencyByPair(
   spec: NetworkSpec,
-  cluster: () => Grouping,
-  nodeAt: (address: string) => FaultNode | undefined,
+  cluster: WithRegions,
+  nodeAt: (address: string) => Member | undefined,
 ): (from: string, to: string) => number {
   const known = new Map<string, Map<string, number>>();
   return (from, to) => {
@@ -39,17 +39,14 @@ function latencyByPair(
     const [one, other] = [nodeAt(from), nodeAt(to)];
     // Do not cache this result: the address may join the cluster later.
     if (one === undefined || other === undefined) return MIN_LATENCY_MS;
-    const ms = Math.max(MIN_LATENCY_MS, latencyBetweenMs(spec, cluster(), one, other));
+    const ms = Math.max(MIN_LATENCY_MS, latencyBetweenMs(spec, cluster, one, other));
     const row = known.get(from) ?? new Map<string, number>();
     known.set(from, row.set(to, ms));
     return ms;
   };
 }
 
-export function linkOptions(
-  spec: NetworkSpec | undefined,
-  cluster: () => Grouping,
-): Pick<FleetOptions, 'linkOf'> {
+export function linkOptions(spec: NetworkSpec | undefined): Pick<FleetOptions, 'linkOf'> {
   if (spec?.links === undefined) return {};
-  return { linkOf: (slot) => linkOf(spec, cluster(), slot) ?? {} };
+  return { linkOf: (node) => linkOf(spec, node) ?? {} };
 }

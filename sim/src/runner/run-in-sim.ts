@@ -6,6 +6,7 @@
 import {
   type ApiClient,
   CONTROL_API_NODE,
+  controlApiMember,
   type Fault,
   isPathFault,
   otherSideOf,
@@ -84,7 +85,6 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
       runner: 'sim',
       version: options.version,
       cluster: CLUSTER_NAME,
-      ephemeral: false,
       slowMachines: options.fleet === 'aws',
       signal: interruption.signal,
     },
@@ -115,23 +115,21 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
 
 function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): Promise<ClusterWorld> {
   const { boot, launchFailureRate = 0 } = plan.sim ?? {};
-  const places = new Map<string, string>([[CONTROL_ADDRESS, CONTROL_API_NODE]]);
-  // Only the stored spec knows the groups of the peers that join later.
-  const cluster = () => world?.ledger.spec ?? plan.cluster;
+  const places = new Map([[CONTROL_ADDRESS, controlApiMember]]);
   const opening: Promise<ClusterWorld> = ClusterWorld.open({
     seed: options.seed,
     spec: plan.cluster,
-    network: networkOptions(plan.network, cluster, (address) => {
+    network: networkOptions(plan.network, plan.cluster, (address) => {
       const known = places.get(address);
       if (known !== undefined || world === undefined) return known;
-      for (const { slot, addresses } of world.ledger.slots.values()) places.set(addresses.listen.host!, slot);
+      for (const row of world.ledger.slots.values()) places.set(row.addresses.listen.host!, row);
       return places.get(address);
     }),
     fleet: {
       ...(boot === undefined ? {} : { bootMs: [boot.minMs, boot.maxMs] as const }),
       launchFailureRate,
       ...(options.fleet && fleetPresets[options.fleet]),
-      ...linkOptions(plan.network, cluster),
+      ...linkOptions(plan.network),
     },
     invariants: safetyInvariants(),
     ...(options.onTrace === undefined ? {} : { onTrace: (entry) => outbox.trace(entry) }),

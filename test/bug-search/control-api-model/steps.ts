@@ -421,10 +421,10 @@ export class Steps {
     };
     const move: Move = { kind: 'rows' };
     const present = [...slots.values()].filter(({ role, leaving }) => role === 'bootstrap' && !leaving);
-    const begun = about.lastNumbers.bootstrap! - about.spec.bootstrap;
+    const begun = about.lastNumbers.bootstrap! - about.spec.bootstrap!;
     if (present.length < max && begun < added) {
-      const node = { role: 'bootstrap' } as const;
-      const addresses = addressesOf(about.spec.bootstrap + begun + 100);
+      const node = { group: 'bootstrap' };
+      const addresses = addressesOf(about.spec.bootstrap! + begun + 100);
       this.#decided(
         'a slot is added',
         move,

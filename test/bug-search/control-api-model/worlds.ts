@@ -1,7 +1,7 @@
 /**
  * The worlds to explore. Each is an initial cluster with bounds on generations, terms and launch attempts.
  */
-import { ClusterSpec } from '@skep/contract';
+import { ClusterSpec, orphanMsOf } from '@skep/contract';
 import { decideCreateCluster } from '@skep/control-api/decisions';
 import type { World } from './explore.ts';
 import { addressesOf, committed, type ModelState, NOW, type Vm, vmKey } from './state.ts';
@@ -38,7 +38,7 @@ function worldOf({ bootstrap, peers, from, redeploymentsPerCluster = 100, ...bou
     redeploymentsPerCluster,
   });
   const addresses = Array.from({ length: bootstrap + peers }, (_, index) => addressesOf(index + 1));
-  const { changes = [] } = decideCreateCluster(spec, 'uid', addresses, NOW);
+  const { changes = [] } = decideCreateCluster({ spec, orphanMs: orphanMsOf(spec) }, 'uid', addresses, NOW);
   // If the bounds allow no elections, the watchdog holds the lease.
   const { lease: none } = blank;
   const lease =

@@ -73,7 +73,10 @@ export class ChaosCluster {
     mkdirSync(cluster.directory);
     try {
       await cluster.startApi();
-      const created = await cluster.api.createCluster({ body: { name: NAME, ephemeral: true, ...spec } });
+      const created = await cluster.api.createCluster({
+        query: { owner: 'run' },
+        body: { name: NAME, ...spec },
+      });
       cluster.uid = created.uid;
       await cluster.awaitServing();
       await cluster.awaitLeader();

@@ -191,7 +191,7 @@ export class Operator {
     const what = `the ring must have ${size} slots, but has ${present.length}`;
     if (present.length < size) {
       const client = this.#world.control.secondClient ?? this.#client;
-      return { what, send: () => client.addNode({ params: this.#params, body: { role: 'bootstrap' } }) };
+      return { what, send: () => client.addNode({ params: this.#params, body: { group: 'bootstrap' } }) };
     }
     if (present.length > size) {
       const slot = (present.find((row) => row.slot === this.#leaving) ?? present.at(-1)!).slot as SlotName;

@@ -46,7 +46,7 @@ export class Machine {
   }
 
   get #isProgram(): boolean {
-    return this.agent.launched.config.programGroup !== undefined;
+    return this.agent.launched.config.role === 'program';
   }
 
   /** Lets the program run until `nowMs`, and reports once. Resolves with true if the machine must end. */

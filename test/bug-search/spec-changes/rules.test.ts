@@ -1,5 +1,5 @@
 /** Single rules of docs/how-to/update-a-cluster.md, each with its smallest example. */
-import { formatMachineId } from '@skep/contract';
+import { emptyPlan, formatMachineId, hasWork } from '@skep/contract';
 import { expect, it, onTestFinished } from 'vitest';
 import { Lab, params } from './lab.ts';
 
@@ -27,6 +27,33 @@ async function start(body: object, runner?: 'kubernetes') {
     },
   };
 }
+
+it.each([undefined, 'kubernetes'] as const)(
+  'stores only the declared counts, and takes back the spec that it shows (%s)',
+  async (runner) => {
+    const { api, put } = await start({ groups: db() }, runner);
+    const { spec } = await api.getCluster({ params });
+    expect(
+      Object.keys(spec).filter((field) => ['peers', 'bootstrap', 'shaping', 'orphanMs'].includes(field)),
+    ).toEqual([]);
+    expect(await put(spec)).toMatchObject({ plan: emptyPlan, cluster: { specVersion: 1 } });
+    const { plan } = await put({ ...spec, groups: db({ count: 5 }) });
+    expect(plan).toMatchObject({ changed: ['groups.db.count'], add: ['db-4', 'db-5'], remove: [] });
+  },
+);
+
+it('keeps its peers when a group of programs grows', async () => {
+  const { put } = await start({ bootstrap: 1, peers: 2, groups: db() });
+  const { plan } = await put({ bootstrap: 1, peers: 2, groups: db({ count: 4 }) });
+  expect(plan).toEqual({ ...emptyPlan, changed: ['groups.db.count'], add: ['db-4'] });
+});
+
+it('accepts a field that only states the value that the cluster has', async () => {
+  const { api, put } = await start({ groups: db() });
+  const { shaping, orphanMs } = await api.getCluster({ params });
+  const { plan } = await put({ groups: db(), bootstrap: 0, shaping, orphanMs });
+  expect(hasWork(plan)).toBe(false);
+});
 
 it('brings a name back with its next generation', async () => {
   const { apply, machines } = await start({ groups: db() });
@@ -110,6 +137,13 @@ it('lets a repeated request follow its update, and refuses a plan that is out of
 it.each([
   [{ groups: db(), network: { latencyMs: 5 } }, {}, 'cannot change network'],
   [{ groups: db(), bootstrap: 1 }, {}, 'cannot gain or lose its ring'],
+  [
+    { groups: db(), peers: 1 },
+    {},
+    'cannot change peers while it runs. A cluster cannot gain or lose its ring',
+  ],
+  [{ groups: db(), orphanMs: 5_000 }, {}, 'cannot change orphan'],
+  [{ groups: db(), run: {} }, {}, 'run'],
   [{ groups: db(), name: 'other' }, {}, 'Use the same name'],
   [{ groups: db({ count: 1 }) }, { dryrun: 'true' }, 'dryrun'],
   [{ groups: db() }, { owner: 'stack' }, 'this stack did not create it'],
@@ -129,8 +163,16 @@ it.each(['run', 'stack'] as const)(
   },
 );
 
+it('takes the settings of a run only from a run', async () => {
+  const { api } = await start({ groups: db() });
+  const body = { name: 'own', run: { isKept: true as const } };
+  await expect(api.createCluster({ body })).rejects.toThrow('Only the cluster of a run');
+  const { spec, run } = await api.createCluster({ query: { owner: 'run' }, body });
+  expect([run, 'run' in spec]).toEqual([{ isKept: true }, false]);
+});
+
 it('can lose its last group of programs beside a ring, and get it back', async () => {
-  const withPrograms = { bootstrap: 1, peers: 4, groups: db() };
+  const withPrograms = { bootstrap: 1, peers: 1, groups: db() };
   const { apply, machines } = await start(withPrograms);
   await apply({ bootstrap: 1, peers: 1 });
   await apply(withPrograms);
@@ -198,7 +240,7 @@ it('gives REST, Prometheus and CloudWatch the same health', async () => {
     'unready',
     'healthy',
   ]);
-  expect(await (await api.getMetrics({})).text()).toContain('role="peer",health="healthy"} 1');
+  expect(await (await api.getMetrics({})).text()).toContain('role="program",health="healthy"} 1');
   expect(lab.world.api.countHealth()).toEqual({ ServingNodes: 1, UnreadyPrograms: 3, NearlyFullDisks: 0 });
 });
 

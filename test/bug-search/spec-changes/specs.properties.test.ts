@@ -56,11 +56,10 @@ type ValueOf<A> = A extends fc.Arbitrary<infer T> ? T : never;
 type Interference = ValueOf<typeof interference>;
 
 function specFrom({ groups, torrentPeers }: ValueOf<typeof wish>, hasRing: boolean): ClusterSpec {
-  const programs = Object.values(groups).reduce((sum, { count }) => sum + count, 0);
   return ClusterSpec.parse({
     name: params.cluster,
     bootstrap: hasRing ? 1 : 0,
-    peers: programs + (hasRing ? torrentPeers : 0),
+    peers: hasRing ? torrentPeers : 0,
     groups: { ...groups, ...(groups.app && { app: { ...groups.app, after: ['db'] } }) },
   });
 }
@@ -246,9 +245,7 @@ class Operator {
     expect([...living.keys()].filter(runsProgram).sort(), 'the nodes are those of the spec').toEqual(
       wanted.sort(),
     );
-    expect([...living.keys()].filter((slot) => prefixOf(slot) === 'peer')).toHaveLength(
-      peers - declared.length,
-    );
+    expect([...living.keys()].filter((slot) => prefixOf(slot) === 'peer')).toHaveLength(peers!);
     for (const slot of wanted) {
       const { started } = living.get(slot)!;
       const { launcher } = this.#lab.world;

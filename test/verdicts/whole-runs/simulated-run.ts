@@ -112,7 +112,7 @@ export function withLastingCluster<T>(work: (cluster: LastingCluster) => Promise
   const params = { cluster: 'run' };
   return inSimulation(store, async (host, api) => {
     const pause = (ms: number) => sleep(host.clock, ms);
-    await api.createCluster({ body: { name: params.cluster, bootstrap: 0, peers: 4, ...cluster } });
+    await api.createCluster({ body: { name: params.cluster, ...cluster } });
     const run: LastingCluster['run'] = async (fields, bug, { awaitsUpdate, beside } = {}) => {
       store.beginRun(undefined);
       for (let tries = 0; ; tries++) {
@@ -144,7 +144,7 @@ function perform(plan: ScenarioPlan, { clock, compute }: SimHost, api: ApiClient
   return runExperiment(
     plan,
     { api, clock, compute, listener, content },
-    { ...options, cluster: 'run', ephemeral: false, signal },
+    { ...options, cluster: 'run', signal },
   );
 }
 

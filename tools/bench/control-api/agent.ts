@@ -129,12 +129,12 @@ export class SyntheticAgent implements LinkSubject {
   }
 
   async apply(commands: readonly Command[]): Promise<void> {
-    const { cluster, programGroup } = this.config;
+    const { cluster, role } = this.config;
     const program = commands.find((each) => each.kind === 'run-program');
     const source = { client: this.#link.client, cluster, timeoutMs: LIST_TIMEOUT_MS };
     if (program !== undefined) this.list = await this.#lists.get(program.nodesVersion, source);
     this.#commands = commands;
-    const mustWait = programGroup === undefined ? commands.length === 0 : program === undefined;
+    const mustWait = role !== 'program' ? commands.length === 0 : program === undefined;
     if (this.#isReady || mustWait) return;
     this.#isReady = true;
     this.#link.reportNow();

@@ -114,8 +114,10 @@ class Cluster:
 
     def nodes(self, role: models.Role | None = None) -> list[models.Node]:
         """Lists all nodes, or those with one role."""
-        if role not in (None, "bootstrap", "index", "peer"):
-            raise SkepError(f'{role!r} is not a role. Use "bootstrap", "index" or "peer".', "usage")
+        if role not in (None, "bootstrap", "index", "peer", "program"):
+            raise SkepError(
+                f'{role!r} is not a role. Use "bootstrap", "index", "peer" or "program".', "usage"
+            )
         return [node for node in self.status()["nodes"] if role in (None, node["role"])]
 
     def metrics(self, group: str | None = None) -> dict[str, dict[str, float | str]]:
@@ -142,13 +144,12 @@ class Cluster:
                     return node
         raise AssertionError("unreachable")
 
-    def add_node(self, role: models.Role = "peer", *, group: str | None = None) -> models.Node:
-        """Adds a slot. Its node starts in the background.
+    def add_node(self, group: str = "others") -> models.Node:
+        """Adds a slot to a group. Its node starts in the background.
 
-        A peer joins `group`. Without one, it is an ordinary BitTorrent peer.
+        The group is `"bootstrap"`, `"index"`, one of the spec, or `"others"` for a plain BitTorrent peer.
         """
-        body = {"role": role} if group is None else {"role": role, "group": group}
-        return cast(models.Node, self._request("POST", "/nodes", body))
+        return cast(models.Node, self._request("POST", "/nodes", {"group": group}))
 
     def remove_node(self, slot: str) -> None:
         """Stops a node gracefully in the background, then removes its slot."""

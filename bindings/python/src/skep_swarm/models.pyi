@@ -39,29 +39,6 @@ class BuiltImage(TypedDict):
     """
 
 
-class ClusterFileGroupsBuild(TypedDict):
-    """
-    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
-    """
-
-    context: NotRequired[str]
-    """
-    The folder whose files the build gets. By default, that of this file.
-    """
-    dockerfile: NotRequired[str]
-    """
-    The path of the Dockerfile, relative to `context`. By default, `Dockerfile`.
-    """
-    args: NotRequired[dict[str, str | int | bool] | list[str]]
-    """
-    Values for the `ARG` lines of the Dockerfile. They are not secret: results, logs and the image show them.
-    """
-    target: NotRequired[str]
-    """
-    The stage to build. By default, the last one.
-    """
-
-
 class ClusterFileGroupsReady(TypedDict):
     """
     When the program counts as ready. By default, when it has run for one second or exited with 0.
@@ -86,6 +63,29 @@ class ClusterFileGroupsReady(TypedDict):
     within: NotRequired[Literal[0] | str]
     """
     Max time to become ready, from the start or from the end of the last fault. A run allows at most 280 s. Default: 1m.
+    """
+
+
+class ClusterFileGroupsBuild(TypedDict):
+    """
+    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
+    """
+
+    context: NotRequired[str]
+    """
+    The folder whose files the build gets. By default, that of this file.
+    """
+    dockerfile: NotRequired[str]
+    """
+    The path of the Dockerfile, relative to `context`. By default, `Dockerfile`.
+    """
+    args: NotRequired[dict[str, str | int | bool] | list[str]]
+    """
+    Values for the `ARG` lines of the Dockerfile. They are not secret: results, logs and the image show them.
+    """
+    target: NotRequired[str]
+    """
+    The stage to build. By default, the last one.
     """
 
 
@@ -186,7 +186,7 @@ class ClusterFilePlacement(TypedDict):
     """
     zones: NotRequired[list[str]]
     """
-    Zones that the slots are assigned to in turn. On AWS, only a peer can move to another zone later, because other nodes keep their addresses.
+    Zones that the slots are assigned to in turn. On AWS, only a peer or a program without a disk can move to another zone later, because other nodes keep their addresses.
     """
 
 
@@ -197,9 +197,6 @@ Name of a cluster. Names can be reused, but uids cannot.
 
 
 ClusterSpecGroupsFile: TypeAlias = str
-
-
-ClusterSpecGroupsAfterItem: TypeAlias = str
 
 
 class ClusterSpecGroupsReady(TypedDict):
@@ -232,6 +229,9 @@ class ClusterSpecGroupsReady(TypedDict):
 ClusterSpecGroupsInstanceType: TypeAlias = str
 
 
+ClusterSpecGroupsAfterItem: TypeAlias = str
+
+
 class ClusterSpecPacks(TypedDict):
     id: str
     """
@@ -240,64 +240,6 @@ class ClusterSpecPacks(TypedDict):
     sha256: str
     """
     The SHA-256 of a single file. For a folder, the same as `id`.
-    """
-
-
-ClusterSpecUpgradeImage: TypeAlias = str
-
-
-class ClusterSpecWatch(TypedDict):
-    group: str
-    """
-    The group whose nodes watch.
-    """
-    name: str
-    """
-    The name of the metric.
-    """
-    atLeast: NotRequired[float]
-    """
-    The lower bound.
-    """
-    atMost: NotRequired[float]
-    """
-    The upper bound.
-    """
-
-
-ClusterSpecUsageMetric: TypeAlias = str
-
-
-ClusterSpecCaptureNode: TypeAlias = str
-
-
-class ClusterSpecCapture(TypedDict):
-    """
-    Saves the packets of programs. `skep run --capture` fills this in.
-    """
-
-    nodes: list[ClusterSpecCaptureNode]
-    """
-    The names of programs, or of their groups.
-    """
-    folder: str
-    """
-    The folder that gets a file NODE.pcap for each.
-    """
-
-
-class ClusterSpecEntryLog(TypedDict):
-    """
-    Makes programs report each observation and message with its time. A run fills this in.
-    """
-
-    clock: Literal['shared', 'estimated']
-    """
-    Nodes on one computer share a clock. Others estimate that of the control API.
-    """
-    hasMessages: bool
-    """
-    Whether the lines with `sent` and `received` count.
     """
 
 
@@ -594,7 +536,7 @@ class Placement(TypedDict):
     """
     zones: NotRequired[list[PlacementZone]]
     """
-    Zones that the slots are assigned to in turn. On AWS, only a peer can move to another zone later, because other nodes keep their addresses.
+    Zones that the slots are assigned to in turn. On AWS, only a peer or a program without a disk can move to another zone later, because other nodes keep their addresses.
     """
 
 
@@ -876,7 +818,7 @@ class Revision(TypedDict):
     """
 
 
-Role: TypeAlias = Literal['bootstrap', 'index', 'peer']
+Role: TypeAlias = Literal['bootstrap', 'index', 'peer', 'program']
 
 
 class RunRecordVersions(TypedDict):
@@ -1072,6 +1014,95 @@ class RunSampleTorrent(TypedDict):
     detail: NotRequired[RecordedDetail]
 
 
+RunSettingsUpgradeImage: TypeAlias = str
+
+
+class RunSettingsWatch(TypedDict):
+    group: str
+    """
+    The group whose nodes watch.
+    """
+    name: str
+    """
+    The name of the metric.
+    """
+    atLeast: NotRequired[float]
+    """
+    The lower bound.
+    """
+    atMost: NotRequired[float]
+    """
+    The upper bound.
+    """
+
+
+RunSettingsUsageMetric: TypeAlias = str
+
+
+RunSettingsCaptureNode: TypeAlias = str
+
+
+class RunSettingsCapture(TypedDict):
+    """
+    Saves the packets of programs, for `skep run --capture`.
+    """
+
+    nodes: list[RunSettingsCaptureNode]
+    """
+    The names of programs, or of their groups.
+    """
+    folder: str
+    """
+    The folder that gets a file NODE.pcap for each.
+    """
+
+
+class RunSettingsEntryLog(TypedDict):
+    """
+    Makes programs report each observation and message with its time.
+    """
+
+    clock: Literal['shared', 'estimated']
+    """
+    Nodes on one computer share a clock. Others estimate that of the control API.
+    """
+    hasMessages: bool
+    """
+    Whether the lines with `sent` and `received` count.
+    """
+
+
+class RunSettings(TypedDict):
+    """
+    What a run needs from its own cluster. Only the owner `run` can set it.
+    """
+
+    isKept: NotRequired[Literal[True]]
+    """
+    Lets the cluster outlive the control API, as `skep run --keep` needs.
+    """
+    upgradeImages: NotRequired[dict[str, list[RunSettingsUpgradeImage]]]
+    """
+    By group, the images to which its nodes can change later.
+    """
+    watches: NotRequired[list[RunSettingsWatch]]
+    """
+    Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one.
+    """
+    usageMetrics: NotRequired[list[RunSettingsUsageMetric]]
+    """
+    Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`.
+    """
+    capture: NotRequired[RunSettingsCapture]
+    """
+    Saves the packets of programs, for `skep run --capture`.
+    """
+    entryLog: NotRequired[RunSettingsEntryLog]
+    """
+    Makes programs report each observation and message with its time.
+    """
+
+
 class RunTarget(TypedDict):
     cluster: ClusterName
     shape: dict[str, Any]
@@ -1234,7 +1265,59 @@ class ClusterEvent(TypedDict):
 class ClusterFileGroups(TypedDict):
     count: NotRequired[int | str]
     """
-    Number of peers, or their share of `peers`, such as `30%`. Default: 1.
+    Number of nodes. A group of peers can also have a share of `peers`, such as `30%`. Default: 1.
+    """
+    command: NotRequired[str | list[str | float | bool]]
+    """
+    The program that these nodes run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
+    """
+    files: NotRequired[list[str]]
+    """
+    Files and folders, relative to this file. Each node gets a copy in `SKEP_FILES`, where `command` starts.
+    """
+    env: NotRequired[dict[str, str | float | bool]]
+    """
+    More environment variables for the command.
+    """
+    ready: NotRequired[ClusterFileGroupsReady]
+    """
+    When the program counts as ready. By default, when it has run for one second or exited with 0.
+    """
+    scrape: NotRequired[str]
+    """
+    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
+    """
+    metrics: NotRequired[dict[str, str]]
+    """
+    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
+    """
+    region: NotRequired[RegionName]
+    """
+    Puts all these nodes in one region. Needs `regions` in the network’s latency.
+    """
+    image: NotRequired[str]
+    """
+    The image that runs `command`, or else its own command. On Docker, pull it first.
+    """
+    build: NotRequired[str | ClusterFileGroupsBuild]
+    """
+    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
+    """
+    user: NotRequired[str]
+    """
+    The user that owns `SKEP_DATA` and runs all commands of the group.
+    """
+    secrets: NotRequired[dict[str, str]]
+    """
+    Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.
+    """
+    instanceTypes: NotRequired[list[str]]
+    """
+    On AWS, the instance types of these nodes, in order of preference. They replace those of `placement`.
+    """
+    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
+    """
+    Puts each of these nodes behind its own NAT of this kind.
     """
     strategy: NotRequired[str]
     """
@@ -1248,83 +1331,31 @@ class ClusterFileGroups(TypedDict):
     """
     Replaces the cluster’s upload limit for these peers.
     """
-    client: NotRequired[
-        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
-    ]
+    disk: NotRequired[str]
     """
-    The BitTorrent client that these peers run.
-    """
-    command: NotRequired[str | list[str | float | bool]]
-    """
-    The program that these peers run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
-    """
-    image: NotRequired[str]
-    """
-    The image that runs `command`, or else its own command. On Docker, pull it first.
-    """
-    build: NotRequired[str | ClusterFileGroupsBuild]
-    """
-    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
-    """
-    files: NotRequired[list[str]]
-    """
-    Files and folders, relative to this file. Each node gets a copy in `SKEP_FILES`, where `command` starts.
-    """
-    env: NotRequired[dict[str, str | float | bool]]
-    """
-    More environment variables for the command.
-    """
-    user: NotRequired[str]
-    """
-    The user that owns `SKEP_DATA` and runs all commands of the group.
+    The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
     """
     after: NotRequired[list[str]]
     """
     Groups of programs. This group first starts when all their nodes are ready.
     """
-    ready: NotRequired[ClusterFileGroupsReady]
-    """
-    When the program counts as ready. By default, when it has run for one second or exited with 0.
-    """
     stopGracePeriod: NotRequired[Literal[0] | str]
     """
     How long the program may take to end in a planned stop, before Skep kills it. By default, 10 s.
-    """
-    scrape: NotRequired[str]
-    """
-    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
-    """
-    metrics: NotRequired[dict[str, str]]
-    """
-    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
     """
     minReady: NotRequired[Literal[0] | str]
     """
     How long a new program must stay ready before an update goes on. By default, 10 s, or 30 s on AWS.
     """
-    disk: NotRequired[str]
-    """
-    The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
-    """
-    secrets: NotRequired[dict[str, str]]
-    """
-    Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.
-    """
     maxUnavailable: NotRequired[int | str]
     """
     Number or share of this program’s machines that a rolling update replaces at once. By default, 1.
     """
-    instanceTypes: NotRequired[list[str]]
+    client: NotRequired[
+        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
+    ]
     """
-    On AWS, the instance types of these peers, in order of preference. They replace those of `placement`.
-    """
-    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
-    """
-    Puts each of these peers behind its own NAT of this kind.
-    """
-    region: NotRequired[RegionName]
-    """
-    Puts all these peers in one region. Needs `regions` in the network’s latency.
+    The BitTorrent client that these peers run.
     """
     attack: NotRequired[
         Literal[
@@ -1438,7 +1469,7 @@ class ClusterFile(TypedDict):
     """
     bootstrap: NotRequired[int]
     """
-    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, the default is 0. Default: 3.
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. By default, 3, or 0 in a cluster that has only programs.
     """
     index: NotRequired[int]
     """
@@ -1446,11 +1477,11 @@ class ClusterFile(TypedDict):
     """
     peers: NotRequired[int]
     """
-    Number of peers. They seed and download. With programs, the sum of the groups by default. Default: 5.
+    Number of BitTorrent peers, which seed and download. Programs do not count. By default, 5. Beside programs, the default is the sum of the groups of peers.
     """
     groups: NotRequired[dict[str, ClusterFileGroups]]
     """
-    Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. The remaining peers form the group `others`.
+    Named sets of nodes. A group runs a program, or has peers with a strategy, a client or an attack. Groups of peers alternate in the last peer slots. The remaining peers form the group `others`.
     """
     strategy: NotRequired[Literal['skep', 'textbook']]
     """
@@ -1460,10 +1491,6 @@ class ClusterFile(TypedDict):
     """
     The text of each strategy file, by its path. The `skep` command fills this in.
     """
-    upgradeImages: NotRequired[dict[str, list[str]]]
-    """
-    By group, the images to which its nodes can change later. A run fills this in.
-    """
     directory: NotRequired[str]
     """
     The folder in which groups without `files` start, on machines that have it. The paths of local secrets start there too. The `skep` command fills in the folder of this file.
@@ -1471,10 +1498,6 @@ class ClusterFile(TypedDict):
     seed: NotRequired[str]
     """
     The random seed for programs. By default, a random one.
-    """
-    usageMetrics: NotRequired[list[str]]
-    """
-    Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.
     """
     restart: NotRequired[Literal['on-failure', 'never']]
     """
@@ -1520,7 +1543,7 @@ class ClusterFile(TypedDict):
     """
     reportInterval: NotRequired[Literal[0] | str]
     """
-    Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers report less often. Default: 1s.
+    Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers and programs report less often. Default: 1s.
     """
     orphan: NotRequired[Literal[0] | str]
     """
@@ -1536,15 +1559,15 @@ class ClusterFile(TypedDict):
     """
     maxUnavailable: NotRequired[int | str]
     """
-    Number or share of the BitTorrent peers that a rolling update replaces at once. By default, 25%.
+    Number or share of each group of peers that a rolling update replaces at once. By default, 25%.
     """
     upload: NotRequired[float | str]
     """
-    Max payload upload rate of each node. 0 means unlimited. Default: 0 B/s.
+    Max payload upload rate of each peer. 0 means unlimited. Default: 0 B/s.
     """
     download: NotRequired[float | str]
     """
-    Max payload download rate of each node. 0 means unlimited. Default: 0 B/s.
+    Max payload download rate of each peer. 0 means unlimited. Default: 0 B/s.
     """
     network: NotRequired[ClusterFileNetwork]
     """
@@ -1553,10 +1576,6 @@ class ClusterFile(TypedDict):
     placement: NotRequired[ClusterFilePlacement]
     """
     Instance types and zones. Only the aws runner accepts them. By default, it chooses.
-    """
-    ephemeral: NotRequired[bool]
-    """
-    If true, the control API deletes the cluster when it shuts down. An agent that exits after `orphanMs` deletes its own data (except on AWS). Default: false.
     """
     setup: NotRequired[str]
     """
@@ -1567,7 +1586,59 @@ class ClusterFile(TypedDict):
 class ClusterSpecGroups(TypedDict):
     count: int | str
     """
-    Number of peers, or their share of `peers`, such as `30%`.
+    Number of nodes. A group of peers can also have a share of `peers`, such as `30%`.
+    """
+    command: NotRequired[str | list[str | float | bool]]
+    """
+    The program that these nodes run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
+    """
+    files: NotRequired[list[ClusterSpecGroupsFile]]
+    """
+    Files and folders, relative to this file. Each node gets a copy in `SKEP_FILES`, where `command` starts.
+    """
+    env: NotRequired[dict[str, str | float | bool]]
+    """
+    More environment variables for the command.
+    """
+    ready: NotRequired[ClusterSpecGroupsReady]
+    """
+    When the program counts as ready. By default, when it has run for one second or exited with 0.
+    """
+    scrape: NotRequired[str]
+    """
+    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
+    """
+    metrics: NotRequired[dict[str, str]]
+    """
+    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
+    """
+    region: NotRequired[RegionName]
+    """
+    Puts all these nodes in one region. Needs `regions` in the network’s latency.
+    """
+    image: NotRequired[str]
+    """
+    The image that runs `command`, or else its own command. On Docker, pull it first.
+    """
+    build: NotRequired[str | ClusterSpecBuildContext]
+    """
+    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
+    """
+    user: NotRequired[str]
+    """
+    The user that owns `SKEP_DATA` and runs all commands of the group.
+    """
+    secrets: NotRequired[dict[str, str]]
+    """
+    Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.
+    """
+    instanceTypes: NotRequired[list[ClusterSpecGroupsInstanceType]]
+    """
+    On AWS, the instance types of these nodes, in order of preference. They replace those of `placement`.
+    """
+    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
+    """
+    Puts each of these nodes behind its own NAT of this kind.
     """
     strategy: NotRequired[str]
     """
@@ -1581,83 +1652,31 @@ class ClusterSpecGroups(TypedDict):
     """
     Replaces the cluster’s upload limit for these peers.
     """
-    client: NotRequired[
-        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
-    ]
+    disk: NotRequired[str]
     """
-    The BitTorrent client that these peers run.
-    """
-    command: NotRequired[str | list[str | float | bool]]
-    """
-    The program that these peers run: a shell command, or a list of a program and its arguments. For the client `custom`, it downloads `$TORRENT` into `$FOLDER`.
-    """
-    image: NotRequired[str]
-    """
-    The image that runs `command`, or else its own command. On Docker, pull it first.
-    """
-    build: NotRequired[str | ClusterSpecBuildContext]
-    """
-    A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
-    """
-    files: NotRequired[list[ClusterSpecGroupsFile]]
-    """
-    Files and folders, relative to this file. Each node gets a copy in `SKEP_FILES`, where `command` starts.
-    """
-    env: NotRequired[dict[str, str | float | bool]]
-    """
-    More environment variables for the command.
-    """
-    user: NotRequired[str]
-    """
-    The user that owns `SKEP_DATA` and runs all commands of the group.
+    The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
     """
     after: NotRequired[list[ClusterSpecGroupsAfterItem]]
     """
     Groups of programs. This group first starts when all their nodes are ready.
     """
-    ready: NotRequired[ClusterSpecGroupsReady]
-    """
-    When the program counts as ready. By default, when it has run for one second or exited with 0.
-    """
     stopGracePeriodMs: NotRequired[int]
     """
     How long the program may take to end in a planned stop, before Skep kills it. By default, 10 s.
-    """
-    scrape: NotRequired[str]
-    """
-    The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
-    """
-    metrics: NotRequired[dict[str, str]]
-    """
-    The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.
     """
     minReadyMs: NotRequired[int]
     """
     How long a new program must stay ready before an update goes on. By default, 10 s, or 30 s on AWS.
     """
-    disk: NotRequired[str]
-    """
-    The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
-    """
-    secrets: NotRequired[dict[str, str]]
-    """
-    Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.
-    """
     maxUnavailable: NotRequired[int | str]
     """
     Number or share of this program’s machines that a rolling update replaces at once. By default, 1.
     """
-    instanceTypes: NotRequired[list[ClusterSpecGroupsInstanceType]]
+    client: NotRequired[
+        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
+    ]
     """
-    On AWS, the instance types of these peers, in order of preference. They replace those of `placement`.
-    """
-    nat: NotRequired[Literal['full-cone', 'restricted', 'port-restricted', 'symmetric']]
-    """
-    Puts each of these peers behind its own NAT of this kind.
-    """
-    region: NotRequired[RegionName]
-    """
-    Puts all these peers in one region. Needs `regions` in the network’s latency.
+    The BitTorrent client that these peers run.
     """
     attack: NotRequired[
         Literal[
@@ -1992,6 +2011,14 @@ class Node(TypedDict):
 
     slot: SlotName
     role: Role
+    group: str
+    """
+    `bootstrap`, `index`, `others` for the plain peers, or a group of the spec.
+    """
+    numberInGroup: int
+    """
+    Counts the nodes that the group has had, from 1.
+    """
     generation: int
     attempt: int
     reportIntervalMs: NotRequired[int]
@@ -2029,7 +2056,6 @@ class Node(TypedDict):
     instance: NotRequired[InstanceCounters]
     ringRole: NotRequired[Literal['follower', 'candidate', 'leader']]
     term: NotRequired[int]
-    group: NotRequired[str]
     tags: NotRequired[dict[str, str]]
     """
     The tags that the node’s program has printed.
@@ -2507,21 +2533,21 @@ class ClusterSpec(TypedDict):
     """
     Name of the cluster.
     """
-    bootstrap: int
+    bootstrap: NotRequired[int]
     """
-    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. If all peers run programs, the default is 0.
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority. By default, 3, or 0 in a cluster that has only programs.
     """
     index: int
     """
     Number of index nodes. They answer searches. With two or more, search survives a failure.
     """
-    peers: int
+    peers: NotRequired[int]
     """
-    Number of peers. They seed and download. With programs, the sum of the groups by default.
+    Number of BitTorrent peers, which seed and download. Programs do not count. By default, 5. Beside programs, the default is the sum of the groups of peers.
     """
     groups: NotRequired[dict[str, ClusterSpecGroups]]
     """
-    Named sets of peers, each with a strategy, a client, an attack or a program. They alternate in the last peer slots. The remaining peers form the group `others`.
+    Named sets of nodes. A group runs a program, or has peers with a strategy, a client or an attack. Groups of peers alternate in the last peer slots. The remaining peers form the group `others`.
     """
     strategy: NotRequired[Literal['skep', 'textbook']]
     """
@@ -2539,10 +2565,6 @@ class ClusterSpec(TypedDict):
     """
     The image of each `build`. The key is its context, followed by its options for `docker build`.
     """
-    upgradeImages: NotRequired[dict[str, list[ClusterSpecUpgradeImage]]]
-    """
-    By group, the images to which its nodes can change later. A run fills this in.
-    """
     directory: NotRequired[str]
     """
     The folder in which groups without `files` start, on machines that have it. The paths of local secrets start there too. The `skep` command fills in the folder of this file.
@@ -2550,22 +2572,6 @@ class ClusterSpec(TypedDict):
     seed: NotRequired[str]
     """
     The random seed for programs. By default, a random one.
-    """
-    watches: NotRequired[list[ClusterSpecWatch]]
-    """
-    Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one. A run fills this in.
-    """
-    usageMetrics: NotRequired[list[ClusterSpecUsageMetric]]
-    """
-    Metrics of programs that Skep measures, such as `app.cpuMs` and `app.memoryBytes`. A run fills this in.
-    """
-    capture: NotRequired[ClusterSpecCapture]
-    """
-    Saves the packets of programs. `skep run --capture` fills this in.
-    """
-    entryLog: NotRequired[ClusterSpecEntryLog]
-    """
-    Makes programs report each observation and message with its time. A run fills this in.
     """
     restart: NotRequired[Literal['on-failure', 'never']]
     """
@@ -2611,7 +2617,7 @@ class ClusterSpec(TypedDict):
     """
     reportIntervalMs: int
     """
-    Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers report less often.
+    Interval between an agent's reports to the control API. Above 500 nodes, or 100 with programs, peers and programs report less often.
     """
     orphanMs: NotRequired[int]
     """
@@ -2627,15 +2633,15 @@ class ClusterSpec(TypedDict):
     """
     maxUnavailable: NotRequired[int | str]
     """
-    Number or share of the BitTorrent peers that a rolling update replaces at once. By default, 25%.
+    Number or share of each group of peers that a rolling update replaces at once. By default, 25%.
     """
     uploadBytesPerSecond: int
     """
-    Max payload upload rate of each node. 0 means unlimited.
+    Max payload upload rate of each peer. 0 means unlimited.
     """
     downloadBytesPerSecond: int
     """
-    Max payload download rate of each node. 0 means unlimited.
+    Max payload download rate of each peer. 0 means unlimited.
     """
     network: NotRequired[NetworkSpec]
     """
@@ -2644,10 +2650,6 @@ class ClusterSpec(TypedDict):
     placement: NotRequired[Placement]
     """
     Instance types and zones. Only the aws runner accepts them. By default, it chooses.
-    """
-    ephemeral: bool
-    """
-    If true, the control API deletes the cluster when it shuts down. An agent that exits after `orphanMs` deletes its own data (except on AWS).
     """
 
 
@@ -2694,9 +2696,14 @@ class Cluster(TypedDict):
     """
     A cluster with an owner takes a new spec only from that owner.
     """
-    roster: NotRequired[list[str]]
+    run: NotRequired[RunSettings]
+    shaping: NotRequired[Literal['kernel', 'client']]
     """
-    The group of peer-1, peer-2 and so on. Missing as long as that follows from the spec.
+    The value of the spec, or else the runner’s choice at the start.
+    """
+    orphanMs: int
+    """
+    The value of the spec, or else the runner’s default.
     """
     createdAtMs: float
     lease: Lease

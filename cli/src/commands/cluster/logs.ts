@@ -46,7 +46,7 @@ export function logsCommand(perform: Perform): Command {
         for (const each of slots) nodeNamed(swarm, each);
         const follower = new LogFollower({ api, clock: host.clock }, cluster);
         const printNewLines = async (view: typeof swarm) => {
-          const nodes = view.nodes.filter(({ slot }) => !name || isNamed(name, slot, view));
+          const nodes = view.nodes.filter((node) => !name || isNamed(name, node, view));
           const logs = await Promise.all(
             nodes.map(async ({ slot, generation }) => {
               const lines = await follower

@@ -1,7 +1,5 @@
-/** `skep nodes add`, `skep nodes remove` and `skep nodes delete-disk`. */
-import { Role } from '@skep/contract';
 import { shortList } from '@skep/contract/words';
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
@@ -12,8 +10,10 @@ import { type ClusterFlags, clusterCommand, connectToCluster } from '../../opera
 export function addNodeCommand(perform: Perform): Command {
   return clusterCommand('add')
     .description('Add a node, and wait until it serves (bootstrap nodes join the ring one at a time)')
-    .addOption(new Option('--role <role>', 'role of the new node').choices(Role.options).default('peer'))
-    .option('--group <group>', 'group that the new peer joins; a cluster of programs needs one')
+    .option(
+      '--group <group>',
+      'group that the node joins: bootstrap, index or one of the spec (default: others, the plain peers)',
+    )
     .addOption(timeOption('--timeout', 'maximum time to wait for the node (default: as for `skep up`)'))
     .action((flags: AddNodeFlags) => perform(flags, (context) => addNode(context, flags)));
 }

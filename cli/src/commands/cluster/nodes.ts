@@ -1,4 +1,4 @@
-import { faultWords, hasPrograms, kindOf, type NodeView, shortRevision } from '@skep/contract';
+import { faultWords, hasPrograms, isBuiltIn, type NodeView, shortRevision, traitsOf } from '@skep/contract';
 import { formatAddress } from '@skep/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
@@ -99,7 +99,7 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
     node.heardAgoMs === undefined ? '-' : `${formatDuration(node.heardAgoMs)} ago`,
     node.dhtNodes === undefined ? '-' : String(node.dhtNodes),
     torrents.join('; ') || '-',
-    node.group ?? '-',
+    isBuiltIn(node.group) ? '-' : node.group,
     node.program?.state ?? '-',
     String(node.program?.starts ?? '-'),
     describeUsage(node.program?.disk),
@@ -116,7 +116,7 @@ function revisionOf({ revision, outdated }: NodeView): string {
 /** A program chooses its own ports, so Skep knows only its host. */
 function addressOf({ slot, address }: NodeView): string {
   if (address === undefined) return '-';
-  return kindOf(slot).hasEngine ? formatAddress(address) : address.host;
+  return traitsOf(slot).hasEngine ? formatAddress(address) : address.host;
 }
 
 function stateOf(node: NodeView): string {

@@ -1,5 +1,5 @@
 /** The work of `skep nodes add`. */
-import { obstacleAmong, programTimesOf, type Role, runnerAbilities } from '@skep/contract';
+import { obstacleAmong, programTimesOf, runnerAbilities } from '@skep/contract';
 import { isRefused, obstacleNotes, refusalError } from '../../api/refusals.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -9,7 +9,6 @@ import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
 import { requireReadyInTime, START_MS } from './up.ts';
 
 export interface AddNodeFlags extends ClusterFlags {
-  readonly role: Role;
   readonly group?: string;
   /** Milliseconds. */
   readonly timeout?: number;
@@ -23,7 +22,7 @@ export async function addNode(context: Context, flags: AddNodeFlags): Promise<vo
   const { startMs = START_MS } = runnerAbilities[runner] ?? {};
   const params = { cluster };
   const { spec } = await api.getCluster({ params });
-  const { slot } = await api.addNode({ params, body: { role: flags.role, group: flags.group } });
+  const { slot } = await api.addNode({ params, body: { group: flags.group } });
   const advice = `Check \`skep logs ${slot}\`, or remove it with \`skep nodes remove ${slot}\``;
   const showObstacle = obstacleNotes((text) => output.note(text));
   const wait = {

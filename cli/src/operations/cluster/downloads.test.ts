@@ -22,6 +22,8 @@ function node(slot: string, holding?: Partial<TorrentHolding>): NodeView {
   return {
     slot,
     role: 'peer',
+    group: 'others',
+    numberInGroup: 1,
     generation: 1,
     attempt: 1,
     state: 'serving',

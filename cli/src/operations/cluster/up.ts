@@ -5,9 +5,9 @@ import {
   type ClusterPlan,
   type ClusterSpec,
   type ClusterView,
+  declaredGroup,
   emptyPlan,
   hasPrograms,
-  memberOf,
   type NodeView,
   prefixOf,
   programTimesOf,
@@ -328,8 +328,8 @@ async function awaitServing(
 }
 
 /** Throws `CliError` if a program has missed `ready.within`. */
-export function requireReadyInTime(spec: ClusterSpec, { slot, program }: NodeView): void {
-  const withinMs = memberOf(spec, slot)?.ready?.withinMs ?? READY_WITHIN_MS;
+export function requireReadyInTime(spec: ClusterSpec, { slot, group, program }: NodeView): void {
+  const withinMs = declaredGroup(spec, group)?.ready?.withinMs ?? READY_WITHIN_MS;
   if ((program?.waitedMs ?? 0) <= withinMs) return;
   const reason = printable(program!.waitsFor ?? '').replace(/\.$/, '');
   const advice = `It keeps running. Check \`skep logs ${slot}\`, and then correct the program or its \`ready\`.`;

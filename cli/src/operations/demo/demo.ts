@@ -155,12 +155,12 @@ export class Demo {
     await this.#retry('the control API to create the cluster', async () => {
       try {
         await session.api.createCluster({
+          query: { owner: session.isEphemeral ? 'run' : undefined },
           body: {
             name: cluster,
             bootstrap,
             index,
             peers,
-            ephemeral: session.isEphemeral,
             orphanMs,
             reportIntervalMs: REPORT_INTERVAL_MS,
           },

@@ -49,7 +49,6 @@ export async function runKeeping(
         runner: flags.runner!,
         version,
         cluster,
-        ephemeral: false,
         keeps: true,
         slowMachines,
         scratch,

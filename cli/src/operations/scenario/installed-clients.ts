@@ -1,15 +1,13 @@
 /** Finds the BitTorrent clients that a runner's nodes lack. */
+
 import { spawnSync } from 'node:child_process';
-import { clientPrograms, type Grouping, sizedGroups } from '@skep/contract';
+import { clientPrograms, type Layout, sizedGroups } from '@skep/contract';
 import type { ClientPlace } from '../../runners/interface/runner.ts';
 
 /** Missing packages by shell. A study checks each variant, and a container is slow to start. */
 const knownMissing = new Map<string, string[]>();
 
-export function describeMissingClients(
-  cluster: Grouping,
-  { shell, advice }: ClientPlace,
-): string | undefined {
+export function describeMissingClients(cluster: Layout, { shell, advice }: ClientPlace): string | undefined {
   const missing = sizedGroups(cluster)
     .flatMap(({ client, count }) => (client && count > 0 && clientPrograms[client]?.debian) || [])
     .filter((name) => missingPackages(shell).includes(name));

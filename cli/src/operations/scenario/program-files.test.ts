@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ClusterSpec, missingFiles, packsOf, withNodePaths } from '@skep/contract';
+import { ClusterSpec, missingFiles, resolveGroups, withNodePaths } from '@skep/contract';
 import { afterAll, expect, it } from 'vitest';
 import { type CodePlan, packFiles } from './program-files.ts';
 import { Project } from './project.ts';
@@ -35,7 +35,10 @@ async function pack(files: string[], { project = 'repository', startedIn = '.', 
 it('sends files from above the scenario, without the way up', async () => {
   const { plan, paths } = await pack(['../lib']);
   const spec = { ...withNodePaths(plan.cluster), packs: plan.packs };
-  expect([paths, packsOf(spec, 'app-1')]).toEqual([['lib', 'lib/app.py'], [plan.packs!.lib!.id]]);
+  expect([paths, resolveGroups(spec).get('app')!.template.program.packs]).toEqual([
+    ['lib', 'lib/app.py'],
+    [plan.packs!.lib!.id],
+  ]);
   expect(missingFiles(plan.cluster, plan.packs)).toContain('../lib is outside every pack');
 });
 

@@ -9,9 +9,9 @@ import {
   hasGroupWith,
   hasPrograms,
   IDLE_COMMAND,
-  imagesOf,
-  peerNames,
+  imagesOfRun,
   plannedCluster,
+  plannedMembers,
   prefixOf,
   runnerLimits,
   runsProgram,
@@ -20,7 +20,6 @@ import {
   scriptLimits,
   timelineCommands,
   usesDirectory,
-  withPlannedPeers,
   workloadCommands,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
@@ -162,7 +161,9 @@ function captureProblemOf(
   names: readonly string[],
   { abilities }: Runner,
 ): string | undefined {
-  const programs = peerNames(withPlannedPeers(plan.cluster, plan.timeline)).filter(runsProgram);
+  const programs = plannedMembers(plan)
+    .map(({ slot }) => slot)
+    .filter(runsProgram);
   const groups = [...new Set(programs.map(prefixOf))];
   if (groups.length === 0) return 'Skep captures only programs, and this cluster has none. Remove --capture.';
   const unknown = names.find((name) => !groups.includes(name) && !programs.includes(name));
@@ -200,7 +201,7 @@ export function runnerIssues(
   const limits = runnerLimits(plan, runner.name, runner.abilities);
   if (limits.length > 0) return limits;
   // The setup may build or pull the image.
-  const images = imagesOf(withPlannedPeers(plannedCluster(plan), plan.timeline));
+  const images = imagesOfRun(plan);
   const missing = images.find((image) => !plan.setup && runner.software?.images?.isMissing(image));
   const place = runner.software?.clientPlace(flags);
   const message = missing

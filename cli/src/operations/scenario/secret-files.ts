@@ -1,7 +1,8 @@
 /** Keeps the files of secrets out of packs and images, which every node of a group gets. */
+
 import { existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { describeExposedSecret, isSourceOf, peerNames, prefixOf, sourceFor } from '@skep/contract';
+import { describeExposedSecret, isSourceOf, membersOf, prefixOf, sourceFor } from '@skep/contract';
 import type { PackItem } from '../../api/packs.ts';
 import { usageError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
@@ -16,7 +17,7 @@ export class SecretFiles {
 
   /** `folder` is that of the scenario. */
   constructor(folder: string, plans: readonly CodePlan[]) {
-    const slots = new Set(plans.flatMap(({ cluster }) => peerNames(cluster)));
+    const slots = new Set(plans.flatMap(({ cluster }) => membersOf(cluster).map(({ slot }) => slot)));
     this.#sources = plans
       .flatMap(({ cluster }) => Object.entries(cluster.groups ?? {}))
       .flatMap(([group, { secrets = {} }]) =>

@@ -6,7 +6,6 @@ import {
   scenarioIssues,
   scriptLimits,
   usesDirectory,
-  withProgramDefaults,
 } from '@skep/contract';
 import { fieldName, MAX_SCENARIO_BYTES, ScenarioError, ScenarioSource } from '@skep/experiments';
 import type { Host } from '@skep/host';
@@ -54,9 +53,9 @@ export function readSpec(
       const fields = { name, ...cluster, network, sources, directory, ...given };
       return { spec: checked(ClusterSpec.safeParse(fields)), setup };
     }
-    // The counts must be known before the defaults of programs. The other overrides are already converted.
+    // The schema of files checks the options that have no unit. The other options are already converted.
     const plain = Object.entries(given).filter(([key]) => fileField(key).name === key);
-    const fields = withProgramDefaults({ ...value, ...Object.fromEntries(plain) });
+    const fields = { ...value, ...Object.fromEntries(plain) };
     const { setup, name: givenName, ...rest } = checked(ClusterFile.safeParse(fields));
     const spec = { name: givenName ?? DEFAULT_CLUSTER_NAME, ...rest, ...given };
     return { spec: path === undefined ? spec : await withSources(host, path, spec), setup, givenName };

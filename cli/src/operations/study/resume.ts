@@ -3,14 +3,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import {
-  imagesOf,
-  plannedCluster,
-  timelineCommands,
-  upgradesOf,
-  withPlannedPeers,
-  workloadCommands,
-} from '@skep/contract';
+import { imagesOfRun, timelineCommands, upgradesOf, workloadCommands } from '@skep/contract';
 import { StudyFolder } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
@@ -99,7 +92,7 @@ async function digestsOf(
   for (const [path, { id }] of plans.flatMap(({ packs = {} }) => Object.entries(packs)))
     code[`The entry ${path} of \`files\``] = id;
   for (const [name, sha256] of contexts) code[`The context of \`build: ${name}\``] = sha256;
-  const ofGroups = plans.flatMap((plan) => imagesOf(withPlannedPeers(plannedCluster(plan), plan.timeline)));
+  const ofGroups = plans.flatMap(imagesOfRun);
   const images = runner.software?.images;
   for (const image of new Set([flags.image, ...ofGroups]))
     if (images) code[`The image ${image ?? 'of the nodes'}`] = images.idOf(image);

@@ -15,7 +15,7 @@ it('corrects the prediction for all variants by the time that the first run took
     todo: study.runs,
     reused: 5,
     jobs: 1,
-    predictMs: ({ plan }) => plan.cluster.peers * 1_000,
+    predictMs: ({ plan }) => plan.cluster.peers! * 1_000,
   });
   const status = () => show.mock.lastCall![0][0].detail;
   board.update(first);

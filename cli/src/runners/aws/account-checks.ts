@@ -1,6 +1,7 @@
 /** Checks whether an account can hold a deployment or a run. Without this, they fail only after many minutes. */
+
 import type { _InstanceType, Instance } from '@aws-sdk/client-ec2';
-import { type ClusterSpec, tagKeys } from '@skep/contract';
+import { type ClusterSpec, isPeerOrProgram, tagKeys } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
 import { countOf } from '@skep/contract/words';
 import * as z from 'zod';
@@ -275,7 +276,7 @@ type Subnets = keyof typeof addressesPerZone;
 async function checkAddresses(account: AwsAccount, needs: AccountNeeds, subnets: Subnets): Promise<Finding> {
   const { size, context } = needs;
   const nodes = size.nodes
-    .filter(({ role }) => (role === 'peer') === (subnets === 'peerSubnets'))
+    .filter(({ role }) => isPeerOrProgram(role) === (subnets === 'peerSubnets'))
     .reduce((sum, { count }) => sum + count, 0);
   const free =
     context.network === undefined

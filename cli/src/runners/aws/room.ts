@@ -1,5 +1,5 @@
 /** Checks whether an account has room for runs, beside its deployment. */
-import { instanceTypesOf, peersAdded, type ScenarioPlan, withPlannedPeers } from '@skep/contract';
+import { instanceTypesOf, joiningGroups, type ScenarioPlan } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { requireAccount } from './account-advice.ts';
@@ -24,8 +24,10 @@ export async function requireRoom(
   const runs = plans.map(({ cluster, timeline }) => {
     // The peers of a churn also leave, so their total says little about the largest size.
     const joins = timeline.filter(({ churn }) => churn === undefined);
-    const spec = { ...withPlannedPeers(cluster, joins), peers: cluster.peers + peersAdded(joins) };
-    const { nodes, zones } = deploymentSize(spec, sizing);
+    const { nodes, zones } = deploymentSize(cluster, {
+      ...sizing,
+      joining: joiningGroups({ cluster, timeline: joins }),
+    });
     const types = instanceTypesOf(cluster).join();
     return { size: { nodes, zones }, placement: cluster.placement, types, vcpus: countVcpus(nodes) };
   });

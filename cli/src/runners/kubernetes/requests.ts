@@ -1,11 +1,10 @@
 import { readFileSync } from 'node:fs';
 import {
   chooseShaping,
-  peerNames,
+  declaredGroup,
   plannedCluster,
-  prefixOf,
+  plannedMembers,
   runnerAbilities,
-  withPlannedPeers,
 } from '@skep/contract';
 import { amountOf, networkRequests } from '@skep/control-api/pods';
 import type { RunSize } from '@skep/experiments';
@@ -24,10 +23,10 @@ export function requestsOf({ plan, nodes }: RunSize, flags: RunnerFlags): Reserv
     valuesOf(flags),
   ];
   const requests = Object.assign({}, ...layers.map((values) => values.nodes?.resources?.requests));
-  const spec = withPlannedPeers(plannedCluster(plan), plan.timeline);
+  const spec = plannedCluster(plan);
   // A group's image runs in a second container, with the same requests as the agent.
-  const images = peerNames(spec).filter((slot) => {
-    const { image, build } = spec.groups?.[prefixOf(slot)] ?? {};
+  const images = plannedMembers(plan).filter(({ group }) => {
+    const { image, build } = declaredGroup(spec, group) ?? {};
     return image ?? build;
   }).length;
   const helpers = chooseShaping(spec, runnerAbilities.kubernetes) === 'kernel' ? nodes : 0;

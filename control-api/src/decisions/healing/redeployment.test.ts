@@ -12,6 +12,7 @@ import {
 import { commandsFor } from '../commands.ts';
 import { currentMachine, type Decision } from '../decision.ts';
 import { decideDelete } from '../deletion.ts';
+import { targetGroups } from '../groups.ts';
 import { decideJoin } from '../join.ts';
 import { decideExit, decideGivenUp, decideLaunched, decideStopped } from '../machine-life.ts';
 import { describePlacement, placementCount, placementFor } from '../placement.ts';
@@ -281,30 +282,29 @@ describe('a redeployment', () => {
 
 describe('placement', () => {
   const placement = { instanceTypes: ['large', 'small'], zones: ['a', 'b', 'c'] };
-  const peer = (ordinal: number) =>
-    ({ slot: `peer-${ordinal}`, role: 'peer', ordinal, addresses: slotPorts }) as const;
+  const peer = (number: number) => ({ slot: `peer-${number}`, role: 'peer', addresses: slotPorts }) as const;
+  const templateIn = (fields: object, group = 'others') =>
+    targetGroups(serving(fields).about).get(group)!.template;
 
   it('changes only the instance type of a peer that keeps its address', () => {
-    const spec = serving({ placement }).about.spec;
+    const template = templateIn({ placement });
     const slot = { ...peer(1), addresses: { ...slotPorts, listen: { host: '10.0.0.4', port: 1 } } };
-    const tried = [1, 2, 3].map((attempt) => describePlacement(placementFor(spec, slot, attempt)!));
+    const tried = [1, 2, 3].map((attempt) => describePlacement(placementFor(template, slot, attempt)!));
     expect(tried).toEqual(['large', 'small', 'large']);
   });
 
   it('gives a group its own types, in the zones of the cluster', () => {
     const groups = { big: { count: 1, instanceTypes: ['huge'] } };
-    const spec = { ...serving({ placement }).about.spec, peers: 2, groups };
-    expect([1, 2].map((ordinal) => describePlacement(placementFor(spec, peer(ordinal), 1)!))).toEqual([
-      'large in a',
-      'huge in b',
-    ]);
-    expect(placementCount(spec, peer(2))).toBe(3);
+    const [plain, big] = ['others', 'big'].map((group) => templateIn({ placement, groups }, group));
+    expect(describePlacement(placementFor(plain!, peer(1), 1)!)).toBe('large in a');
+    expect(describePlacement(placementFor(big!, peer(2), 1)!)).toBe('huge in b');
+    expect(placementCount(big!, peer(2))).toBe(3);
   });
 
   it('tries all instance types in each zone, starting with the slot’s zone, then repeats', () => {
-    const spec = serving({ placement }).about.spec;
+    const template = templateIn({ placement });
     const tried = Array.from({ length: 7 }, (_, index) =>
-      describePlacement(placementFor(spec, peer(3), index + 1)!),
+      describePlacement(placementFor(template, peer(3), index + 1)!),
     );
     expect(tried).toEqual([
       'large in c',
@@ -315,18 +315,18 @@ describe('placement', () => {
       'small in b',
       'large in c',
     ]);
-    expect(placementCount(spec, peer(3))).toBe(6);
+    expect(placementCount(template, peer(3))).toBe(6);
   });
 
   it.each([
     [undefined, undefined, 1],
-    [{}, {}, 1],
+    [{}, undefined, 1],
     [{ zones: ['a'] }, { zone: 'a' }, 1],
     [{ instanceTypes: ['large', 'small'] }, { instanceType: 'large' }, 2],
   ])('handles the spec %j', (asked, first, count) => {
-    const spec = serving(asked === undefined ? {} : { placement: asked }).about.spec;
-    expect(placementFor(spec, peer(1), 1)).toEqual(first);
-    expect(placementCount(spec, peer(1))).toBe(count);
+    const template = templateIn({ placement: asked });
+    expect(placementFor(template, peer(1), 1)).toEqual(first);
+    expect(placementCount(template, peer(1))).toBe(count);
   });
 
   it('applies to first launches, replacements and retries', () => {

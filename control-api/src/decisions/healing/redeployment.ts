@@ -9,7 +9,7 @@
  * holder per term, and a new generation votes only above its `admittedAtTerm`.
  */
 
-import type { ClusterSpec, RingConfiguration } from '@skep/contract';
+import type { ClusterWideSpec, RingConfiguration } from '@skep/contract';
 import { type Actor, formatActor, isSameHolder, type LeaseHolder } from '../actor.ts';
 import { keptRingAddress } from '../addresses.ts';
 import {
@@ -24,9 +24,8 @@ import {
   type Refused,
   refuse,
   remove,
-  specOf,
-  stopGraceOf,
 } from '../decision.ts';
+import { policyOf, stopGraceOf, templateOf } from '../groups.ts';
 import { placementFor } from '../placement.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
 import { isHeld } from './lease.ts';
@@ -107,7 +106,7 @@ export function decideRedeployment(
     const detail = `${input.slot} is in generation ${slot.generation}, not ${input.generation}`;
     return refused('wrong-generation', detail, slot.generation);
   }
-  if (!about.spec.heal.includes(slot.role)) {
+  if (!policyOf(state, slot).heals) {
     return refused(
       'not-healed',
       `${about.name} does not redeploy ${slot.role} nodes. See "heal" in its spec.`,
@@ -183,7 +182,7 @@ function isStillReporting(
   { cause, silentMs, heardAgoMs, isAliveToOthers }: RedeploymentInput,
   { role }: SlotRow,
   machine: MachineRow,
-  { graceMs, reportIntervalMs }: ClusterSpec,
+  { graceMs, reportIntervalMs }: ClusterWideSpec,
 ): boolean {
   if (cause !== 'silence' || machine.state === 'dead') return false;
   if (silentMs === undefined || heardAgoMs === undefined) return false;
@@ -234,7 +233,7 @@ export function replace(
     attempts: 1,
     times: { askedMs: askedSinceMs(machine, now), acceptedMs: now },
   };
-  const placement = placementFor(specOf(state, slot), slot, next.attempt);
+  const placement = placementFor(templateOf(state, slot), slot, next.attempt);
   const { held: _, ...filled } = slot;
   const drainUntilMs = !dead && input.heard ? now + input.drainMs + stopGraceOf(state, slot) : now;
   return {

@@ -61,7 +61,7 @@ class Trial {
       this.#ordinal += 1;
       const host = `127.88.0.${this.#ordinal}`;
       const addresses = { listen: { host, port: 100 }, ringPort: 101, healthPort: 102 };
-      this.#control(() => decideAddNode(state, { role: 'bootstrap' }, addresses, T0));
+      this.#control(() => decideAddNode(state, { group: 'bootstrap' }, addresses, T0));
     } else {
       const { slot } = this.#one(state.ring.members);
       this.#control(() => decideRemoveNode(state, slot, this.#asReported, 0, T0));

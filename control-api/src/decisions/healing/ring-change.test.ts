@@ -24,7 +24,7 @@ const addressesOf = (ordinal: number) => ({
   healthPort: 102,
 });
 const add = (state: ClusterRecord, ordinal = 9) =>
-  decideAddNode(state, { role: 'bootstrap' }, addressesOf(ordinal), T0);
+  decideAddNode(state, { group: 'bootstrap' }, addressesOf(ordinal), T0);
 /** Every member except those in `silent` has reported this version. */
 const all =
   (configurationVersion: number, ...silent: string[]): RingReports =>
@@ -69,7 +69,7 @@ describe('a bootstrap slot that is added', () => {
     expect([...state.effects.values()]).toMatchObject([{ kind: 'launch', slot: 'bootstrap-4' }]);
     expect(codeOf(add(state, 10))).toBe('ring-changing');
     expect(codeOf(remove(state, 'bootstrap-1'))).toBe('ring-changing');
-    expect(codeOf(decideAddNode(state, { role: 'peer' }, addressesOf(10), T0))).toBe('done');
+    expect(codeOf(decideAddNode(state, { group: 'others' }, addressesOf(10), T0))).toBe('done');
   });
 
   it.each([
@@ -219,7 +219,7 @@ describe('a peer slot that is removed', () => {
 
   it('is stopped even if its launch was still pending', () => {
     const state = serving();
-    apply(state, decideAddNode(state, { role: 'peer' }, addressesOf(9), T0));
+    apply(state, decideAddNode(state, { group: 'others' }, addressesOf(9), T0));
     apply(state, remove(state, 'peer-3'));
     expect([...state.effects.values()]).toMatchObject([{ kind: 'stop', slot: 'peer-3', notBeforeMs: T0 }]);
     expect(step(state)).toEqual({ answer: undefined });

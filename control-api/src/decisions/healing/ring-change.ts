@@ -14,28 +14,25 @@
  * A leaving member first loses its vote and any leadership. It is then removed from the ring and stopped. Its
  * slot is deleted once the launcher has confirmed that all its machines have stopped.
  */
+
 import {
   clusterKindOf,
   edgesForJoin,
   edgesForLeave,
   formatMachineId,
   graphJoinRefusal,
-  groupingOf,
-  initialRoster,
-  isProgram,
-  isTorrentPeer,
+  isPeerOrProgram,
   isUpdating,
   joinRefusal,
   MAX_BOOTSTRAP,
   type MachineId,
   type NewNode,
-  numberOf,
-  prefixOf,
-  programGroups,
+  Numbering,
   type Report,
   type RingConfiguration,
+  type Role,
   roleOf,
-  rosterWith,
+  roleOfGroup,
   runsProgram,
 } from '@skep/contract';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
@@ -54,10 +51,10 @@ import {
   type Refused,
   refuse,
   remove,
-  stopGraceOf,
 } from '../decision.ts';
 import { diskDeletion, getsDisk } from '../disks.ts';
-import { type AboutRow, machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
+import { stopGraceOf } from '../groups.ts';
+import { machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
 import { rewire } from '../topology.ts';
 import { inPhase, recordsOf } from '../updates/records.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
@@ -82,30 +79,30 @@ export function decideAddNode(
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be added`);
   }
-  if (!clusterKindOf(about.spec).roles.includes(node.role)) {
+  const { group } = node;
+  const role = roleOfGroup(about.spec, group);
+  if (!isPeerOrProgram(role) && !clusterKindOf(about.spec).electsLeader) {
     return refuse(
       'ring-size',
       `${about.name} has no ring. To add such nodes, create a cluster with \`bootstrap\`.`,
     );
   }
-  const refusal =
-    node.role === 'peer' && (joinRefusal(about.spec, node.group) ?? graphJoinRefusal(about.spec, node.group));
+  const refusal = joinRefusal(about.spec, group) ?? graphJoinRefusal(about.spec, group);
   if (refusal) return refuse('bad-request', refusal);
   const unknown = node.bootstrap?.find((slot) => state.slots.get(slot)?.role !== 'bootstrap');
   if (unknown !== undefined) {
     return refuse('node-not-found', `${unknown} is not a bootstrap slot of ${about.name}`);
   }
   const companion = node.startsWith === undefined ? undefined : state.slots.get(node.startsWith);
-  if (node.startsWith !== undefined && (companion?.role !== 'peer' || node.role !== 'peer'))
+  if (node.startsWith !== undefined && !(isPeerOrProgram(companion?.role) && isPeerOrProgram(role)))
     return refuse(
       'node-not-found',
-      `Only a peer can start with another peer of ${about.name}. Check startsWith.`,
+      `Only peers and programs can start with another node of ${about.name}. Check startsWith.`,
     );
-  const isProgramNode = programGroups(about.spec).some(({ name }) => name === node.group);
-  const upgrade = about.upgrades?.find(({ group }) => group === node.group);
+  const upgrade = about.upgrades?.find((each) => each.group === group);
   const fields = {
-    slot: unusedName(state, isProgramNode ? node.group! : node.role),
-    group: node.group,
+    slot: unusedName(state, role, group),
+    group,
     addresses,
     batch: companion?.batch ?? about.lastBatch + 1,
     isAddedByHand: true as const,
@@ -116,39 +113,35 @@ export function decideAddNode(
 }
 
 /** Also avoids the names that a running update will add. */
-function unusedName({ about, update }: ClusterState, pool: string): string {
-  const planned = isUpdating(update) ? inPhase(recordsOf(update), 'to-add').map(({ slot }) => slot) : [];
-  const numbers = planned.filter((slot) => prefixOf(slot) === pool).map(numberOf);
-  return `${pool}-${Math.max(about.lastNumbers[pool] ?? 0, ...numbers) + 1}`;
+function unusedName({ about, update }: ClusterState, role: Role, group: string): string {
+  const numbering = new Numbering(about.lastNumbers);
+  for (const planned of isUpdating(update) ? inPhase(recordsOf(update), 'to-add') : [])
+    numbering.add(planned.slot, planned.group);
+  return numbering.next(role, group).slot;
 }
 
-type NewSlotFields = Omit<SlotRow, 'role' | 'ordinal' | 'generation' | 'specVersion'> & {
-  readonly group: string | undefined;
-};
+type NewSlotFields = Omit<SlotRow, 'role' | 'numberInGroup' | 'generation' | 'specVersion'>;
 
 /** Adds a slot with the current spec. A bootstrap slot joins the ring immediately, as a learner. */
-export function decideAddSlot(
-  state: ClusterState,
-  { group, ...fields }: NewSlotFields,
-  now: number,
-): Decision<SlotRow> {
+export function decideAddSlot(state: ClusterState, fields: NewSlotFields, now: number): Decision<SlotRow> {
   const { about, ring } = state;
-  const { slot: name, addresses } = fields;
+  const { slot: name, group, addresses, batch } = fields;
   // Another request may have been given the same addresses before either was committed.
   if ([...state.slots.values()].some((slot) => overlap(slot.addresses, addresses))) {
     return refuse('no-free-address', 'Another request took the address. Try again.');
   }
   const role = roleOf(name);
-  const ordinal = role === 'peer' ? about.nextPeer : numberOf(name);
+  const numbering = new Numbering(about.lastNumbers);
+  const { numberInGroup } = numbering.add(name, group);
   const generation = (state.removedSlots.get(name)?.generation ?? 0) + 1;
-  const slot: SlotRow = { ...fields, role, ordinal, generation, specVersion: about.specVersion };
+  const slot: SlotRow = { ...fields, role, numberInGroup, generation, specVersion: about.specVersion };
   const rewired = rewire(state, name, edgesForJoin);
-  const grown = withSlot(about, slot, group);
+  const grown = { ...about, lastNumbers: numbering.lastNumbers, lastBatch: Math.max(about.lastBatch, batch) };
   const changes = [
     put.about({ ...grown, ...(rewired && { addedEdges: rewired.addedEdges }) }),
-    ...firstMachine(groupingOf(grown), slot, now),
+    ...firstMachine(about, slot, now),
   ];
-  if (getsDisk(about, name)) changes.push(put.disk(state.disks.get(name) ?? { slot: name }));
+  if (getsDisk(about, group)) changes.push(put.disk(state.disks.get(name) ?? { slot: name }));
   const events: DecidedEvent[] = [
     { kind: 'node-added', slot: name, generation, data: {} },
     ...(rewired?.events ?? []),
@@ -175,26 +168,6 @@ export function decideAddSlot(
     changes: [...changes, put.ring(next)],
     events: [...events, ringChanged(next, member, 'admitted')],
   };
-}
-
-/** Counts a new slot, and records the group of a BitTorrent peer. */
-function withSlot(about: AboutRow, { slot, role, batch }: SlotRow, group: string | undefined): AboutRow {
-  const pool = prefixOf(slot);
-  const roster = isTorrentPeer(slot) ? torrentRoster(about) : undefined;
-  return {
-    ...about,
-    nextPeer: role === 'peer' ? about.nextPeer + 1 : about.nextPeer,
-    lastNumbers: { ...about.lastNumbers, [pool]: Math.max(about.lastNumbers[pool] ?? 0, numberOf(slot)) },
-    lastBatch: Math.max(about.lastBatch, batch),
-    ...(roster && { roster: rosterWith(roster, numberOf(slot), group) }),
-  };
-}
-
-/** The group of each BitTorrent peer. Undefined if they have no groups. */
-export function torrentRoster({ spec, roster }: AboutRow): readonly string[] | undefined {
-  const { groups = {} } = spec;
-  if (Object.values(groups).every(isProgram)) return undefined;
-  return roster ?? initialRoster(spec).filter((group) => !isProgram(groups[group] ?? {}));
 }
 
 /** Starts removing a slot. Its machine gets `drainMs` to exit. Idempotent. */

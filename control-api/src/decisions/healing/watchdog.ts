@@ -15,6 +15,7 @@
 
 import { clusterKindOf, formatMachineId } from '@skep/contract';
 import { type Change, type ClusterState, currentMachine, type Decided, put } from '../decision.ts';
+import { policyOf } from '../groups.ts';
 import { isHeld } from './lease.ts';
 
 export interface WatchdogOrder {
@@ -69,8 +70,9 @@ function victimsOf(
     ? 'silent, with a majority of the ring dead or silent'
     : 'silent, and the ring has not elected a leader';
   return [...state.slots.values()]
-    .filter(({ slot, role, held, leaving }) => {
-      if (held || leaving || !state.about.spec.heal.includes(role)) return false;
+    .filter((row) => {
+      const { slot, role, held, leaving } = row;
+      if (held || leaving || !policyOf(state, row).heals) return false;
       const silenceCounts = !electsLeader || (role === 'bootstrap' && (lostMajority || isElectionStuck));
       return isDead(state, slot) || (silenceCounts && silent.has(slot));
     })

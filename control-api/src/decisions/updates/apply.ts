@@ -24,10 +24,9 @@ import {
   refuse,
   remove,
 } from '../decision.ts';
-import { torrentRoster } from '../healing/ring-change.ts';
 import type { AboutRow, NodeRecord, UpdateRow } from '../rows.ts';
 import { firstEdgesFor } from '../topology.ts';
-import { isFailing, type JudgedNode, judgeNodes, poolOf, type Reports } from './health.ts';
+import { isFailing, type JudgedNode, judgeNodes, type Reports } from './health.ts';
 import { inPhase, recordsOf, watched } from './records.ts';
 import { begin, refuseDeleting } from './requests.ts';
 import { runningCluster, slotsOf } from './update-row.ts';
@@ -134,7 +133,7 @@ function storeSpec(
   // The version before a slot's own tells whether a later spec is a rollback.
   const inUse = new Set(slots.flatMap(({ specVersion: own }) => [`${own}`, `${own - 1}`]));
   const unused = isChanged ? [...state.earlierSpecs.keys()].filter((version) => !inUse.has(version)) : [];
-  const fromOldSpec = defined({ roster: torrentRoster(about), firstEdges: firstEdgesFor(about) });
+  const fromOldSpec = defined({ firstEdges: firstEdgesFor(about) });
   return {
     about: { ...about, ...fromOldSpec, spec, specVersion, undoneOverrides },
     changes: [
@@ -154,7 +153,7 @@ function startUpdate(
   const { about, update: last } = state;
   if (isPerforming(last, plan)) return { answer: last };
   const hasOnlyFailingNodes = (group: string) =>
-    nodes.filter((node) => poolOf(node) === group).every(isFailing);
+    nodes.filter(({ slot }) => slot.group === group).every(isFailing);
   const firstGroups = Object.entries(additions)
     .filter(
       ([key, [slot]]) =>
@@ -176,6 +175,7 @@ function startUpdate(
   const work = {
     takesOutdated: rollingUpdate,
     firstGroups,
+    shrinkingGroup: last?.shrinkingGroup,
     others: [...(isFirstDeployment && rollingUpdate ? starting : []), ...toAdd, ...toRemove],
     facts: { inRemovalBatch, givenUp, toAdopt: plan.adopt },
     ...(plan.add.length > 0 && { batch: about.lastBatch + 1 }),

@@ -1,8 +1,7 @@
 /** Judges each node for a rolling update, from the rows and the latest reports. */
+
 import {
-  attackOf,
   formatMachineId,
-  groupingOf,
   healthOf,
   isTorrentPeer,
   type MachineId,
@@ -12,6 +11,7 @@ import {
   type TorrentHolding,
 } from '@skep/contract';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decision.ts';
+import { targetGroups } from '../groups.ts';
 import type { MachineRow, SlotRow, TorrentRow } from '../rows.ts';
 import { recordOf } from './records.ts';
 
@@ -95,7 +95,7 @@ function mustKeepRunning({ about, machines, update }: ClusterState, slot: string
   const record = recordOf(update, slot);
   if (record.isServer) return true;
   const isOld = record.phase === 'pending' && machines.has(formatMachineId(record));
-  return isOld && Boolean(about.spec.groups?.[prefixOf(slot)]?.ready);
+  return isOld && targetGroups(about).get(prefixOf(slot))?.template.program.ready !== undefined;
 }
 
 const ready: Judgement = { health: 'ready', status: 'must serve for a while' };
@@ -115,7 +115,6 @@ export function hasNothingToLose({ health, machine }: JudgedNode): boolean {
   return health === 'down' && !(runsProgram(machine.slot) && machine.hasServed);
 }
 
-export const poolOf = ({ name }: { readonly name: string }): string => prefixOf(name);
 export const describeNode = ({ name, status }: JudgedNode): string => `${name} ${status}.`;
 
 /** Whether the machine has joined, and has not begun to end. */
@@ -158,14 +157,10 @@ function judgeProgram(state: ClusterState, { machine, report }: HeardNode): Judg
 const inBrackets = (reason: string | undefined) =>
   reason === undefined ? '' : ` (${reason.replace(/\s+/g, ' ').replace(/\.$/, '')})`;
 
-function judgePeer(
-  { about, torrents }: ClusterState,
-  node: HeardNode,
-  available: ReadonlySet<string>,
-): Judgement {
-  const { slot } = node.slot;
+function judgePeer({ torrents }: ClusterState, node: HeardNode, available: ReadonlySet<string>): Judgement {
+  const { slot, attackerIndex } = node.slot;
   // An attacker may never finish a download.
-  if (attackOf(groupingOf(about), slot)) return ready;
+  if (attackerIndex !== undefined) return ready;
   for (const torrent of torrents.values()) {
     const holding = holdingOf(node, torrent);
     if (!isAssigned(torrent, slot) || torrent.settings?.stopped || isComplete(holding)) continue;

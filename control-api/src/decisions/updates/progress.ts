@@ -15,27 +15,20 @@
  * not made itself. A newer revision also sends a starting or done node back to pending. A node that an operator
  * removes becomes idle.
  */
+
 import {
   formatMachineId,
   formatTime,
   isUpdating,
   MAX_STARTING,
-  memberOf,
-  prefixOf,
   programGroups,
   programTimesOf,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { firstLineOf } from '@skep/contract/words';
-import {
-  type Change,
-  type ClusterState,
-  type DecidedEvent,
-  put,
-  readyWithinOf,
-  stopGraceOf,
-} from '../decision.ts';
+import { type Change, type ClusterState, type DecidedEvent, put } from '../decision.ts';
+import { declaredSpec, policyOf, stopGraceOf } from '../groups.ts';
 import type { MachineRow, NodeRecord, SlotRow, UpdateFailure, UpdateRow } from '../rows.ts';
 import { isFailing, isWellSince, type JudgedNode } from './health.ts';
 import { enter, inPhase, pack, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
@@ -177,11 +170,9 @@ function diskWarning({ disks }: ClusterState, { slot: { slot }, report }: Judged
 }
 
 /** How long a new node must stay ready. */
-function watchTimeOf({ about }: ClusterState, entry: Starting, timing: Timing): number {
-  return Math.max(
-    entry.minReadyMs ?? 0,
-    about.spec.groups?.[prefixOf(entry.slot)]?.minReadyMs ?? timing.minReadyMs,
-  );
+function watchTimeOf(state: ClusterState, entry: Starting, timing: Timing): number {
+  const { minReadyMs = timing.minReadyMs } = policyOf(state, state.slots.get(entry.slot)!);
+  return Math.max(entry.minReadyMs ?? 0, minReadyMs);
 }
 
 /** Whether a new program has had some time, and is not ready. */
@@ -283,9 +274,9 @@ function failureOf(
 
 /** A group with `after` may have to wait for each other group. */
 function startTimeOf(state: ClusterState, slot: SlotRow): number {
-  const { spec } = state.about;
-  if (!memberOf(spec, slot.slot)?.after?.length) return readyWithinOf(state, slot);
-  return programGroups(spec).length * programTimesOf(spec).readyMs;
+  const { after, readyWithinMs } = policyOf(state, slot);
+  if (after.length === 0) return readyWithinMs;
+  return programGroups(state.about.spec).length * programTimesOf(declaredSpec(state.about.spec)).readyMs;
 }
 
 function programFailure(
@@ -296,15 +287,14 @@ function programFailure(
 ): string | undefined {
   const program = node.report?.program;
   if (program === undefined) return undefined;
+  const { restartsOnFailure, readyWithinMs: withinMs } = policyOf(state, node.slot);
   const subject = `The new program on ${formatMachineId(entry)}`;
   if (program.starts - (entry.firstProgramStart ?? Infinity) >= MAX_RESTARTS)
     return `${subject} keeps failing.`;
-  if (program.state === 'failed' && state.about.spec.restart === 'never')
-    return `${subject} has failed: ${program.waitsFor}.`;
+  if (program.state === 'failed' && !restartsOnFailure) return `${subject} has failed: ${program.waitsFor}.`;
   if (program.state === 'exited' && node.health === 'unhealthy')
     return `${subject} has exited with 0, but the old one kept running. If you want that, redeploy the group with --force.`;
   // The program may have waited for something that only this update brings, so the time before it does not count.
-  const withinMs = readyWithinOf(state, node.slot);
   if (Math.min(program.waitedMs ?? 0, now - entry.sinceMs) <= withinMs) return undefined;
   return `${subject} did not become ready within ${formatTime(withinMs)}, and keeps running. It ${node.status}.`;
 }

@@ -21,11 +21,11 @@ it('keeps the facts of a node through its phases, and the order in which nodes h
     { slot: 'db-2', phase: 'to-remove', killed: [1] },
   ]);
   for (const slot of ['db-2', 'db-1'])
-    update = withRecords(update, [enter(recordOf(update, slot), { slot, phase: 'removed' })]);
+    update = withRecords(update, [enter(recordOf(update, slot), { slot, phase: 'removed', group: 'db' })]);
   update = withRecords(update, [{ ...recordOf(update, 'db-2'), inRemovalBatch: true }]);
   expect(inPhase(recordsOf(update), 'removed')).toStrictEqual([
-    { slot: 'db-2', phase: 'removed', killed: [1], inRemovalBatch: true },
-    { slot: 'db-1', phase: 'removed' },
+    { slot: 'db-2', phase: 'removed', group: 'db', killed: [1], inRemovalBatch: true },
+    { slot: 'db-1', phase: 'removed', group: 'db' },
   ]);
   expect(recordOf(update, 'db-3')).toEqual({ slot: 'db-3', phase: 'idle' });
 });

@@ -4,11 +4,11 @@ import type { MachineRow, NodeFacts, NodeRecord, UpdateRow } from '../rows.ts';
 type Phase = NodeRecord['phase'];
 export type RecordIn<P extends Phase> = NodeRecord & { readonly phase: P };
 
-const IDLE = { phase: 'idle' } as const;
+const idlePhase = { phase: 'idle' } as const;
 
 export function recordOf({ nodes }: UpdateRow, slot: string): NodeRecord {
   const index = nodes.slots[slot];
-  return { slot, ...(index === undefined ? IDLE : nodes.records[index]!) };
+  return { slot, ...(index === undefined ? idlePhase : nodes.records[index]!) };
 }
 
 /** Leaves out the idle nodes about which the update knows nothing. */
@@ -58,7 +58,7 @@ export function pack(records: readonly NodeRecord[]): UpdateRow['nodes'] {
   // The order between phases has no meaning. If it could vary, a step that only waits would change the row.
   const byPhase = Map.groupBy(bySlot.values(), ({ phase }) => phase);
   const sorted = [...byPhase.keys()].sort().flatMap((phase) => byPhase.get(phase)!);
-  const idle = JSON.stringify(IDLE);
+  const idle = JSON.stringify(idlePhase);
   const indexes = new Map<string, number>();
   const slots: Record<string, number> = {};
   for (const { slot, ...record } of sorted) {

@@ -34,8 +34,8 @@ export function decideUpdateOutdated(
       'update-not-possible',
       'This runner does not know which machines are outdated. Select the nodes instead.',
     );
-  const { spec } = state.about;
   const running = runningCluster(state);
+  const { spec } = running;
   const nodes = running.nodes.map((node) => withUndoneOverride(state, node));
   const { replace, restart } = planOutdated({ ...running, nodes }, { spec, base: state.baseRevision });
   return begin(state, slotsOf([...replace, ...restart]), { request, takesOutdated: true }, now);
@@ -72,7 +72,7 @@ function conflictOf({ about, update }: ClusterState, request: NewUpdate): Decisi
 }
 
 export interface Work
-  extends Partial<Pick<UpdateRow, 'takesOutdated' | 'request' | 'batch' | 'firstGroups'>> {
+  extends Partial<Pick<UpdateRow, 'takesOutdated' | 'request' | 'batch' | 'firstGroups' | 'shrinkingGroup'>> {
   /** The nodes to add, to watch and to remove. */
   readonly others?: readonly NodeRecord[];
   /** The slots that start with each of these facts. */

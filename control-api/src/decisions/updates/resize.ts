@@ -1,13 +1,15 @@
 /** The steps of a rolling update that add, adopt and remove nodes. step.ts decides their order. */
-import { batchSize, describesSlot, MAX_STARTING, prefixOf, roleOf, runsProgram } from '@skep/contract';
-import { type ClusterState, type Decision, put, specOf } from '../decision.ts';
+
+import { batchSize, MAX_STARTING, roleOf, runsProgram } from '@skep/contract';
+import { type ClusterState, type Decision, put } from '../decision.ts';
+import { groupOf } from '../groups.ts';
 import { decideAddSlot, decideRemoveNode, type RingReports } from '../healing/ring-change.ts';
 import type { NodeFacts, SlotPlace } from '../rows.ts';
-import { describeNode, hasNothingToLose, isWell, isWellSince, type JudgedNode, poolOf } from './health.ts';
+import { describeNode, hasNothingToLose, isWell, isWellSince, type JudgedNode } from './health.ts';
 import { enter, inPhase, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { riskToTorrents } from './safety.ts';
 import { type Addition, firstStep, MACHINES_START, type Situation, type Step } from './situation.ts';
-import { isAdded, save, slotsOf, staysEmpty } from './update-row.ts';
+import { groupNameOf, isAdded, save, slotsOf, staysEmpty } from './update-row.ts';
 
 /** Asks for the next slot of a group. */
 export function addNext({ state, update, records }: Situation, group: string): Step {
@@ -23,15 +25,16 @@ export function addNext({ state, update, records }: Situation, group: string): S
   return { ...save(state, update), answer: { slot, group } };
 }
 
-/** Grows the pools once the new version has proven itself. A program waits only for its own group and for Skep's nodes. */
+/** Grows the groups once the new version has proven itself. A program waits only for its own group and for Skep's nodes. */
 export function growNext(situation: Situation): Step {
   const { state, update, records } = situation;
   const updating = inPhase(records, 'starting').filter((entry) => !isAdded(state, update, entry));
-  const openPools = [...new Set(slotsOf([...inPhase(records, 'pending'), ...updating]).map(prefixOf))];
-  const isBusy = updating.some(({ wasDown }) => !wasDown) || !openPools.every(runsProgram);
+  const open = [...inPhase(records, 'pending'), ...updating];
+  const openGroups = new Set(open.map((record) => groupNameOf(state, record)));
+  const isBusy = updating.some(({ wasDown }) => !wasDown) || !slotsOf(open).every(runsProgram);
   const groups = new Set(inPhase(records, 'to-add').map(({ group }) => group));
   return firstStep(groups, (group) =>
-    isBusy || openPools.includes(group) ? MACHINES_START : addNext(situation, group),
+    isBusy || openGroups.has(group) ? MACHINES_START : addNext(situation, group),
   );
 }
 
@@ -71,23 +74,24 @@ export function removeUseless(situation: Situation): Step {
 
 /** Removes the surplus nodes in batches of `maxUnavailable`. Those that are not ready go first, and then the newest. */
 export function removeNext(situation: Situation): Step {
-  const { state, records, nodes, surplus } = situation;
-  const batch = removalBatch(situation);
-  const leavingPool = batch.map(prefixOf)[0];
-  const removed = slotsOf(inPhase(records, 'removed'));
+  const { state, update, records, nodes, surplus } = situation;
+  const { shrinkingGroup } = update;
+  const members = [...nodes.map(({ slot }) => slot), ...inPhase(records, 'removed')];
   const inOrder = surplus.toReversed().sort((one, other) => Number(isWell(one)) - Number(isWell(other)));
-  const step = firstStep(Map.groupBy(inOrder, poolOf), ([pool, candidates]) => {
-    const size = [...nodes.map(poolOf), ...removed.map(prefixOf)].filter((each) => each === pool).length;
-    const { slot } = candidates[0]!;
-    const spec = describesSlot(state.about.spec, slot.slot) ? state.about.spec : specOf(state, slot);
-    if ((leavingPool ?? pool) !== pool || batch.length >= batchSize(spec, pool, size)) return undefined;
+  const byGroup = Map.groupBy(inOrder, ({ slot }) => slot.group);
+  const step = firstStep(byGroup, ([name, candidates]) => {
+    const size = members.filter(({ group }) => group === name).length;
+    const isBatchFull =
+      removalBatch(situation).length >= batchSize(groupOf(state, candidates[0]!.slot), size);
+    if ((shrinkingGroup ?? name) !== name || isBatchFull) return undefined;
+    const inGroup = { ...situation, update: { ...update, shrinkingGroup: name } };
     return (
-      troubleOfSurvivors(situation, pool) ??
-      firstStep(candidates, (node) => removeNode(situation, node, { inRemovalBatch: true }))
+      troubleOfSurvivors(situation, name) ??
+      firstStep(candidates, (node) => removeNode(inGroup, node, { inRemovalBatch: true }))
     );
   });
-  if (step !== undefined || leavingPool === undefined) return step;
-  return troubleAfterRemoval(situation) ?? `The other nodes of ${leavingPool} must serve for a while.`;
+  if (step !== undefined || shrinkingGroup === undefined) return step;
+  return troubleAfterRemoval(situation) ?? `The other nodes of ${shrinkingGroup} must serve for a while.`;
 }
 
 const removalBatch = ({ records }: Situation) =>
@@ -99,32 +103,35 @@ export function withFinishedRemovals(situation: Situation): Situation {
   const { survivedSinceMs = now, ...update } = situation.update;
   const [slot] = removalBatch(situation);
   if (slot === undefined || troubleAfterRemoval(situation) !== undefined) return { ...situation, update };
-  const survivors = runsProgram(slot) ? survivorsOf(situation, prefixOf(slot)) : [];
+  const survivors = runsProgram(slot) ? survivorsOf(situation, update.shrinkingGroup!) : [];
   const hasSurvived = (node: JudgedNode) =>
     now - survivedSinceMs >= input.minReadyMs && isWellSince(node, survivedSinceMs + input.minReadyMs / 2);
   if (!survivors.every(hasSurvived)) return { ...situation, update: { ...update, survivedSinceMs } };
   const records = situation.records.map((record) => ({ ...record, inRemovalBatch: undefined }));
-  return { ...situation, records, update: { ...withRecords(update, records), changedAtMs: now } };
+  return {
+    ...situation,
+    records,
+    update: { ...withRecords(update, records), shrinkingGroup: undefined, changedAtMs: now },
+  };
 }
 
 function troubleAfterRemoval(situation: Situation): string | undefined {
-  const batch = removalBatch(situation);
-  const leaving = batch.find((slot) => situation.state.slots.get(slot)?.leaving);
-  return leaving ? `${leaving} is leaving.` : troubleOfSurvivors(situation, prefixOf(batch[0]!));
+  const leaving = removalBatch(situation).find((slot) => situation.state.slots.get(slot)?.leaving);
+  return leaving ? `${leaving} is leaving.` : troubleOfSurvivors(situation, situation.update.shrinkingGroup!);
 }
 
-function troubleOfSurvivors(situation: Situation, pool: string): string | undefined {
-  const troubled = survivorsOf(situation, pool).find(
+function troubleOfSurvivors(situation: Situation, group: string): string | undefined {
+  const troubled = survivorsOf(situation, group).find(
     (node) => !isWellSince(node, situation.update.startedAtMs),
   );
-  if (troubled && isWell(troubled)) return `The nodes of ${pool} must pass their checks.`;
+  if (troubled && isWell(troubled)) return `The nodes of ${group} must pass their checks.`;
   return troubled && `The nodes that stay must be ready, but ${describeNode(troubled)}`;
 }
 
 /** An empty slot counts only if the spec counts it. */
-function survivorsOf({ state, staying }: Situation, pool: string): JudgedNode[] {
+function survivorsOf({ state, staying }: Situation, group: string): JudgedNode[] {
   const counts = ({ slot, machine }: JudgedNode) => !slot.isAddedByHand || !staysEmpty(state, slot, machine);
-  return staying.filter((node) => poolOf(node) === pool && counts(node));
+  return staying.filter((node) => node.slot.group === group && counts(node));
 }
 
 function removeNode(
@@ -132,7 +139,7 @@ function removeNode(
   node: JudgedNode,
   facts: NodeFacts = {},
 ): Step {
-  const { slot } = node.slot;
+  const { slot, group } = node.slot;
   const ringReports: RingReports = (member) => {
     const latest = input.reports.of(member);
     return latest?.isOverdue ? undefined : latest?.report.ring;
@@ -141,7 +148,7 @@ function removeNode(
     riskToTorrents(copies, node) ?? decideRemoveNode(state, slot, ringReports, input.drainMs, now);
   if (typeof removal === 'string') return removal;
   if ('refusal' in removal) return removal.refusal.detail;
-  const record = enter({ ...recordOf(update, slot), ...facts }, { slot, phase: 'removed' });
+  const record = enter({ ...recordOf(update, slot), ...facts }, { slot, phase: 'removed', group });
   const { message: _, ...next } = { ...withRecords(update, [record]), changedAtMs: now };
   return { ...removal, answer: 'again', changes: [...removal.changes!, put.update(next)] };
 }

@@ -3,11 +3,12 @@
  * update's row. So a control API that restarts simply goes on.
  *
  * 1. New groups start, removed programs return, and old machines that are not healthy get their update.
- * 2. The other machines follow pool by pool: the bootstrap nodes with the leader last, the index nodes, the BitTorrent peers,
- *    and each group of programs. The first machine of a pool goes alone. All of them wait while the cluster heals.
- * 3. The pools grow.
+ * 2. The other machines follow group by group: the bootstrap nodes with the leader last, the index nodes, the groups of peers,
+ *    and the groups of programs. The first machine of a group goes alone. All of them wait while the cluster heals.
+ * 3. The groups grow.
  * 4. Surplus nodes leave when all other work has succeeded, because a rollback could not bring their data back.
  */
+
 import {
   batchSize,
   clusterKindOf,
@@ -15,13 +16,13 @@ import {
   isUpdating,
   MAX_STARTING,
   misplacedDataRefusal,
-  prefixOf,
   programTimesOf,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { formatActor } from '../actor.ts';
 import { type ClusterState, type Decided, put, storedSpecs } from '../decision.ts';
+import { type CurrentGroup, declaredSpec, groupOf } from '../groups.ts';
 import { isHeld } from '../healing/lease.ts';
 import { replace } from '../healing/redeployment.ts';
 import { withCurrentSpec } from '../programs.ts';
@@ -35,7 +36,6 @@ import {
   isWellSince,
   type JudgedNode,
   judgeNodes,
-  poolOf,
 } from './health.ts';
 import { isLate, withProgress } from './progress.ts';
 import { enter, inPhase, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
@@ -49,7 +49,7 @@ import {
   type Step,
   type StepInput,
 } from './situation.ts';
-import { ended, isAdded, remedyOf, save, staysEmpty, stopped } from './update-row.ts';
+import { ended, groupNameOf, isAdded, remedyOf, save, staysEmpty, stopped } from './update-row.ts';
 
 export function decideUpdateStep(state: ClusterState, input: StepInput, now: number): Decided<Next> {
   const stored = state.update;
@@ -77,8 +77,8 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   if (awaited !== undefined) return save(state, { ...update, message: describeNode(awaited) });
   if (step === undefined) return ended(update, isRunning ? 'complete' : 'cancelled', now);
   // The update may be waiting for a program that stops, or for one that catches up after healing.
-  const { readyMs } = programTimesOf(state.about.spec);
-  const stopMs = Math.max(...storedSpecs(state).map((spec) => programTimesOf(spec).stopMs));
+  const { readyMs } = programTimesOf(declaredSpec(state.about.spec));
+  const stopMs = Math.max(...storedSpecs(state).map((spec) => programTimesOf(declaredSpec(spec)).stopMs));
   const deadlineMs = input.deadlineMs + readyMs + stopMs;
   if (!isLate(update.changedAtMs, { ...timing, deadlineMs }))
     return save(state, { ...update, message: step });
@@ -110,41 +110,40 @@ function nextStep(situation: Situation): Step {
 
 function updateNext(situation: Situation): Step {
   const { update, records, nodes } = situation;
-  const byPool = Map.groupBy(
-    nodes.filter(({ slot }) => recordOf(update, slot.slot).phase === 'pending'),
-    poolOf,
-  );
-  for (const [pool, pending] of inPhase(records, 'starting').length < MAX_STARTING ? byPool : []) {
-    const failing = nextFailing(situation, pool, pending);
+  const isPending = ({ slot }: JudgedNode) => recordOf(update, slot.slot).phase === 'pending';
+  // The groups of peers alternate in the slots. Their order must not change with each node that the update takes.
+  const groups = [...Map.groupBy(nodes, ({ slot }) => slot.group).values()]
+    .map((members) => members.filter(isPending))
+    .filter((pending) => pending.length > 0);
+  for (const pending of inPhase(records, 'starting').length < MAX_STARTING ? groups : []) {
+    const failing = nextFailing(situation, pending);
     if (failing !== undefined) return updateNode(situation, failing);
   }
-  // Skep's own pools keep their order. A group of programs that must wait lets the next one pass.
-  const pools = [...byPool.keys()];
-  const candidates = pools.every(runsProgram) ? pools : pools.slice(0, 1);
-  return firstStep(candidates, (pool) => updateInPool(situation, pool, byPool.get(pool)!));
+  // Skep's own groups keep their order. A group of programs that must wait lets the next one pass.
+  const hasOnlyPrograms = groups.every(([first]) => first!.slot.role === 'program');
+  return firstStep(hasOnlyPrograms ? groups : groups.slice(0, 1), (pending) =>
+    updateInGroup(situation, pending),
+  );
 }
 
 /**
- * The next unhealthy node that need not wait for its turn. Programs that were not ready from the start go together, because none may
+ * The next unhealthy one among the pending nodes of a group that need not wait for its turn. Programs that were not ready from the start go together, because none may
  * become ready without a quorum. If many fail later, the new version may be the cause, so it must not reach them.
  */
-function nextFailing(
-  situation: Situation,
-  pool: string,
-  pending: readonly JudgedNode[],
-): JudgedNode | undefined {
+function nextFailing(situation: Situation, pending: readonly JudgedNode[]): JudgedNode | undefined {
   const { state, update, staying } = situation;
-  const hasRoom = roomIn(situation, pool) > 0;
+  const group = groupOf(state, pending[0]!.slot);
+  const hasRoom = roomIn(situation, group) > 0;
   const failing = pending.filter((node) => isFailing(node) && !riskOf(situation, node));
-  if (!runsProgram(pool)) return failing.find((node) => hasRoom || hasNothingToLose(node));
+  if (group.role !== 'program') return failing.find((node) => hasRoom || hasNothingToLose(node));
   const hasNotBeenReady = ({ slot }: JudgedNode) => recordOf(update, slot.slot).notReady;
   // Wait for the open checks. Afterwards, nobody could tell whether a node has failed before the new version or because of it.
   const hasOpenCheck = (node: JudgedNode) =>
     hasNotBeenReady(node) && !isFailing(node) && node.silentMs === undefined;
   if (pending.some(hasOpenCheck)) return undefined;
-  const group = staying.filter((node) => poolOf(node) === pool);
-  const isUntouched = group.length === pending.length;
-  const isMostlyWell = group.filter(isWell).length * 2 > group.length;
+  const members = staying.filter(({ slot }) => slot.group === group.name);
+  const isUntouched = members.length === pending.length;
+  const isMostlyWell = members.filter(isWell).length * 2 > members.length;
   return failing.find((node) => {
     if (hasNothingToLose(node)) return true;
     if (!hasNotBeenReady(node)) return hasRoom && (isUntouched || isMostlyWell);
@@ -156,13 +155,14 @@ function nextFailing(
   });
 }
 
-function updateInPool(situation: Situation, pool: string, candidates: readonly JudgedNode[]): Step {
+function updateInGroup(situation: Situation, candidates: readonly JudgedNode[]): Step {
   const { state, update, records } = situation;
+  const group = groupOf(state, candidates[0]!.slot);
   const mustWait = inPhase(records, 'starting').some((entry) =>
-    prefixOf(entry.slot) === pool ? isAdded(state, update, entry) : !entry.wasDown,
+    groupNameOf(state, entry) === group.name ? isAdded(state, update, entry) : !entry.wasDown,
   );
-  if (mustWait || roomIn(situation, pool) < 1) return MACHINES_START;
-  const trouble = troubleOf(situation, pool);
+  if (mustWait || roomIn(situation, group) < 1) return MACHINES_START;
+  const trouble = troubleOf(situation, group.name);
   if (trouble !== undefined) return trouble;
   const leader = formatActor(state.lease.holder);
   const followers = candidates.filter(({ name }) => name !== leader);
@@ -171,33 +171,33 @@ function updateInPool(situation: Situation, pool: string, candidates: readonly J
   return next === undefined ? riskOf(situation, inTurn[0]!) : updateNode(situation, next);
 }
 
-/** How many more machines of a pool the update may replace now. */
-function roomIn({ state, update, records, nodes }: Situation, pool: string): number {
-  const size = nodes.filter((node) => poolOf(node) === pool).length;
+/** How many more machines of a group the update may replace now. */
+function roomIn({ state, update, records, nodes }: Situation, group: CurrentGroup): number {
+  const size = nodes.filter(({ slot }) => slot.group === group.name).length;
   // A node that the update has added was never available, and it may need the old nodes to become ready.
   const counts = (record: { slot: string }) =>
-    prefixOf(record.slot) === pool && !isAdded(state, update, record);
+    groupNameOf(state, record) === group.name && !isAdded(state, update, record);
   const isProven = inPhase(records, 'done').some(counts);
-  const limit = isProven ? batchSize(state.about.spec, pool, size, update.request?.maxUnavailable) : 1;
+  const limit = isProven ? batchSize(group, size, update.request?.maxUnavailable) : 1;
   return limit - inPhase(records, 'starting').filter(counts).length;
 }
 
-/** Explains why the healthy machines of a pool must wait. A slot of Skep's own that stays empty on purpose is no reason. */
+/** Explains why the healthy machines of a group must wait. A slot of Skep's own that stays empty on purpose is no reason. */
 function troubleOf(
   { state, update, records, nodes, staying, now }: Situation,
-  pool: string,
+  group: string,
 ): string | undefined {
   const { spec } = state.about;
-  const leaving = state.slots.values().find((row) => row.leaving && prefixOf(row.slot) === pool);
+  const leaving = state.slots.values().find((row) => row.leaving && row.group === group);
   if (leaving !== undefined) return `${leaving.slot} is leaving.`;
   const troubled = staying.find((node) => {
     if (isWellSince(node, update.startedAtMs)) return false;
     if (recordOf(update, node.slot.slot).phase === 'starting') return false;
-    return runsProgram(node.name) ? poolOf(node) === pool : !staysEmpty(state, node.slot, node.machine);
+    return runsProgram(node.name) ? node.slot.group === group : !staysEmpty(state, node.slot, node.machine);
   });
-  if (troubled !== undefined && isWell(troubled)) return `The nodes of ${pool} must pass their checks.`;
+  if (troubled !== undefined && isWell(troubled)) return `The nodes of ${group} must pass their checks.`;
   if (troubled !== undefined && runsProgram(troubled.name)) {
-    const next = inPhase(records, 'pending').find(({ slot }) => prefixOf(slot) === pool)!.slot;
+    const next = inPhase(records, 'pending').find((record) => groupNameOf(state, record) === group)!.slot;
     return `The group must heal first: ${describeNode(troubled)} To go on anyway, redeploy ${next} with --force.`;
   }
   if (troubled !== undefined) return `The cluster must heal first: ${describeNode(troubled)}`;

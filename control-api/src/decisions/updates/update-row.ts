@@ -1,9 +1,8 @@
 /** Reads and changes the rows of a rolling update. */
+
 import {
   changesOf,
-  diskGiBOfSlot,
   formatMachineId,
-  groupingOf,
   type NodeChange,
   type RunningCluster,
   type RunningNode,
@@ -11,8 +10,8 @@ import {
   type UpdateView,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { type ClusterState, currentMachine, type Decided, inSlotOrder, put, specOf } from '../decision.ts';
-import { torrentRoster } from '../healing/ring-change.ts';
+import { type ClusterState, currentMachine, type Decided, inSlotOrder, put } from '../decision.ts';
+import { declaredSpec, policyOf, targetGroups, templateOf } from '../groups.ts';
 import type { MachineRow, SlotRow, UpdateFailure, UpdateRow } from '../rows.ts';
 import { isUp } from './health.ts';
 import { inPhase, recordsOf } from './records.ts';
@@ -20,14 +19,15 @@ import { inPhase, recordsOf } from './records.ts';
 export const slotsOf = (nodes: readonly { slot: string }[]): string[] => nodes.map(({ slot }) => slot);
 
 /** Whether the slot has no machine, and healing will not bring one. */
-export function staysEmpty({ about }: ClusterState, slot: SlotRow, machine: MachineRow): boolean {
-  return slot.held === true || (machine.state === 'dead' && !about.spec.heal.includes(slot.role));
+export function staysEmpty(state: ClusterState, slot: SlotRow, machine: MachineRow): boolean {
+  return slot.held === true || (machine.state === 'dead' && !policyOf(state, slot).heals);
 }
 
 function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): RunningNode {
   const unlessEmpty = isUp(machine) ? 'up' : 'coming';
   return {
     slot: slot.slot,
+    group: slot.group,
     specVersion: slot.specVersion,
     revision: machine.revision,
     isDeclared: !slot.isAddedByHand,
@@ -42,7 +42,7 @@ function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): R
 function askedGiBOf(state: ClusterState, slot: SlotRow, machine: MachineRow): number | undefined {
   const askedGiB = state.disks.get(slot.slot)?.askedGiB;
   if (askedGiB === undefined || machine.name !== undefined) return askedGiB;
-  return Math.max(askedGiB, diskGiBOfSlot(specOf(state, slot), slot.slot));
+  return Math.max(askedGiB, templateOf(state, slot).launch.diskGiB);
 }
 
 /** The differences between a slot and the stored spec. Settings by hand count only once a spec has undone them. */
@@ -53,7 +53,7 @@ export function slotChanges(
 ): NodeChange[] {
   const { about, baseRevision: base } = state;
   const node = withUndoneOverride(state, runningNode(state, slot, machine));
-  return changesOf(node, specOf(state, slot), { spec: groupingOf(about), base });
+  return changesOf(node, templateOf(state, slot), { group: targetGroups(about).get(slot.group), base });
 }
 
 export function withUndoneOverride(
@@ -68,6 +68,10 @@ export function remedyOf(state: ClusterState, update: UpdateRow, machine: Machin
   if (!update.takesOutdated) return undefined;
   return remedyFor(slotChanges(state, state.slots.get(machine.slot)!, machine));
 }
+
+/** The group of a slot that exists. */
+export const groupNameOf = ({ slots }: ClusterState, { slot }: { slot: string }): string =>
+  slots.get(slot)!.group;
 
 /** Whether the update has added this slot. */
 export function isAdded({ slots }: ClusterState, { batch }: UpdateRow, { slot }: { slot: string }): boolean {
@@ -128,10 +132,13 @@ export function runningCluster(state: ClusterState): RunningCluster {
   const { about } = state;
   const slots = [...state.slots.values()].filter(({ leaving }) => !leaving).sort(inSlotOrder(state));
   return {
-    spec: about.spec,
+    spec: declaredSpec(about.spec),
     specVersion: about.specVersion,
-    earlierSpecs: Object.fromEntries(state.earlierSpecs),
-    roster: torrentRoster(about),
+    earlierSpecs: Object.fromEntries(
+      [...state.earlierSpecs].map(([version, spec]) => [version, declaredSpec(spec)]),
+    ),
+    shaping: about.shaping,
+    orphanMs: about.orphanMs,
     lastNumbers: about.lastNumbers,
     disks: [...state.disks.keys()],
     nodes: slots.map((slot) => runningNode(state, slot, currentMachine(state, slot))),

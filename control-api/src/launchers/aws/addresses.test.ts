@@ -37,7 +37,7 @@ it.each([
   expect(
     freeAddresses(
       [a, b, c],
-      zones.map((zone) => ({ zones: zone ? [zone] : undefined })),
+      zones.map((zone) => ({ group: 'index', zones: zone ? [zone] : undefined })),
       new Set(),
     ),
   ).toEqual(found);
@@ -50,7 +50,7 @@ it('uses another zone if the requested zone is full', () => {
 });
 
 it('spreads each group over the zones, also if the slots of two groups alternate', () => {
-  const slots = ['db', 'web', 'db', 'web'].map((name) => ({ group: { name, hosts: [] } }));
+  const slots = ['db', 'web', 'db', 'web'].map((group) => ({ group, groupHosts: [] }));
   const zones = freeAddresses([a, b], slots, new Set())!.map((address) => address.split('.')[2]);
   expect(zones).toEqual(['0', '1', '1', '0']);
 });
@@ -58,7 +58,7 @@ it('spreads each group over the zones, also if the slots of two groups alternate
 it('adds a slot to the zone that lacks its group, even if that zone is the fullest', () => {
   const hosts = ['10.0.0.4', '10.0.2.4'];
   const taken = new Set([...hosts, '10.0.1.4', '10.0.1.5']);
-  expect(freeAddresses([a, b, c], [{ group: { name: 'db', hosts } }], taken)).toEqual(['10.0.1.6']);
+  expect(freeAddresses([a, b, c], [{ group: 'db', groupHosts: hosts }], taken)).toEqual(['10.0.1.6']);
 });
 
 it('reserves allocated addresses for one minute', async () => {

@@ -28,11 +28,11 @@ export function freeAddresses(
   }));
   /** By group: the zone of each of its slots. */
   const zonesOfGroups = new Map<string, (string | undefined)[]>();
-  for (const { group } of slots)
-    if (group)
+  for (const { group, groupHosts } of slots)
+    if (groupHosts)
       zonesOfGroups.set(
-        group.name,
-        group.hosts.map((host) => subnetOf(host, subnets)?.zone),
+        group,
+        groupHosts.map((host) => subnetOf(host, subnets)?.zone),
       );
   const found: string[] = [];
   while (found.length < slots.length) {
@@ -40,7 +40,7 @@ export function freeAddresses(
     const open = places.filter(({ next, range }) => next < range.count);
     if (open.length === 0) return undefined;
     const preferred = open.filter(({ zone }) => zones?.includes(zone));
-    const zonesOfGroup = group ? zonesOfGroups.get(group.name)! : [];
+    const zonesOfGroup = zonesOfGroups.get(group) ?? [];
     const membersIn = ({ zone }: { zone: string }) => zonesOfGroup.filter((each) => each === zone).length;
     const place = (preferred.length > 0 ? preferred : open).toSorted(
       (one, other) => membersIn(one) - membersIn(other) || one.used - other.used,

@@ -1,7 +1,9 @@
 /** Behaviour specific to `AwsLauncher`. The compliance suite runs against the real functions in test/aws/. */
+
 import type { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { ReceiveMessageCommand, type SQSClient } from '@aws-sdk/client-sqs';
 import type { LaunchOutcome, ListedInstance, MachineToken } from '@skep/contract';
+import { rulesOf } from '@skep/contract';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { type LaunchRequest, type MachineExit, machineRef } from '../../ports/launcher.ts';
 import { createVirtualHost } from '../../testing/virtual-host.ts';
@@ -102,7 +104,11 @@ function world({
   launcher.watch((exit) => exits.push(exit));
   const request = (slot: string): LaunchRequest => {
     const machine = machineRef(compute, { clusterUid, slot, generation: 1, attempt: 1 });
-    return { machine, config: { listen: { host: '10.0.0.4' } } as LaunchRequest['config'], ephemeral: false };
+    return {
+      machine,
+      config: { listen: { host: '10.0.0.4' } } as LaunchRequest['config'],
+      rules: rulesOf({}),
+    };
   };
   return {
     ...virtual,
@@ -244,7 +250,11 @@ describe('AwsLauncher', () => {
   });
 
   it('allocates addresses for all slots but peers', async () => {
-    const slots = [{ role: 'bootstrap' }, { role: 'peer' }, { role: 'index' }] as const;
+    const slots = [
+      { role: 'bootstrap', group: 'bootstrap' },
+      { role: 'peer', group: 'others' },
+      { role: 'index', group: 'index' },
+    ] as const;
     const places = await world().launcher.allocate(3, [], { slots });
     expect(places.map(({ listen }) => listen.host)).toEqual(['10.0.0.4', undefined, '10.0.0.5']);
   });

@@ -6,6 +6,7 @@
  * Bootstrap slots, index slots and slots with disks keep their addresses. The other peers are launched through EC2 Fleet, which is faster and can
  * choose among instance types and zones, but cannot launch at a given address.
  */
+
 import type { LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
 import {
@@ -15,6 +16,7 @@ import {
   DescribeAnswer,
   hostRange,
   ipv4Text,
+  isPeerOrProgram,
   LaunchAnswer,
   type LaunchOutcome,
   ListAnswer,
@@ -165,7 +167,8 @@ export class AwsLauncher implements Launcher {
     taken: readonly SlotAddresses[],
     { slots }: { slots: readonly NewSlot[] },
   ): Promise<readonly SlotPlace[]> {
-    const keepsAddress = ({ role, group }: NewSlot) => role !== 'peer' || group !== undefined;
+    const keepsAddress = ({ role, groupHosts }: NewSlot) =>
+      !isPeerOrProgram(role) || groupHosts !== undefined;
     const kept = [...this.#addresses.allocate(slots.filter(keepsAddress), taken)];
     return slots.map((slot) => (keepsAddress(slot) ? kept.shift()! : slotPorts));
   }

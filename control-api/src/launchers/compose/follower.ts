@@ -4,12 +4,12 @@
  * peer.
  */
 
-import { type ApiClient, ApiError, type ClusterView, Role } from '@skep/contract';
+import { type ApiClient, ApiError, type ClusterView, OTHERS } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
 import { toBase64 } from '@skep/host/bytes';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
-import { type Counts, type Differences, differencesOf, sizeChanges } from './size.ts';
+import { type Counts, composeRoles, type Differences, differencesOf, sizeChanges } from './size.ts';
 
 export interface ComposeFollowerComponents {
   readonly host: Host;
@@ -84,7 +84,7 @@ export class ComposeFollower {
   }
 
   async #counts(): Promise<Counts> {
-    const counts = Role.options.map(async (role) => [role, await this.#components.count(role)] as const);
+    const counts = composeRoles.map(async (role) => [role, await this.#components.count(role)] as const);
     return Object.fromEntries(await Promise.all(counts)) as Counts;
   }
 
@@ -98,7 +98,7 @@ export class ComposeFollower {
   }
 
   async #create(counts: Counts): Promise<void> {
-    const isSame = Role.options.every((role) => counts[role] === this.#seen?.[role]);
+    const isSame = composeRoles.every((role) => counts[role] === this.#seen?.[role]);
     this.#stablePolls = isSame ? this.#stablePolls + 1 : 1;
     this.#seen = counts;
     if (counts.bootstrap === 0 || this.#stablePolls < MIN_STABLE_POLLS) return;
@@ -114,7 +114,8 @@ export class ComposeFollower {
     const now = host.clock.now();
     this.#differences = differencesOf(this.#differences, counts, nodes, now);
     const { add, remove } = sizeChanges(this.#differences, counts, nodes, now);
-    for (const role of add) await client.addNode({ params: { cluster: name }, body: { role } });
+    for (const role of add)
+      await client.addNode({ params: { cluster: name }, body: { group: role === 'peer' ? OTHERS : role } });
     for (const slot of remove) await client.removeNode({ params: { cluster: name, slot } });
   }
 

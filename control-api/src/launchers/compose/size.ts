@@ -2,15 +2,19 @@
  * Decides which nodes to add or remove so that a cluster matches the number of Compose containers per role.
  * The counts fluctuate while Compose works, so a difference must be stable for a while before it is applied.
  */
-import { type NodeView, Role } from '@skep/contract';
+import type { NodeView } from '@skep/contract';
 
-export type Counts = Readonly<Record<Role, number>>;
+/** A Compose project runs only Skep's own nodes. */
+export const composeRoles = ['bootstrap', 'index', 'peer'] as const;
+type ComposeRole = (typeof composeRoles)[number];
+
+export type Counts = Readonly<Record<ComposeRole, number>>;
 
 /** For each role, `by` is the number of containers minus the number of nodes, unchanged since `sinceMs`. */
-export type Differences = Readonly<Partial<Record<Role, { by: number; sinceMs: number }>>>;
+export type Differences = Readonly<Partial<Record<ComposeRole, { by: number; sinceMs: number }>>>;
 
 export interface SizeChanges {
-  readonly add: readonly Role[];
+  readonly add: readonly ComposeRole[];
   /** Slot names. */
   readonly remove: readonly string[];
 }
@@ -28,7 +32,7 @@ export function differencesOf(
   now: number,
 ): Differences {
   return Object.fromEntries(
-    Role.options.flatMap((role) => {
+    composeRoles.flatMap((role) => {
       const by = counts[role] - nodes.filter((node) => node.role === role && isStaying(node)).length;
       if (by === 0) return [];
       const known = before[role];
@@ -43,9 +47,9 @@ export function sizeChanges(
   nodes: readonly SizedNode[],
   now: number,
 ): SizeChanges {
-  const add: Role[] = [];
+  const add: ComposeRole[] = [];
   const remove: string[] = [];
-  for (const role of Role.options) {
+  for (const role of composeRoles) {
     const difference = differences[role];
     if (difference === undefined) continue;
     const { by, sinceMs } = difference;

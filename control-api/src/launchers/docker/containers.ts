@@ -50,7 +50,7 @@ export function containerOf(
   const { owner, image, limits, environment } = parts;
   const { machine, config } = request;
   const network = networkName(machine.clusterUid);
-  const hostsProgram = config.programGroup !== undefined && config.image === undefined;
+  const hostsProgram = config.role === 'program' && config.image === undefined;
   return {
     Image: image,
     Cmd: ['agent'],
@@ -82,7 +82,7 @@ export function containerOf(
         ...(config.image && { [`${DATA_DIRECTORY}/agent`]: `uid=${USER_ID},mode=700,size=1m` }),
       },
       CapDrop: ['ALL'],
-      ...confinement(config.programGroup ? undefined : limits),
+      ...confinement(config.role === 'program' ? undefined : limits),
     },
   };
 }
@@ -100,10 +100,10 @@ export async function companionsOf(
   request: LaunchRequest,
   disk: string,
 ): Promise<Companion[]> {
-  const { image, upgradeImages = [], user, shapesInKernel, programGroup } = request.config;
+  const { image, upgradeImages = [], user, shapesInKernel, role } = request.config;
   const companions: Companion[] = [];
   // An engine that shuts down signals all containers at once. These must last until the agent has stopped the program.
-  const endsWithAgent = programGroup && { StopSignal: 'SIGCONT', ...stopTimeoutOf(request.config) };
+  const endsWithAgent = role === 'program' && { StopSignal: 'SIGCONT', ...stopTimeoutOf(request.config) };
   if (shapesInKernel) {
     const container = {
       ...endsWithAgent,
@@ -134,7 +134,7 @@ export async function companionsOf(
         ...mounts,
         Tmpfs: sharedMemory,
         CapDrop: ['NET_RAW'],
-        ...confinement(programGroup ? undefined : parts.limits),
+        ...confinement(role === 'program' ? undefined : parts.limits),
       },
     };
     companions.push({ name, container });
@@ -210,7 +210,7 @@ export function tombstoneOf(
  * them.
  */
 export function configFiles(
-  { machine, config, ephemeral, disk }: LaunchRequest,
+  { machine, config, rules, disk }: LaunchRequest,
   { memoryBytes }: ContainerLimits,
 ): ArchiveEntry[] {
   const fullConfig: AgentConfig = {
@@ -219,7 +219,7 @@ export function configFiles(
     ...(disk && { diskDirectory: DISK_MOUNT }),
     memoryBytes,
     // With an image, the directory is a mount point, which the agent cannot remove.
-    ...(ephemeral && !config.image ? { ephemeralDirectory: DATA_DIRECTORY } : {}),
+    ...(rules.endsWithControlApi && !config.image ? { ephemeralDirectory: DATA_DIRECTORY } : {}),
   };
   const folder = folderOf(machine);
   return [

@@ -69,12 +69,12 @@ const confined = {
  * By default, Kubernetes evicts the pods of a silent node after five minutes. That is too slow for healing. But the node may only be
  * cut off, so a program with data must not be evicted at all.
  */
-const silentNodeTolerations = ({ config, ephemeral }: LaunchRequest) =>
+const silentNodeTolerations = ({ config, rules }: LaunchRequest) =>
   ['unreachable', 'not-ready'].map((state) => ({
     key: `node.kubernetes.io/${state}`,
     operator: 'Exists',
     effect: 'NoExecute',
-    ...((ephemeral || !config.programGroup) && { tolerationSeconds: 0 }),
+    ...((!rules.protectsNodes || config.role !== 'program') && { tolerationSeconds: 0 }),
   }));
 
 export const networkRequests = { cpu: '10m', memory: '16Mi' };
@@ -106,7 +106,7 @@ export function secretDataOf(parts: PodParts, { config, disk }: LaunchRequest, p
   const paths = {
     dataDirectory: DATA_DIRECTORY,
     diskDirectory: disk && DISK_MOUNT,
-    hostsFile: config.programGroup && hostsMount.mountPath,
+    hostsFile: config.role === 'program' ? hostsMount.mountPath : undefined,
   };
   const program = pod.spec.initContainers?.find(({ name }) => name === 'program');
   const user = program?.securityContext?.runAsUser !== undefined && { replacesUser: true };
@@ -123,6 +123,7 @@ export function podOf(
   keepsUser = false,
 ) {
   const { machine, config, disk } = request;
+  const isProgram = config.role === 'program';
   const { resources, imagePullPolicy, groupImagePullPolicy, tolerations = [], ...rest } = parts.pod;
   const { labels: ownLabels, annotations, diskLimit, storageClassName: _, ...placement } = rest;
   const metadata = metadataOf(parts, machine, ownerUid);
@@ -133,8 +134,8 @@ export function podOf(
   if (disk) shared.push(mount('claim', DISK_MOUNT));
   if (config.secretsDirectory) shared.push(mount('memory', config.secretsDirectory));
   // A container would otherwise have only 64 MiB there.
-  if (config.programGroup) shared.push(mount('shm', '/dev/shm'));
-  const hosts = config.programGroup ? [hostsMount] : [];
+  if (isProgram) shared.push(mount('shm', '/dev/shm'));
+  const hosts = isProgram ? [hostsMount] : [];
   const agent = {
     ...common,
     name: 'agent',
@@ -176,7 +177,7 @@ export function podOf(
   };
   const copies = Object.entries({
     ...(config.image && { tools: `${TOOLS_DIRECTORY}/.` }),
-    ...(config.programGroup && { hosts: hostsMount.mountPath }),
+    ...(isProgram && { hosts: hostsMount.mountPath }),
   });
   const setup = {
     ...common,
@@ -216,16 +217,16 @@ export function podOf(
     shm: { emptyDir: { medium: 'Memory' } },
     claim: { persistentVolumeClaim: { claimName: diskName(machine) } },
   };
-  const role = { [labels.cluster]: machine.clusterUid, 'skep.role': config.role };
+  const group = { [labels.cluster]: machine.clusterUid, 'skep.group': config.group };
   return {
     metadata: {
       ...metadata,
-      labels: { ...ownLabels, ...metadata.labels, ...role, [labels.clusterName]: config.cluster },
+      labels: { ...ownLabels, ...metadata.labels, ...group, [labels.clusterName]: config.cluster },
       annotations: { ...annotations, ...metadata.annotations },
     },
     spec: {
       ...placement,
-      ...(silentNodes.length > 0 ? avoiding(silentNodes) : spreading(role)),
+      ...(silentNodes.length > 0 ? avoiding(silentNodes) : spreading(group)),
       tolerations: [...tolerations, ...silentNodeTolerations(request)],
       hostname: hostName(machine),
       restartPolicy: 'Never',
@@ -236,7 +237,7 @@ export function podOf(
         seccompProfile: { type: 'RuntimeDefault' },
         // The default policy would change the mode of every file at each start, and PostgreSQL refuses that mode.
         ...(disk && { fsGroup: USER_ID, fsGroupChangePolicy: 'OnRootMismatch' }),
-        sysctls: config.programGroup && [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }],
+        sysctls: isProgram ? [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }] : undefined,
       },
       initContainers: [...(copies.length > 0 ? [setup] : []), ...(config.image ? [program] : [])],
       containers: config.shapesInKernel ? [agent, network] : [agent],
@@ -248,7 +249,7 @@ export function podOf(
   };
 }
 
-/** Spreads the nodes of one role, so that a dead Kubernetes node takes as few of them as possible. */
+/** Spreads the nodes of one group, so that a dead Kubernetes node takes as few of them as possible. */
 function spreading(matchLabels: object) {
   const rule = { maxSkew: 1, whenUnsatisfiable: 'ScheduleAnyway', labelSelector: { matchLabels } };
   return { topologySpreadConstraints: [{ ...rule, topologyKey: 'kubernetes.io/hostname' }] };

@@ -2,6 +2,7 @@
  * Two short-lived pods test the network before a cluster starts. Otherwise a firewall would look like a fault of
  * the user's system. Both connect to the control API, and the second one contacts the first over UDP and TCP.
  */
+import { OTHERS, rulesOf } from '@skep/contract';
 import { type LaunchRequest, slotPorts } from '../../ports/launcher.ts';
 import { labels } from '../docker/naming.ts';
 import { type PodParts, podOf } from './manifests.ts';
@@ -48,8 +49,8 @@ export function networkTestPod(
 ) {
   const request = {
     machine: { ...machine, slot: NETWORK_TEST, generation: peer ? 2 : 1, attempt: 1, token: '' },
-    config: { cluster, role: 'peer' } as LaunchRequest['config'],
-    ephemeral: true,
+    config: { cluster, role: 'peer', group: OTHERS } as LaunchRequest['config'],
+    rules: rulesOf({ owner: 'run' }),
   };
   const { metadata, spec } = podOf(parts, request, ownerUid, silentNodes);
   const words = [apiUrl, NETWORK_TEST_MS, slotPorts.listen.port, peer ?? ''].map(String);

@@ -53,7 +53,7 @@ export interface ProcessLauncherOptions {
   /** Gives slots consecutive ports from this address on, instead of random ports on `host`. */
   readonly firstNode?: Address;
   /**
-   * Directory to remove if the control API dies without cleaning up an ephemeral cluster. The agents then
+   * Directory to remove if the control API dies without deleting the cluster of a run. The agents then
    * exit after `orphanMs` without contact, and the last agent removes the directory.
    */
   readonly ephemeralRoot?: string;
@@ -212,7 +212,7 @@ export class ProcessLauncher implements Launcher {
   }
 
   /** Creates the machine's directories and configuration file. Idempotent. */
-  async #prepare({ machine, config, ephemeral, emptyDisk, disk }: LaunchRequest): Promise<void> {
+  async #prepare({ machine, config, rules, emptyDisk, disk }: LaunchRequest): Promise<void> {
     const path = this.#directories.config(machine);
     // Keep the data if an earlier call has spawned a process. That call has already emptied the disk, and the
     // process may be using it.
@@ -228,17 +228,16 @@ export class ProcessLauncher implements Launcher {
         describeLostDisk(machine.slot, `The folder ${missing} does not exist.`),
       );
     }
-    const usesUserData =
-      config.programGroup !== undefined && (await followUser(ownData, userData, config.user));
+    const usesUserData = config.role === 'program' && (await followUser(ownData, userData, config.user));
     const dataDirectory = usesUserData ? userData : ownData;
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
     await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
     const fullConfig: Partial<AgentConfig> = {
       ...withSlotHost(config),
       dataDirectory,
-      ...(ephemeral ? this.#ephemeral(machine) : {}),
+      ...(rules.endsWithControlApi ? this.#ephemeral(machine) : {}),
     };
-    if (config.programGroup !== undefined) {
+    if (config.role === 'program') {
       if (!usesUserData) {
         fullConfig.dataDirectory = this.#directories.shortData(machine);
         if (!existsSync(fullConfig.dataDirectory)) await symlink(dataDirectory, fullConfig.dataDirectory);
@@ -261,7 +260,7 @@ export class ProcessLauncher implements Launcher {
   async #startOf({ machine, config }: LaunchRequest): Promise<NodeStart> {
     if (!config.shapesInKernel) return { line: this.#agentLine };
     const holder =
-      config.programGroup === undefined
+      config.role !== 'program'
         ? undefined
         : {
             hostName: config.slot,

@@ -1,5 +1,7 @@
 /** Helpers for launching machines that run the fake agent, `fixtures/agent.ts`. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { OTHERS, rulesOf } from '@skep/contract';
 import { type LaunchRequest, machineRef, slotPorts } from '../../ports/launcher.ts';
 import { clusterUid, type LauncherWorld } from '../../ports/launcher-compliance.ts';
 
@@ -35,9 +37,10 @@ export async function requestFor(
     listen = undefined as LaunchRequest['config']['listen'] | undefined,
   } = {},
 ): Promise<LaunchRequest> {
-  const [addresses] = (await launcher.allocate?.(1, [], { clusterUid, slots: [{ role: 'peer' }] })) ?? [
-    slotPorts,
-  ];
+  const [addresses] = (await launcher.allocate?.(1, [], {
+    clusterUid,
+    slots: [{ role: 'peer', group: OTHERS }],
+  })) ?? [slotPorts];
   const machine = machineRef(compute, { clusterUid, slot, generation, attempt: 1 });
   return {
     machine,
@@ -47,6 +50,7 @@ export async function requestFor(
       clusterUid,
       slot,
       role: 'peer',
+      group: OTHERS,
       generation,
       attempt: 1,
       joinSecret: 'ab'.repeat(32),
@@ -58,7 +62,7 @@ export async function requestFor(
       uploadBytesPerSecond: behaviour,
       downloadBytesPerSecond: 0,
     },
-    ephemeral: false,
+    rules: rulesOf({}),
     emptyDisk,
   };
 }

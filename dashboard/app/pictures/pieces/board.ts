@@ -1,7 +1,7 @@
 /** Works out which peer has which piece at a moment, and how many copies each piece has. */
 
-import { isTorrentPeer } from '@skep/contract/cluster/kinds';
 import { decodePieceMap, MAX_PIECE_BITS } from '@skep/contract/cluster/piece-map';
+import { isTorrentPeer } from '@skep/contract/cluster/roles';
 import { isRunning, type Moment } from '../../model/moment.ts';
 import type { Recording } from '../../model/recording.ts';
 import { cached } from '../shared.ts';

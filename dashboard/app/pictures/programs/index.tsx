@@ -1,6 +1,7 @@
 /** The view of a cluster of programs: their traffic, a timeline with one row per node, and a node's log. */
-import { runsProgram } from '@skep/contract/cluster/kinds';
+
 import { agentLinesOf, bundleLinesOf } from '@skep/contract/cluster/log-lines';
+import { runsProgram } from '@skep/contract/cluster/roles';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
 import {
   AXIS_HEIGHT,

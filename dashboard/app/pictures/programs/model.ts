@@ -1,6 +1,6 @@
 /** A cluster of programs at one moment: the state of each node, the traffic between them, and a headline. */
 import type { WorkloadCounts } from '@skep/contract';
-import { runsProgram } from '@skep/contract/cluster/kinds';
+import { runsProgram } from '@skep/contract/cluster/roles';
 import { failuresOf, flagsOf, nodeRowsOf, type Outage, outageAt } from '@skep/contract/events/node-rows';
 import type { Story } from '@skep/contract/events/story';
 import { stateDuring } from '@skep/contract/faults/kinds';

@@ -25,7 +25,19 @@ function swarmWith(peers: Peer[], groups: object = {}, links: { from: string; to
   const pieces = all.map(({ have, got = have, gave = 0, group, dropped, queue }, place) => {
     const slot = `peer-${place + 1}`;
     recording.setNodes(
-      [{ slot, role: 'peer', state: 'serving', health: 'healthy', generation: 1, attempt: 1, torrents: [] }],
+      [
+        {
+          slot,
+          role: 'peer',
+          group: group ?? 'others',
+          numberInGroup: 1,
+          state: 'serving',
+          health: 'healthy',
+          generation: 1,
+          attempt: 1,
+          torrents: [],
+        },
+      ],
       [],
     );
     if (group) recording.groups.set(slot, group);

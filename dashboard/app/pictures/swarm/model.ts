@@ -1,7 +1,7 @@
 /** The swarm at one moment: its groups of peers, and the uploads between them. */
 
 import type { ChokeReason, ClusterSpec } from '@skep/contract';
-import { isTorrentPeer } from '@skep/contract/cluster/kinds';
+import { isTorrentPeer } from '@skep/contract/cluster/roles';
 import { type Moment, RATE_WINDOW_MS, type State } from '../../model/moment.ts';
 import type { Detail, Recording } from '../../model/recording.ts';
 import { cached } from '../shared.ts';

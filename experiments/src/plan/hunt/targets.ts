@@ -15,12 +15,13 @@ import {
   isCheck,
   isPathFault,
   isTorrentPeer,
-  memberOf,
+  type Layout,
+  measuredGroupOf,
+  membersOf,
   type NodeSelector,
   neighboursByNode,
   otherSideOf,
   PROGRAM_STOP_MS,
-  peerNames,
   prefixOf,
   programTimesOf,
   recoveryOf,
@@ -29,7 +30,6 @@ import {
   type ScenarioIssue,
   type ScenarioPlan,
   scriptFields,
-  slotName,
   stateDuring,
   type TimelineEntry,
   wordOf,
@@ -93,15 +93,24 @@ interface Outage {
 /** Time for a program's processes to exist again, and for the control API to know that. */
 const PROGRAM_START_MS = 2_000;
 
-export const groupOf = ({ cluster }: ScenarioPlan, slot: string): string =>
-  memberOf(cluster, slot)?.group ?? prefixOf(slot);
+/** A cache, because a hunt asks for each node of each fault that it tries. */
+const knownGroups = new WeakMap<Layout, ReadonlyMap<string, string>>();
+
+/** By slot: the group of each node that exists when the run starts. */
+function groupsBySlot({ cluster }: ScenarioPlan): ReadonlyMap<string, string> {
+  if (!knownGroups.has(cluster))
+    knownGroups.set(cluster, new Map(membersOf(cluster).map(({ slot, group }) => [slot, group])));
+  return knownGroups.get(cluster)!;
+}
+
+/** The word for a node's group in a scenario. If the cluster declares no groups, that is the node's role. */
+export function groupOf(plan: ScenarioPlan, slot: string): string {
+  const group = groupsBySlot(plan).get(slot);
+  return (group && measuredGroupOf(plan.cluster, { group })) ?? prefixOf(slot);
+}
 
 /** The nodes that exist when the run starts. */
-export function allNodes({ cluster }: ScenarioPlan): string[] {
-  const of = (role: 'bootstrap' | 'index') =>
-    Array.from({ length: cluster[role] }, (_, index) => slotName(cluster, role, index + 1));
-  return [...of('bootstrap'), ...of('index'), ...peerNames(cluster)];
-}
+export const allNodes = (plan: ScenarioPlan): string[] => [...groupsBySlot(plan).keys()];
 
 /** The nodes that a selector may select. For a random choice or a leader, these are all candidates. */
 export function candidatesOf(plan: ScenarioPlan, selector: NodeSelector): string[] {
@@ -113,7 +122,9 @@ export function candidatesOf(plan: ScenarioPlan, selector: NodeSelector): string
   const words = choicesOf(selector).map(wordOf);
   return all.filter((slot) =>
     [
-      ...[slot, roleOf(slot), memberOf(plan.cluster, slot)?.group],
+      slot,
+      roleOf(slot),
+      groupOf(plan, slot),
       roleOf(slot) === 'bootstrap' && 'leader',
       isTorrentPeer(slot) && (seeders.includes(slot) ? 'seeder' : 'leech'),
     ].some((word) => word && words.includes(word)),

@@ -3,11 +3,11 @@
 import {
   type ActionName,
   type Fault,
-  groupingOf,
   imageOfUpgrade,
   incarnationOf,
   type JoinPlan,
   type NodeSelector,
+  OTHERS,
   resolveNodes,
   type TimelineEntry,
   type UpgradePlan,
@@ -102,7 +102,10 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
   logAction('addContent', run);
   await subject.addTorrent(content, seeders, leeches);
   const rates = (slot: string) =>
-    slotRates(slot, { network: run.plan.network, cluster: groupingOf(monitor.view) });
+    slotRates(monitor.members.get(slot) ?? { slot, group: OTHERS }, {
+      network: run.plan.network,
+      cluster: monitor.view.spec,
+    });
   const boundMs = minimumDistributionMs(content.lengthBytes, {
     seedUpBytesPerSecond: seeders.reduce((sum, slot) => sum + rates(slot).upBytesPerSecond, 0),
     leeches: (leeches === 'all' ? others : leeches).map(rates),

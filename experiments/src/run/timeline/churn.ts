@@ -1,5 +1,5 @@
 /** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
-import { type ChurnPlan, kindOf, type NodeView } from '@skep/contract';
+import { type ChurnPlan, type NodeView, traitsOf } from '@skep/contract';
 import { drawExponential } from '../../basics/selectors.ts';
 import { type ActionContext, dueAt, inOwnSequence, logAction } from './action-context.ts';
 import { injectFault } from './inject.ts';
@@ -88,7 +88,7 @@ export async function depart(
     await run.saveLog(slot);
     await subject.removePeer(slot);
   };
-  if (kindOf(slot).faultTarget === 'machine') return remove();
+  if (traitsOf(slot).faultTarget === 'machine') return remove();
   run.background(async () => {
     const id = await subject.inject({ kind, nodes: [slot] });
     const isStopping = (node: NodeView) =>

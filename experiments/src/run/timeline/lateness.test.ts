@@ -19,7 +19,7 @@ interface Story {
 async function run(fields: object, { applyMs = 0, addMs = 0, leaderFromMs = 0, lost = () => 0 }: Story) {
   const { host, until } = createVirtualHost();
   const { clock, compute } = host;
-  const cluster = { bootstrap: 0, peers: 2, groups: { app: { count: 2, command: 'app' } } };
+  const cluster = { groups: { app: { count: 2, command: 'app' } } };
   const plan = Scenario.parse({ name: 'late', cluster, for: '20s', ...fields });
   const slots = ['app-1', 'app-2'];
   const appliedAtMs: number[] = [];
@@ -65,7 +65,6 @@ async function run(fields: object, { applyMs = 0, addMs = 0, leaderFromMs = 0, l
     runner: 'process',
     version: '1',
     cluster: 'run',
-    ephemeral: true,
     signal,
   };
   let record: RunRecord | undefined;

@@ -40,8 +40,8 @@ const size: DeploymentSize = {
   hours: 10,
   controlInstanceType: 't4g.small',
   nodes: [
-    { role: 'bootstrap', count: 3, instanceType: 't4g.large' },
-    { role: 'peer', count: 6, instanceType: 'c7g.xlarge' },
+    { name: 'bootstrap', role: 'bootstrap', count: 3, instanceType: 't4g.large' },
+    { name: 'others', role: 'peer', count: 6, instanceType: 'c7g.xlarge' },
   ],
   disks: [],
   volumeGiB: 20,
@@ -93,7 +93,7 @@ describe('costOf', () => {
   });
 
   it('omits roles without nodes', () => {
-    const nodes = [{ role: 'peer', count: 0, instanceType: 't4g.large' }];
+    const nodes = [{ name: 'others', role: 'peer', count: 0, instanceType: 't4g.large' }] as const;
     expect(perHourOf({ nodes })).not.toHaveProperty('peer nodes');
     expect(perHourOf({ nodes })).not.toHaveProperty('node disks');
   });
@@ -150,10 +150,11 @@ describe('deploymentSize', () => {
   it('takes counts, zones and the first instance type from the spec', () => {
     expect(deploymentSize(spec, { region: 'eu-west-1', hours: 2, contentBytes: 5 })).toMatchObject({
       hours: 2,
-      nodes: expect.arrayContaining([
+      nodes: [
         { role: 'bootstrap', count: 3, instanceType: 'm7g.large' },
+        { role: 'index', count: 0 },
         { role: 'peer', count: 7, instanceType: 'm7g.large' },
-      ]),
+      ],
       zones: 2,
       contentBytes: 5,
     });
@@ -168,7 +169,7 @@ describe('deploymentSize', () => {
       architecture,
     });
     expect(size.controlInstanceType).toBe(type);
-    expect(size.nodes).toContainEqual({ role: 'index', count: 2, instanceType: type });
+    expect(size.nodes).toContainEqual({ name: 'index', role: 'index', count: 2, instanceType: type });
   });
 
   it('has a price for every default', () => {
@@ -226,7 +227,7 @@ it('counts the disks of programs, also after the expiry', () => {
     web: { command: 'nginx' },
     cache: { command: 'memcached', disk: 'none' },
   };
-  const spec = ClusterSpec.parse({ name: 'lab', bootstrap: 0, peers: 5, groups });
+  const spec = ClusterSpec.parse({ name: 'lab', groups });
   const { disks } = deploymentSize(spec, { region: 'eu-north-1', hours: 10 });
   const cost = costOf(plain, { ...size, disks });
   // 160 GiB at $0.10 for a month of 100 hours.
@@ -237,13 +238,11 @@ it('counts the disks of programs, also after the expiry', () => {
 it('prices a group with its own instance type, also the nodes that join it later', () => {
   const groups = { big: { count: 1, instanceTypes: ['c7g.xlarge', 't4g.large'] }, small: { count: 2 } };
   const spec = ClusterSpec.parse({ name: 'lab', bootstrap: 1, peers: 4, groups });
-  const { items } = costOf(
-    plain,
-    deploymentSize({ ...spec, roster: ['big', 'small', 'small', 'big'] }, size),
-  );
+  const { items } = costOf(plain, deploymentSize(spec, { ...size, joining: ['big'] }));
   expect(items.filter(({ what }) => what.endsWith(' nodes'))).toMatchObject([
     { what: 'bootstrap nodes', quantity: '1 × t4g.small' },
-    { what: 'peer nodes', quantity: '2 × t4g.small' },
     { what: 'big nodes', quantity: '2 × c7g.xlarge', perHour: 4 },
+    { what: 'small nodes', quantity: '2 × t4g.small' },
+    { what: 'peer nodes', quantity: '1 × t4g.small' },
   ]);
 });

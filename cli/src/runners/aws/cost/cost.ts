@@ -2,6 +2,7 @@
  * Estimates the cost of a deployment from the price table, in US dollars. When in doubt it overestimates: for
  * example, spot instances count at the on-demand price.
  */
+import { OTHERS, type Role } from '@skep/contract';
 import { instancePricePerHour, type PriceTable, regionPrices } from './price-table.ts';
 
 export interface DeploymentSize {
@@ -9,7 +10,6 @@ export interface DeploymentSize {
   /** The deployment's time to live. */
   readonly hours: number;
   readonly controlInstanceType: string;
-  /** One group per role. */
   readonly nodes: readonly NodeGroup[];
   /** The disks of each group of programs. A run has none. */
   readonly disks: readonly { readonly name: string; readonly count: number; readonly diskGiB: number }[];
@@ -27,11 +27,11 @@ export interface DeploymentSize {
 }
 
 export interface NodeGroup {
-  readonly role: string;
+  readonly name: string;
+  readonly role: Role;
   readonly count: number;
   readonly instanceType: string;
-  /** The name and the types of a group that has its own. */
-  readonly name?: string;
+  /** The types that the spec lists for the group. */
   readonly instanceTypes?: readonly string[];
 }
 
@@ -116,8 +116,8 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
   const disks = size.disks.map(({ name, count, diskGiB }) => volumes(`disks of ${name}`, count, diskGiB));
   const items: CostItem[] = [
     instance('control API', 1, size.controlInstanceType),
-    ...groups.map(({ role, name = role, count, instanceType }) =>
-      instance(`${name} nodes`, count, instanceType),
+    ...groups.map(({ name, count, instanceType }) =>
+      instance(`${name === OTHERS ? 'peer' : name} nodes`, count, instanceType),
     ),
     item('control API disk', 1, `${defaultVolume.gib} GiB gp3`, defaultVolume.gib * perGiB),
     ...(instances > 1 ? [volumes('node disks', instances - 1, size.volumeGiB)] : []),

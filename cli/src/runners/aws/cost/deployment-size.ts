@@ -1,5 +1,5 @@
 /** Derives the inputs of a cost estimate from a cluster spec and flags. */
-import { type ClusterSpec, type Grouping, groupsWithDisks, initialRoster } from '@skep/contract';
+import { type GroupsSpec, groupsWithDisks, resolveGroups } from '@skep/contract';
 import { type DeploymentSize, defaultVolume } from './cost.ts';
 
 /** These must match the defaults in infra/. */
@@ -26,32 +26,25 @@ export interface SizeOptions {
   readonly isPrebuilt?: boolean | undefined;
   /** Whether a run owns the cluster, so that its programs have no disks. */
   readonly isRun?: boolean;
+  /** The group of each node that joins after the start. */
+  readonly joining?: readonly string[];
 }
 
 /** Assumes the first instance type of each list, because the other types are only fallbacks. */
-export function deploymentSize(
-  spec: Omit<ClusterSpec, 'name' | 'ephemeral'> & Grouping,
-  options: SizeOptions,
-): DeploymentSize {
+export function deploymentSize(spec: GroupsSpec, options: SizeOptions): DeploymentSize {
   const { placement, leaseMs } = spec;
   const usualType = deploymentDefaults.instanceTypes[options.architecture ?? 'arm64'];
-  const instanceType = placement?.instanceTypes?.[0] ?? options.nodeInstanceType ?? usualType;
-  const roster = spec.roster ?? initialRoster(spec);
-  const withOwnTypes = Object.entries(spec.groups ?? {}).flatMap(([name, { instanceTypes }]) => {
-    const count = roster.filter((group) => group === name).length;
-    return instanceTypes ? { role: 'peer', name, count, instanceType: instanceTypes[0]!, instanceTypes } : [];
+  const nodes = [...resolveGroups(spec).values()].map(({ name, role, count, template }) => {
+    const joining = options.joining?.filter((group) => group === name).length ?? 0;
+    const { instanceTypes } = template.machine;
+    const instanceType = instanceTypes?.[0] ?? options.nodeInstanceType ?? usualType;
+    return { name, role, count: count + joining, instanceType, instanceTypes };
   });
-  const otherPeers = withOwnTypes.reduce((left, { count }) => left - count, spec.peers);
   return {
     region: options.region,
     hours: options.hours ?? deploymentDefaults.hours,
     controlInstanceType: options.controlInstanceType ?? usualType,
-    nodes: [
-      { role: 'bootstrap', count: spec.bootstrap, instanceType },
-      { role: 'index', count: spec.index, instanceType },
-      { role: 'peer', count: otherPeers, instanceType },
-      ...withOwnTypes,
-    ],
+    nodes,
     disks: options.isRun ? [] : groupsWithDisks(spec),
     volumeGiB: options.volumeGiB ?? defaultVolume.gib,
     volumeThroughput: options.volumeThroughput,

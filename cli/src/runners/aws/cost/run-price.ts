@@ -1,4 +1,4 @@
-import { withPlannedPeers } from '@skep/contract';
+import { joiningGroups } from '@skep/contract';
 import type { RunSize } from '@skep/experiments';
 import type { Context } from '../../../basics/context.ts';
 import { usageError } from '../../../basics/failure.ts';
@@ -11,15 +11,22 @@ import { priceTable } from './price-table.ts';
 /** US dollars for a run's nodes, their traffic and their share of the deployment. Throws `CliError` without a price. */
 export function priceOfRun(
   context: Context,
-  { plan, peers, contentBytes }: RunSize,
+  { plan, contentBytes }: RunSize,
   timeMs: number,
   { jobs = 1, ...flags }: RegionFlags & { jobs?: number },
 ): number {
-  const spec = { ...withPlannedPeers(plan.cluster, plan.timeline), peers };
+  const spec = plan.cluster;
+  const joining = joiningGroups(plan);
   const region = priceRegion(context, flags);
   const stray = flags.region && spec.placement?.zones?.find((zone) => !zone.startsWith(region));
   if (stray) throw usageError(`The zone ${stray} is not in ${region}. Change placement.zones or --region.`);
-  const size = deploymentSize(spec, { region, hours: timeMs / 3_600_000, contentBytes, isRun: true });
+  const size = deploymentSize(spec, {
+    region,
+    hours: timeMs / 3_600_000,
+    contentBytes,
+    joining,
+    isRun: true,
+  });
   // The deployment has already paid its one-time costs, such as the image build.
   const paid = costOf(priceTable, { ...size, hours: 0, contentBytes: 0 });
   const deployment =
@@ -37,7 +44,6 @@ export function countVcpus(nodes: readonly NodeGroup[]): number {
 }
 
 /** The vCPUs of a run's nodes. */
-export function vcpusOfRun({ plan, peers }: RunSize): number {
-  const spec = { ...withPlannedPeers(plan.cluster, plan.timeline), peers };
-  return countVcpus(deploymentSize(spec, { region: '' }).nodes);
+export function vcpusOfRun({ plan }: RunSize): number {
+  return countVcpus(deploymentSize(plan.cluster, { region: '', joining: joiningGroups(plan) }).nodes);
 }

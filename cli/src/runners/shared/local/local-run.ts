@@ -2,7 +2,7 @@
 
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ApiClient, peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
+import { type ApiClient, countsByRole, peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { runOnCluster } from '@skep/experiments/study';
 import { version } from '@skep/host/version';
 import { obstacleNotes } from '../../../api/refusals.ts';
@@ -69,7 +69,7 @@ async function runInSession(
     const record = await runOnCluster(
       plan,
       { host, api: { ...session.api, getCluster }, listener: { ...listener, onProgress } },
-      { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, scratch, signal, onVerdict },
+      { seed, runner: runner.name, version, cluster: 'run', scratch, signal, onVerdict },
     );
     if (record.verdict === 'inconclusive' && bundle !== undefined)
       await copyFile(session.logFile, join(bundle, 'control-api.log')).catch(() => undefined);
@@ -83,6 +83,6 @@ async function runInSession(
 
 /** Bytes needed for one copy per peer, including peers that the timeline adds. */
 function spaceFor({ content, cluster, timeline }: ScenarioPlan): number {
-  const peers = cluster.peers + peersAdded(timeline);
+  const peers = countsByRole(cluster).peer + countsByRole(cluster).program + peersAdded(timeline);
   return content.reduce((sum, { bytes }) => sum + bytes * peers, 0);
 }

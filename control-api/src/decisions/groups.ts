@@ -1,0 +1,81 @@
+/**
+ * The settings of a slot. During an update, the store has several versions of the spec, and each setting has one right version:
+ * - `templateOf` has what a machine and its program start with, from the slot's own version.
+ * - `policyOf` has how the control API treats the slot, from the latest version.
+ * - `about.spec` has what is the same for all nodes. Its type hides all other fields, so no reader can take them from there.
+ */
+import {
+  type ClusterSpec,
+  type ClusterWideSpec,
+  type Group,
+  type GroupPolicy,
+  type NodeTemplate,
+  PROGRAM_STOP_MS,
+  resolveGroups,
+  rulesOf,
+} from '@skep/contract';
+import type { ClusterState } from './decision.ts';
+import type { AboutRow, SlotRow } from './rows.ts';
+
+type Specs = Pick<ClusterState, 'about' | 'earlierSpecs'>;
+type Versioned = Pick<SlotRow, 'group' | 'specVersion'>;
+
+/** A group without its template, because each of its slots may have another one. */
+export type CurrentGroup = Omit<Group, 'template'>;
+
+/** The whole of a stored spec. Use it to show, check or plan a cluster, and never for the settings of a node. */
+export const declaredSpec = (stored: ClusterWideSpec): ClusterSpec => stored as ClusterSpec;
+
+/** A cache, because each report needs its slot's settings. */
+const knownGroups = new WeakMap<ClusterWideSpec, ReadonlyMap<string, Group>>();
+
+function groupsIn(spec: ClusterWideSpec): ReadonlyMap<string, Group> {
+  if (!knownGroups.has(spec)) knownGroups.set(spec, resolveGroups(declaredSpec(spec)));
+  return knownGroups.get(spec)!;
+}
+
+function ownGroups({ about, earlierSpecs }: Specs, { specVersion }: Versioned): ReadonlyMap<string, Group> {
+  return groupsIn(earlierSpecs.get(String(specVersion)) ?? about.spec);
+}
+
+/** The template that the slot's machines get. Healing keeps it, and only an update or an operator gives the slot a later one. */
+export function templateOf(state: Specs, slot: Versioned): NodeTemplate {
+  return ownGroups(state, slot).get(slot.group)!.template;
+}
+
+/** The slot's group in the latest spec. A group that has left the spec stays as it was in the slot's version. */
+export function groupOf(state: Specs, slot: Versioned): CurrentGroup {
+  return groupsIn(state.about.spec).get(slot.group) ?? ownGroups(state, slot).get(slot.group)!;
+}
+
+export const policyOf = (state: Specs, slot: Versioned): GroupPolicy => groupOf(state, slot).policy;
+
+/** The groups of the latest spec, by name. */
+export function currentGroups({ spec }: Pick<AboutRow, 'spec'>): ReadonlyMap<string, CurrentGroup> {
+  return groupsIn(spec);
+}
+
+/** The groups of the latest spec, with the templates that new slots get, and that an update will bring to the others. */
+export function targetGroups({ spec }: Pick<AboutRow, 'spec'>): ReadonlyMap<string, Group> {
+  return groupsIn(spec);
+}
+
+/** The groups of programs that a slot's program knows: those of the latest spec, and those of its own version. */
+export function programGroupsFor(state: Specs, slot: Versioned): string[] {
+  const groups = [...currentGroups(state.about).values(), ...ownGroups(state, slot).values()];
+  return [...new Set(groups.filter(({ role }) => role === 'program').map(({ name }) => name))];
+}
+
+/** Whether a slot is behind a NAT, so that other nodes cannot dial it. */
+export function isBehindNat(state: ClusterState, name: string): boolean {
+  const slot = state.slots.get(name);
+  return slot !== undefined && templateOf(state, slot).machine.nat !== undefined;
+}
+
+/** The time that a slot's program gets to end in a planned stop. 0 for other nodes. */
+export function stopGraceOf(state: Specs, slot: Versioned): number {
+  const { stopGracePeriodMs } = policyOf(state, slot);
+  // A run that has ended has its verdict, and must not wait for long.
+  const hasRunEnded = state.about.state === 'deleting' && !rulesOf(state.about).protectsNodes;
+  return hasRunEnded ? Math.min(stopGracePeriodMs, PROGRAM_STOP_MS) : stopGracePeriodMs;
+}
