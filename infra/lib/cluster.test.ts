@@ -360,7 +360,7 @@ describe('cdk-nag’s AwsSolutions', () => {
     ['a cluster', {}],
     [
       'a cluster on spot instances, with a domain and alerts',
-      { spotRoles: ['peer' as const], domain, alertEmail: 'ada@example.org' },
+      { spotGroups: ['peer' as const], domain, alertEmail: 'ada@example.org' },
     ],
     ['a deployment without a cluster', { cluster: false as const }],
   ])('reports no unacknowledged findings for %s', { tags: ['slow'] }, (_, props) => {

@@ -16,7 +16,7 @@ import { ImageBuilder, localImage } from './image-builder.ts';
 import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
 import { DEFAULT_CIDR, type INetwork, Network } from './network.ts';
-import { NodeFleet, type NodeRole } from './node-fleet.ts';
+import { NodeFleet } from './node-fleet.ts';
 import { grantSecrets, type SecretSource } from './secret-grants.ts';
 import { createServiceLinkedRole } from './service-linked-roles.ts';
 import { tagDeployment } from './tags.ts';
@@ -88,12 +88,13 @@ export interface ClusterProps extends VolumeProps, AlertProps {
   /** @default arm64 */
   readonly architecture?: Architecture;
   /**
-   * Roles that run on spot instances.
+   * The groups that run on Spot instances, such as `['cache']`. A role, such as `peer`, stands for all its groups.
+   * A group with disks cannot use Spot.
    * @default - none
    */
-  readonly spotRoles?: readonly NodeRole[];
+  readonly spotGroups?: readonly string[];
   /**
-   * Launches a peer on demand if its first attempt on Spot fails. Needs `peer` in `spotRoles`.
+   * Launches a node on demand if its first attempt on Spot fails. Needs `spotGroups`.
    * @default false
    */
   readonly onDemandFallback?: boolean;
@@ -145,7 +146,7 @@ export interface ClusterProps extends VolumeProps, AlertProps {
  * // Three bootstrap nodes and 20 peers on Spot, which end after four hours.
  * new Cluster(stack, 'Bees', {
  *   cluster: { bootstrap: 3, peers: 20 },
- *   spotRoles: ['peer'],
+ *   spotGroups: ['peer'],
  *   expiresAt: new Date(Date.now() + 4 * 3_600_000).toISOString(),
  * });
  *
@@ -179,7 +180,8 @@ export class Cluster extends Construct implements ec2.IConnectable {
       cluster === false ? undefined : { ...cluster, name: cluster.name ?? deploymentName.toLowerCase() };
     checkNames(deploymentName, spec?.name);
     checkCluster(props, spec);
-    this.#cluster = spec && new DeclaredCluster(this, 'Declared', { spec, architecture });
+    this.#cluster =
+      spec && new DeclaredCluster(this, 'Declared', { spec, architecture, spotGroups: props.spotGroups });
     const [firstType] = (spec?.placement?.instanceTypes ?? []).map((name) => new ec2.InstanceType(name));
     if (props.expiresAt !== undefined) checkExpiry(props.expiresAt);
     checkUniqueName(this, deploymentName);
@@ -229,7 +231,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       volumeGiB: props.volumeGiB,
       volumeThroughput: props.volumeThroughput,
       instanceType: props.nodeInstanceType ?? firstType,
-      ...(props.spotRoles === undefined ? {} : { spotRoles: props.spotRoles }),
+      ...(props.spotGroups === undefined ? {} : { spotGroups: props.spotGroups }),
       onDemandFallback: props.onDemandFallback ?? false,
     });
     this.connections = this.fleet.connections;
@@ -278,7 +280,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       reap: this.functions.get('reap'),
     });
     new Monitoring(this, 'Monitoring', { ...props, deploymentName, reap: this.functions.get('reap') });
-    this.#checkDisks(props, spec);
+    this.#checkDisks(spec);
     this.#checkUpdates(props, spec);
     const running = this.#run(props, spec);
     this.#addOutputs(props, spec?.name, running);
@@ -294,7 +296,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
 
   /** The `skep` command reads these outputs by name. Only the first `Cluster` of a stack can have those names. */
   #addOutputs(
-    { spotRoles = [], onDemandFallback = false, architecture = DEFAULT_ARCHITECTURE, replace }: ClusterProps,
+    { spotGroups = [], onDemandFallback = false, architecture = DEFAULT_ARCHITECTURE, replace }: ClusterProps,
     clusterName: string | undefined,
     running: CustomResource | undefined,
   ): void {
@@ -323,7 +325,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       ...Object.fromEntries(functions.all.map((each) => [`${each.node.id}Function`, each.functionName])),
       Architecture: architecture === 'arm64' ? 'arm64' : 'amd64',
       NodeInstanceType: fleet.instanceType.toString(),
-      Spot: spotRoles.join(',') || 'false',
+      Spot: spotGroups.join(',') || 'false',
       OnDemandFallback: String(onDemandFallback),
     };
     const [first] = clustersBeside(this);
@@ -359,11 +361,10 @@ export class Cluster extends Construct implements ec2.IConnectable {
   }
 
   /** A node with a disk keeps its zone, so the zones decide whether a group survives the loss of one. */
-  #checkDisks({ spotRoles = [] }: ClusterProps, spec: ClusterSpec | undefined): void {
+  #checkDisks(spec: ClusterSpec | undefined): void {
     const { vpc, nodeSubnets } = this.network;
     const zones = new Set(spec?.placement?.zones ?? vpc.selectSubnets(nodeSubnets).availabilityZones).size;
     for (const { name, count } of this.#cluster?.groupsWithDisks ?? []) {
-      if (spotRoles.includes('peer')) throw new Error(`cluster.${contract.spotRefusal(name)}`);
       const inOneZone = Math.ceil(count / zones);
       if (count < 3 || inOneZone * 2 <= count) continue;
       Annotations.of(this).addWarningV2(

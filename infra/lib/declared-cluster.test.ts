@@ -11,7 +11,7 @@ import * as rds from 'aws-cdk-lib/aws-rds';
 import { Secret } from 'aws-cdk-lib/aws-secretsmanager';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { newApp, resourcesOf } from '../testing/synthesis.ts';
+import { newApp, resourcesOf, skepStack } from '../testing/synthesis.ts';
 import { Cluster, type ClusterProps } from './cluster.ts';
 import type { GroupSpec } from './declared-cluster.ts';
 
@@ -52,7 +52,7 @@ describe('a company’s stack', () => {
   const cluster = new Cluster(stack, 'Bees', {
     network: { vpc, nodeSubnets: { subnetGroupName: 'nodes' }, peerSubnets: apps, controlSubnets: apps },
     cluster: { groups },
-    spotRoles: ['index'],
+    spotGroups: ['index'],
     volumeKey: new kms.Key(stack, 'DiskKey'),
   });
   cluster.connections.allowToDefaultPort(database);
@@ -170,7 +170,14 @@ describe('groups with disks', () => {
   });
 
   it('cannot run on Spot', () => {
-    expect(() => declare({}, { spotRoles: ['peer'] })).toThrow(/^cluster.groups.db: .*`disk: none`/);
-    expect(() => declare({ disk: 'none' }, { spotRoles: ['peer'] })).not.toThrow();
+    for (const name of ['db', 'program'])
+      expect(() => declare({}, { spotGroups: [name] })).toThrow(/^cluster.groups.db: .*`disk: none`/);
+    expect(() => declare({ disk: 'none' }, { spotGroups: ['db'] })).not.toThrow();
+  });
+
+  it('lets the other groups run on Spot', () => {
+    const groups = { db: { image: 'db' }, cache: { image: 'cache', disk: 'none' } };
+    expect(() => skepStack({ cluster: { peers: 2, groups }, spotGroups: ['cache', 'peer'] })).not.toThrow();
+    expect(() => skepStack({ cluster: { groups }, spotGroups: ['cash'] })).toThrow('There is no group cash');
   });
 });

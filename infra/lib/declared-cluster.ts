@@ -53,7 +53,11 @@ export class DeclaredCluster extends Construct {
   readonly #architecture: Architecture;
   readonly #groups: Readonly<Record<string, GroupSpec>>;
 
-  constructor(scope: Construct, id: string, props: { spec: ClusterSpec; architecture: Architecture }) {
+  constructor(
+    scope: Construct,
+    id: string,
+    props: { spec: ClusterSpec; architecture: Architecture; spotGroups?: readonly string[] },
+  ) {
     super(scope, id);
     this.#architecture = props.architecture;
     this.#groups = props.spec.groups ?? {};
@@ -89,6 +93,7 @@ export class DeclaredCluster extends Construct {
     for (const name of contract.instanceTypesOf(spec))
       checkInstanceType(new InstanceType(name), props.architecture);
     const checked = checkSpec(spec);
+    if (checked) checkSpot(checked, props.spotGroups);
     this.groupsWithDisks = checked ? contract.groupsWithDisks(checked) : [];
     this.properties = { Spec: JSON.stringify(spec), ...(props.spec.groups && { Groups: late }) };
   }
@@ -176,6 +181,15 @@ function checkSpec(spec: object): contract.ClusterSpec | undefined {
     data && (contract.deploymentRefusal(data) ?? contract.clusterRefusal(data, contract.runnerAbilities.aws));
   if (refusal) throw new Error(`cluster.${refusal}`);
   return data;
+}
+
+function checkSpot(spec: contract.ClusterSpec, spotGroups: readonly string[] = []): void {
+  const known = [...new Set([...contract.resolveGroups(spec).keys(), ...contract.Role.options])];
+  const unknown = spotGroups.find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw new Error(`There is no group ${unknown} to run on Spot. Choose from ${known.join(', ')}.`);
+  const refusal = contract.spotRefusal(spotGroups, spec);
+  if (refusal) throw new Error(`cluster.${refusal}`);
 }
 
 /** Returns the repository of an image, or undefined if it is not in a private registry of ECR. */

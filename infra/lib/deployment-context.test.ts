@@ -61,7 +61,7 @@ describe('readDeployment', () => {
             instanceTypes: ['c7g.large', 'm7g.large'],
           },
         },
-        spotRoles: ['peer', 'index'],
+        spotGroups: ['peer', 'index'],
         expiresAt: '2027-01-31T18:00:00+01:00',
         domain: { name: 'bees.example.org', certificateArn: 'arn:aws:acm:eu-central-1:1:certificate/1' },
       },
@@ -69,11 +69,11 @@ describe('readDeployment', () => {
   });
 
   it.each([
-    ['true', ['bootstrap', 'index', 'peer']],
-    [true, ['bootstrap', 'index', 'peer']],
+    ['true', ['bootstrap', 'index', 'peer', 'program']],
+    [true, ['bootstrap', 'index', 'peer', 'program']],
     ['false', undefined],
   ])('maps spot=%s to the roles %j', (spot, roles) => {
-    expect(readDeployment({ spot }, noFile).props.spotRoles).toEqual(roles);
+    expect(readDeployment({ spot }, noFile).props.spotGroups).toEqual(roles);
   });
 
   it('omits the cluster with cluster=false', () => {
@@ -119,7 +119,7 @@ describe('readDeployment', () => {
     [{ stack: 'my stack' }, 'letters, digits and dashes'],
     [{ stack: 'Bees-' }, 'letters, digits and dashes'],
     [{ expiresAt: 'tomorrow' }, 'Must be a time such as 2027-01-31T18:00:00Z'],
-    [{ spot: 'leech' }, 'spot'],
+    [{ spot: 'no group' }, 'spot'],
     [{ architecture: 'riscv' }, 'architecture'],
     [{ cidr: '10.90.0.0' }, 'cidr'],
     [{ network: '{' }, 'network: Is not valid JSON'],

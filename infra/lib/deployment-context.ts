@@ -5,7 +5,15 @@
 
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { buildFields, ClusterFile, ClusterName, fileField, scenarioIssues } from '@skep/contract';
+import {
+  buildFields,
+  ClusterFile,
+  ClusterName,
+  fileField,
+  GroupName,
+  Role,
+  scenarioIssues,
+} from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -14,7 +22,6 @@ import * as z from 'zod';
 import { DeploymentName, type OptionNames } from './cluster.ts';
 import type { ClusterSpec } from './declared-cluster.ts';
 import type { NetworkAttributes } from './network.ts';
-import { nodeRoles } from './node-fleet.ts';
 import type { SkepStackProps } from './skep-stack.ts';
 
 /** These schemas also accept strings, because command-line values are strings. */
@@ -53,9 +60,9 @@ const Settings = z.strictObject({
   instanceTypes: list(z.string().min(1)).optional(),
   /** Names of secrets that the programs of later clusters may use, such as `lab/*`. */
   readableSecrets: list(z.string().min(1)).optional(),
-  /** Roles that run on spot instances, or `true` for all roles. */
-  spot: z.union([flag, list(z.enum(nodeRoles))]).default(false),
-  /** Launches a peer on demand if EC2 has no Spot instance for it. */
+  /** The groups and roles that run on Spot instances, or `true` for all. */
+  spot: z.union([flag, list(GroupName)]).default(false),
+  /** Launches a node on demand if EC2 has no Spot instance for it. */
   onDemandFallback: flag.optional(),
   expiresAt: z.iso
     .datetime({ offset: true, error: 'must be a time such as 2027-01-31T18:00:00Z' })
@@ -158,7 +165,7 @@ export function readDeployment(
         ? {}
         : { machineImage: ec2.MachineImage.fromSsmParameter(amiParameter) }),
       ...(cluster ? { cluster: overridden } : { cluster, ...withoutCluster }),
-      ...(spot === false ? {} : { spotRoles: spot === true ? nodeRoles : spot }),
+      ...(spot === false ? {} : { spotGroups: spot === true ? Role.options : spot }),
     },
   };
 }

@@ -18,6 +18,6 @@ export {
   type NetworkProps,
   type NodeSubnet,
 } from './network.ts';
-export { NodeFleet, type NodeFleetProps, type NodeRole } from './node-fleet.ts';
+export { NodeFleet, type NodeFleetProps } from './node-fleet.ts';
 export type { SecretSource } from './secret-grants.ts';
 export { Watchdog, type WatchdogProps } from './watchdog.ts';

@@ -9,7 +9,7 @@ import { acknowledgeWildcard } from './acknowledgements.ts';
 import { DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG } from './tags.ts';
 
 export interface LaunchScope {
-  readonly launchTemplateIds: readonly string[];
+  readonly launchTemplateId: string;
   readonly subnetIds: readonly string[];
   readonly securityGroupId: string;
   /** The role to pass to new instances. */
@@ -19,12 +19,12 @@ export interface LaunchScope {
 
 /** Allows listing instances, and launching them within `scope` with the deployment's tag. Also allows giving them disks. */
 export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, scope: LaunchScope): void {
-  const launchTemplates = scope.launchTemplateIds.map((id) => ec2Arn('launch-template', id));
+  const launchTemplate = ec2Arn('launch-template', scope.launchTemplateId);
   const taggedAtLaunch = { [`aws:RequestTag/${DEPLOYMENT_TAG}`]: deploymentName };
   grant(grantee, 'LaunchTaggedInstances', ['ec2:RunInstances'], anyOf(grantee, 'instance'), {
     StringEquals: taggedAtLaunch,
     // AWS does not document that a fleet supplies this key. The tag, subnets and role limit every launch.
-    ArnEqualsIfExists: { 'ec2:LaunchTemplate': launchTemplates },
+    ArnEqualsIfExists: { 'ec2:LaunchTemplate': launchTemplate },
   });
   grant(
     grantee,
@@ -58,7 +58,7 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     ['ec2:RunInstances', 'ec2:CreateFleet'],
     [
       ...requests,
-      ...launchTemplates,
+      launchTemplate,
       ...scope.subnetIds.map((id) => ec2Arn('subnet', id)),
       ec2Arn('security-group', scope.securityGroupId),
       images,

@@ -25,8 +25,8 @@ describe('a fleet', () => {
   const all = (properties: Record<string, unknown>) =>
     template.allResourcesProperties('AWS::EC2::LaunchTemplate', data(properties));
 
-  it('has a launch template for each role', () => {
-    template.resourceCountIs('AWS::EC2::LaunchTemplate', 3);
+  it('has one launch template for all nodes', () => {
+    template.resourceCountIs('AWS::EC2::LaunchTemplate', 1);
   });
 
   it('requires IMDSv2 with a hop limit of 1', () => {
@@ -86,22 +86,14 @@ describe('a fleet', () => {
 });
 
 describe('a fleet with custom properties', () => {
-  it('asks for Spot in the templates of spotRoles, except for that of peers', () => {
-    const template = fleetTemplate({ spotRoles: ['peer', 'index'] });
-    const spot = data({
-      InstanceMarketOptions: {
-        MarketType: 'spot',
-        SpotOptions: { SpotInstanceType: 'one-time', InstanceInterruptionBehavior: 'terminate' },
-      },
-    });
-    template.resourcePropertiesCountIs('AWS::EC2::LaunchTemplate', spot, 1);
-  });
-
   it.each([
-    [{}, 'on-demand'],
-    [{ spotRoles: ['peer'] as const }, 'spot'],
-    [{ spotRoles: ['peer'] as const, onDemandFallback: true }, 'spot-first'],
-  ])('launches peers with %j in the market %s', (props, market) => {
+    [{}, { spotGroups: [], onDemandFallback: false }],
+    [{ spotGroups: ['cache', 'index'] }, { spotGroups: ['cache', 'index'], onDemandFallback: false }],
+    [
+      { spotGroups: ['peer'], onDemandFallback: true },
+      { spotGroups: ['peer'], onDemandFallback: true },
+    ],
+  ])('tells the deploy function about %j', (props, market) => {
     templateOf((stack) => {
       const parts = {
         network: new Network(stack, 'Network'),
@@ -110,13 +102,13 @@ describe('a fleet with custom properties', () => {
       const settings = JSON.stringify(
         stack.resolve(new NodeFleet(stack, 'Fleet', { ...parts, ...props }).fleetJson),
       );
-      expect(settings).toContain(`\\"${market}\\"`);
+      expect(settings).toContain(JSON.stringify(JSON.stringify(market)).slice(2, -2));
       expect(settings).toContain('PeersSubnet2');
     });
   });
 
   it('rejects a fallback without Spot', () => {
-    expect(() => fleetTemplate({ onDemandFallback: true })).toThrow('Set spot=peer too');
+    expect(() => fleetTemplate({ onDemandFallback: true })).toThrow('Set spot too');
   });
 
   it('selects a matching AMI and instance type for x86_64', () => {

@@ -1,3 +1,4 @@
+import type { FleetSettings } from '@skep/contract';
 import { Aws, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
@@ -10,9 +11,6 @@ import { grantImageLookup, grantLaunch, grantTerminate } from './machine-grants.
 import { type INetwork, selectNodeSubnets } from './network.ts';
 import { admitService, awsManagedKey, grantVolumeKey } from './volume-key.ts';
 
-/** The job of a node. Bootstrap nodes form the ring, index nodes answer searches, and peers run the experiment. */
-export type NodeRole = 'bootstrap' | 'index' | 'peer';
-
 /** Properties of a `NodeFleet`. `Cluster` sets them from its own. */
 export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
   readonly network: INetwork;
@@ -24,12 +22,12 @@ export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
    */
   readonly deploymentName?: string;
   /**
-   * Roles that run on spot instances.
+   * The groups that run on Spot instances, such as `['cache']`. A role, such as `peer`, stands for all its groups.
    * @default - none
    */
-  readonly spotRoles?: readonly NodeRole[];
+  readonly spotGroups?: readonly string[];
   /**
-   * Launches a peer on demand if its first attempt on Spot fails. Needs `peer` in `spotRoles`.
+   * Launches a node on demand if its first attempt on Spot fails. Needs `spotGroups`.
    * @default false
    */
   readonly onDemandFallback?: boolean;
@@ -44,14 +42,13 @@ const NODE_PORT = 6881;
 const RING_PORT = 6882;
 /** The service that pauses a node. See contract/src/aws/instance.ts. */
 const FREEZER_PORT = 24;
-export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
 
 /**
- * The nodes' launch templates, security group and instance role. This construct launches nothing: the
+ * The nodes' launch template, security group and instance role. This construct launches nothing: the
  * `deploy` function does, with the permissions from `grantLaunch`.
  *
  * The constructor throws if the instance type does not match the architecture, or if `onDemandFallback` is set
- * while peers do not use Spot.
+ * while no group uses Spot.
  *
  * @example
  * // Let the nodes of a cluster accept connections from your own server.
@@ -61,8 +58,8 @@ export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
 export class NodeFleet extends Construct implements ec2.IConnectable {
   /** The network rules of all nodes. */
   readonly connections: ec2.Connections;
-  /** One template per role. The `deploy` function adds the subnet and the user data at launch. */
-  readonly launchTemplates: ReadonlyMap<NodeRole, ec2.LaunchTemplate>;
+  /** The `deploy` function adds the subnet, the market and the user data at launch. */
+  readonly launchTemplate: ec2.LaunchTemplate;
   readonly securityGroup: ec2.SecurityGroup;
   /** The instance role. */
   readonly role: iam.Role;
@@ -74,21 +71,20 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
   readonly #declaredAmi: string | undefined;
   readonly #volumeKey: VolumeProps['volumeKey'];
   readonly #usesSpot: boolean;
-  readonly #peerMarket: string;
+  readonly #market: Omit<FleetSettings, 'subnets'>;
 
   constructor(scope: Construct, id: string, props: NodeFleetProps) {
     super(scope, id);
-    const { network, repository, spotRoles = [] } = props;
+    const { network, repository, spotGroups = [], onDemandFallback = false } = props;
     const host = containerHost(props);
     this.network = network;
     this.instanceType = host.instanceType;
     this.#deploymentName = props.deploymentName ?? Stack.of(this).stackName;
     this.#declaredAmi = props.machineImage?.getImage(this).imageId;
-    this.#usesSpot = spotRoles.length > 0;
-    const hasSpotPeers = spotRoles.includes('peer');
-    if (props.onDemandFallback && !hasSpotPeers)
-      throw new Error('onDemandFallback applies only to peers on Spot. Set spot=peer too, or remove it.');
-    this.#peerMarket = props.onDemandFallback ? 'spot-first' : hasSpotPeers ? 'spot' : 'on-demand';
+    this.#usesSpot = spotGroups.length > 0;
+    if (onDemandFallback && !this.#usesSpot)
+      throw new Error('onDemandFallback applies only to nodes on Spot. Set spot too, or remove it.');
+    this.#market = { spotGroups: [...spotGroups], onDemandFallback };
 
     this.securityGroup = new ec2.SecurityGroup(this, 'SecurityGroup', {
       vpc: network.vpc,
@@ -124,30 +120,19 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     this.#volumeKey = props.volumeKey;
     if (props.volumeKey && this.#usesSpot) admitService(this, props.volumeKey, 'spot');
     const volume = rootVolume({ ...props, volumeKey: props.volumeKey ?? awsManagedKey(this) });
-    const templateOf = (role: NodeRole) =>
-      new ec2.LaunchTemplate(this, `${role[0]!.toUpperCase()}${role.slice(1)}Template`, {
-        ...host,
-        instanceProfile,
-        securityGroup: this.securityGroup,
-        blockDevices: [volume],
-        requireImdsv2: true,
-        httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
-        // A limit of one hop blocks the instance metadata service for containers on a bridge network. The
-        // agent uses the host network, so the user data blocks it with a firewall rule.
-        httpPutResponseHopLimit: 1,
-        // The instance powers off when its agent exits, and is never used again.
-        instanceInitiatedShutdownBehavior: ec2.InstanceInitiatedShutdownBehavior.TERMINATE,
-        // For peers, each request to EC2 Fleet chooses between Spot and on-demand.
-        ...(role !== 'peer' && spotRoles.includes(role)
-          ? {
-              spotOptions: {
-                requestType: ec2.SpotRequestType.ONE_TIME,
-                interruptionBehavior: ec2.SpotInstanceInterruption.TERMINATE,
-              },
-            }
-          : {}),
-      });
-    this.launchTemplates = new Map(nodeRoles.map((role) => [role, templateOf(role)]));
+    this.launchTemplate = new ec2.LaunchTemplate(this, 'Template', {
+      ...host,
+      instanceProfile,
+      securityGroup: this.securityGroup,
+      blockDevices: [volume],
+      requireImdsv2: true,
+      httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
+      // A limit of one hop blocks the instance metadata service for containers on a bridge network. The
+      // agent uses the host network, so the user data blocks it with a firewall rule.
+      httpPutResponseHopLimit: 1,
+      // The instance powers off when its agent exits, and is never used again.
+      instanceInitiatedShutdownBehavior: ec2.InstanceInitiatedShutdownBehavior.TERMINATE,
+    });
   }
 
   /** The settings whose change makes a node outdated. A cluster's spec can add a group's image, and other instance types. */
@@ -156,13 +141,10 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     return { image, instanceTypes: [this.instanceType.toString()], ...(ami && { ami }) };
   }
 
-  /** Each role's template ID and version, as JSON for an environment variable. */
-  get launchTemplatesJson(): string {
-    const references = [...this.launchTemplates].map(([role, template]) => [
-      role,
-      { id: template.launchTemplateId, version: template.latestVersionNumber },
-    ]);
-    return Stack.of(this).toJsonString(Object.fromEntries(references));
+  /** The template's ID and version, as JSON for an environment variable. */
+  get launchTemplateJson(): string {
+    const { launchTemplateId, latestVersionNumber } = this.launchTemplate;
+    return Stack.of(this).toJsonString({ id: launchTemplateId, version: latestVersionNumber });
   }
 
   /** The node subnets, as JSON for an environment variable. */
@@ -170,10 +152,10 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     return Stack.of(this).toJsonString(selectNodeSubnets(this.network));
   }
 
-  /** The subnets and the market of peers, as JSON for an environment variable. */
+  /** The subnets of peers and the groups on Spot, as JSON for an environment variable. */
   get fleetJson(): string {
     const subnets = selectNodeSubnets(this.network, 'peerSubnets');
-    return Stack.of(this).toJsonString({ subnets, market: this.#peerMarket });
+    return Stack.of(this).toJsonString({ subnets, ...this.#market });
   }
 
   /** Lets the members of `group` search the index nodes, exchange files with the peers, and pause nodes. */
@@ -183,10 +165,10 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     this.securityGroup.addIngressRule(group, ec2.Port.tcp(FREEZER_PORT), 'pause faults');
   }
 
-  /** Allows listing instances, and launching tagged ones from this fleet's templates into its subnets. */
+  /** Allows listing instances, and launching tagged ones from this fleet's template into its subnets. */
   grantLaunch(grantee: iam.IGrantable): void {
     grantLaunch(grantee, this.#deploymentName, {
-      launchTemplateIds: [...this.launchTemplates.values()].map(({ launchTemplateId }) => launchTemplateId!),
+      launchTemplateId: this.launchTemplate.launchTemplateId!,
       subnetIds: [...selectNodeSubnets(this.network), ...selectNodeSubnets(this.network, 'peerSubnets')].map(
         ({ subnetId }) => subnetId,
       ),
@@ -195,7 +177,7 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
       usesSpot: this.#usesSpot,
     });
     if (this.#volumeKey) grantVolumeKey(grantee, this.#volumeKey);
-    grantImageLookup(grantee, this.launchTemplates.get('peer')!);
+    grantImageLookup(grantee, this.launchTemplate);
   }
 
   /** Allows terminating this deployment's machines only. */

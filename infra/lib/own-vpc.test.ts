@@ -46,7 +46,7 @@ describe('a cluster in the user’s VPC', () => {
   });
 
   it.each([
-    ['nodes', 'c7g.large', 3],
+    ['nodes', 'c7g.large', 1],
     ['control API', { Ref: 'Size' }, 1],
   ])('applies the instance type and machine image to the %s', (_, InstanceType, count) => {
     const LaunchTemplateData = { InstanceType, ImageId: 'ami-0123456789abcdef0' };
@@ -72,7 +72,7 @@ describe('a cluster in the user’s stack', () => {
   it('has the outputs that the skep command reads, also beside a second cluster', () => {
     const { Outputs } = templateOf((stack) => {
       new Cluster(stack, 'Table', {
-        spotRoles: ['peer'],
+        spotGroups: ['peer'],
         nodeInstanceType: new ec2.InstanceType('c7g.large'),
       });
       new Cluster(stack, 'Second', { deploymentName: 'Wasps' });

@@ -16,7 +16,7 @@ import {
 import { resourcesOf, skepStack } from '../testing/synthesis.ts';
 
 const DEPLOYMENT = 'Bees';
-const resources = resourcesOf(Template.fromStack(skepStack({ spotRoles: ['peer'] })));
+const resources = resourcesOf(Template.fromStack(skepStack({ spotGroups: ['peer'] })));
 const permissions = new Permissions(resources);
 
 const functionRoles = ['Build', 'Deploy', 'RunTests', 'Teardown', 'Watchdog', 'Reap', 'Lifecycle'].map(
@@ -39,7 +39,7 @@ const terminate = (context: Request['context'] = machine): Request => ({
   context,
 });
 
-const template = permissions.named('AWS::EC2::LaunchTemplate', 'PeerTemplate');
+const template = permissions.named('AWS::EC2::LaunchTemplate', 'FleetTemplate');
 const fromTemplate = { 'ec2:LaunchTemplate': ec2('launch-template', template) };
 const taggedAtLaunch = { 'aws:RequestTag/skep:cluster': DEPLOYMENT };
 const run = (resource: string, context: Request['context'] = {}): Request => ({

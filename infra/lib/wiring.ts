@@ -43,7 +43,7 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
     ...nameEnv,
     ...tableEnv,
     ...expiryEnv,
-    SKEP_LAUNCH_TEMPLATES: fleet.launchTemplatesJson,
+    SKEP_LAUNCH_TEMPLATE: fleet.launchTemplateJson,
     SKEP_SUBNETS: fleet.subnetsJson,
     SKEP_FLEET: fleet.fleetJson,
     SKEP_BASE_REVISION: Stack.of(deploy).toJsonString(fleet.baseRevision(deployment.image)),

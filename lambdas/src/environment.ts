@@ -2,7 +2,7 @@
  * Schemas for the environment variables of each function. Handlers read them on a request, never at import.
  * Lists and maps are JSON. The SDK reads its own variables for regions and endpoints.
  */
-import { FleetSettings, NodeSubnet, Revision, Role } from '@skep/contract';
+import { FleetSettings, NodeSubnet, Revision } from '@skep/contract';
 import * as z from 'zod';
 
 const text = z.string({ error: 'must be set' }).min(1, 'must be set');
@@ -31,10 +31,8 @@ export const DeployEnvironment = z.object({
   ...table,
   ...expiry,
   ...stack,
-  /** Templates by role; `*` is the default. They name the security group, but no network interface. */
-  SKEP_LAUNCH_TEMPLATES: json(
-    z.partialRecord(z.union([Role, z.literal('*')]), z.object({ id: text, version: text })),
-  ),
+  /** It names the security group, but no network interface. */
+  SKEP_LAUNCH_TEMPLATE: json(z.object({ id: text, version: text })),
   SKEP_SUBNETS: json(z.array(NodeSubnet).min(1)),
   SKEP_FLEET: json(FleetSettings),
   /** See `LaunchOptions.baseRevision`. */

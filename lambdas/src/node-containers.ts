@@ -2,10 +2,11 @@
  * The parts of a machine's user data that surround the agent: the network helper, the group's image, and the service
  * that pauses them. As in a pod, the containers share one network, but neither processes nor the agent's token.
  */
+
 import { gzipSync } from 'node:zlib';
 import type { AgentConfig, MachineOrder } from '@skep/contract';
 import { FREEZER_PORT, freezerRequest } from '@skep/contract/aws/instance';
-import { networkHelperCommand } from '@skep/linux';
+import { DATA_DIRECTORY, networkHelperCommand, TOOLS_DIRECTORY, VOLUME_DIRECTORY } from '@skep/linux';
 import * as boot from './instance-boot.ts';
 import { DISK_SOURCE, DISK_TARGET } from './node-disk.ts';
 
@@ -14,11 +15,9 @@ export type NodeConfig = MachineOrder['config'] & Pick<AgentConfig, 'diskDirecto
 const FREEZER_UNIT = 'skep-freezer.socket';
 /** The /etc/hosts of a program's containers. The agent adds the names of the nodes to it. */
 const HOSTS_FILE = '/var/lib/skep/hosts';
-const MOUNT_TOOLS = '--mount type=volume,source=skep-tools,target=/.skep';
+const MOUNT_TOOLS = `--mount type=volume,source=skep-tools,target=${TOOLS_DIRECTORY}`;
 /** All processes of a group's image are in this cgroup, whatever their user. */
 const PROGRAM_CGROUP = 'skep.slice';
-/** As on Docker and Kubernetes. A mount at /data would hide the folder that many images have there. */
-const SHARED_FOLDER = '/data/slot';
 const SHARED_SOURCE = `${boot.DATA_DIRECTORY}/slot`;
 /** A folder in memory for the program's secrets. */
 const SECRETS_SOURCE = '/dev/shm/skep-secrets';
@@ -38,7 +37,7 @@ const runsOtherProgram = ({ role, hasClients, image }: NodeConfig) =>
   Boolean(role === 'program' || hasClients || image);
 
 /** The folder in which the agent keeps its data, and shares it with the group's image. */
-export const dataDirectoryOf = ({ image }: NodeConfig) => (image ? SHARED_FOLDER : '/data');
+export const dataDirectoryOf = ({ image }: NodeConfig) => (image ? DATA_DIRECTORY : VOLUME_DIRECTORY);
 
 /**
  * Shell commands that keep a group's image from `address`, and fail if they cannot. A kernel can accept the rule and never
@@ -100,8 +99,8 @@ volumes=$(setting "':'.join(image.get('Volumes') or [])")
 install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
 ${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --security-opt no-new-privileges \\
   ${LIMIT_MEMORY} ${boot.SHARED_MEMORY} --env SKEP_STOP_SIGNAL="$signal" --env SKEP_VOLUMES="$volumes" \\
-  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${SHARED_FOLDER}${disk}${secrets}${nameOptions(config, ',readonly')} \\
-  --entrypoint /.skep/busybox '${config.image}' sh /.skep/companion.sh "\${command[@]:0:\${#command[@]}-1}"
+  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${DATA_DIRECTORY}${disk}${secrets}${nameOptions(config, ',readonly')} \\
+  --entrypoint ${TOOLS_DIRECTORY}/busybox '${config.image}' sh ${TOOLS_DIRECTORY}/companion.sh "\${command[@]:0:\${#command[@]}-1}"
 `;
   // As in a container with its own network, a program may listen at any port.
   const forProgram = `echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
@@ -121,7 +120,7 @@ install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
 
 /** More options for the agent's container. Its token stays out of the directory that the group's image sees. */
 export function companionOptions(config: NodeConfig): string {
-  const forImage = ` ${MOUNT_TOOLS} --tmpfs ${SHARED_FOLDER}/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
+  const forImage = ` ${MOUNT_TOOLS} --tmpfs ${DATA_DIRECTORY}/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
   // A command without an image runs in the agent's container. start.sh makes the kernel kill it before the agent.
   const forCommand = runsOtherProgram(config) ? ` ${LIMIT_MEMORY}` : '';
   const namesLimit = config.role === 'program' ? ' --env SKEP_MEMORY_BYTES="$memory"' : '';

@@ -3,6 +3,7 @@ export type { SeparateWriters } from './files/assertion-files.ts';
 export type { Disk } from './files/disk.ts';
 export type { ShareFiles } from './files/overlay.ts';
 export { type Counters, type KernelTarget, type Nat, networkHelperCommand } from './network/target.ts';
+export * from './programs/container-layout.ts';
 export { findData } from './programs/find-data.ts';
 export type {
   ArchivePlace,

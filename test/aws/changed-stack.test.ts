@@ -107,7 +107,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
       Effect: 'Deny',
       Action: 'ec2:RunInstances',
       Resource: '*',
-      Condition: { StringEquals: { 'aws:RequestTag/skep:role': 'peer' } },
+      Condition: { StringEquals: { 'aws:RequestTag/skep:group': 'others' } },
     };
     const update = () => deploy(spec('second', 1), 'replace=first');
     await expect(

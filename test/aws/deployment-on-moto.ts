@@ -79,12 +79,12 @@ export async function startMotoAccount(): Promise<MotoAccount> {
     subnets: subnets.slice(0, 2),
     environment: {
       SKEP_SUBNETS: JSON.stringify(subnets.slice(0, 2)),
-      SKEP_FLEET: JSON.stringify({ subnets: subnets.slice(2), market: 'on-demand' }),
+      SKEP_FLEET: JSON.stringify({ subnets: subnets.slice(2), spotGroups: [], onDemandFallback: false }),
       SKEP_LOG_GROUP: '/skep/moto',
       SKEP_BASE_REVISION: JSON.stringify({
         image: `123456789012.dkr.ecr.eu-central-1.amazonaws.com/skep@sha256:${'0'.repeat(64)}`,
       }),
-      SKEP_LAUNCH_TEMPLATES: JSON.stringify({ '*': { id: LaunchTemplate!.LaunchTemplateId!, version: '1' } }),
+      SKEP_LAUNCH_TEMPLATE: JSON.stringify({ id: LaunchTemplate!.LaunchTemplateId!, version: '1' }),
     },
     async stop() {
       for (const client of [ec2, sqs, dynamo]) client.destroy();

@@ -105,7 +105,7 @@ describe('launching on moto', { timeout: 120_000 }, () => {
       'skep:cluster': deployment.name,
       'skep:uid': orders[1]!.machine.clusterUid,
       'skep:slot': 'peer-1',
-      'skep:role': 'peer',
+      'skep:group': 'others',
       'skep:generation': '2',
       'skep:attempt': '1',
       'skep:token': orders[1]!.machine.token,

@@ -8,11 +8,13 @@
  * One EC2 call creates and tags a machine's instance, volume and network interface together. An interface
  * created in advance would get no public address, which machines need in a network without NAT.
  */
+
 import * as z from 'zod';
 import { AgentConfig } from '../cluster/agent.ts';
 import { BuildId, BuildView, LogCursor } from '../cluster/builds.ts';
 import { MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
 import { DiskOrder, Volume } from '../cluster/disks.ts';
+import { type GroupsSpec, groupsWithDisks } from '../cluster/groups.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
 import { Declaration, RunningCluster } from '../cluster/plan.ts';
 import { UpdateView } from '../cluster/redeployment.ts';
@@ -20,14 +22,20 @@ import { Revision } from '../cluster/revision.ts';
 import { Script } from '../cluster/script.ts';
 import { SelfTestId, SelfTestResult } from '../cluster/self-test.ts';
 import { NewUpdate } from '../cluster/update.ts';
+import { FleetSettings, usesSpot } from './subnet.ts';
 
 /** Explains EC2's error `PendingVerification`, which an account can get for its first launches in a region. */
 export const BEING_VERIFIED =
   'AWS is verifying your account for this region, which usually takes a few minutes. Skep keeps trying.';
 
-/** Explains why a deployment with peers on Spot refuses a group. */
-export const spotRefusal = (group: string): string =>
-  `groups.${group}: A node with a disk cannot run on Spot, because it keeps its zone and its address. Set \`disk: none\` in the group, or do not use Spot for peers.`;
+/** Explains why a deployment with these groups on Spot refuses a lasting cluster. */
+export function spotRefusal(spotGroups: readonly string[], spec: GroupsSpec): string | undefined {
+  const group = groupsWithDisks(spec).find(({ name }) => usesSpot(spotGroups, 'program', name));
+  return (
+    group &&
+    `groups.${group.name}: A node with a disk cannot run on Spot, because it keeps its zone and its address. Set \`disk: none\` in the group, or name only other groups for Spot.`
+  );
+}
 
 /** Tag keys used to find resources. The value of `expiresAt` is an ISO 8601 time. */
 export const tagKeys = {
@@ -35,7 +43,7 @@ export const tagKeys = {
   deployment: 'skep:cluster',
   uid: 'skep:uid',
   slot: 'skep:slot',
-  role: 'skep:role',
+  group: 'skep:group',
   generation: 'skep:generation',
   attempt: 'skep:attempt',
   /** The machine's token, also used as the ClientToken of its launch. */
@@ -195,7 +203,7 @@ export const StandUpAnswer = z.object({
 /** `cluster` is missing if there is none of that name. */
 export const DescribeAnswer = z.object({
   baseRevision: Revision,
-  hasSpotPeers: z.boolean(),
+  spotGroups: FleetSettings.shape.spotGroups,
   cluster: RunningCluster.optional(),
 });
 /** `revision` names the image and the instance's settings of the control API that has answered. */

@@ -1,5 +1,7 @@
 /** Subnets for machines. A slot's address determines its subnet and therefore its zone. */
+
 import * as z from 'zod';
+import type { Role } from '../cluster/identity.ts';
 import { ipv4Number, ipv4Range } from './ipv4.ts';
 
 export const NodeSubnet = z.object({
@@ -9,14 +11,21 @@ export const NodeSubnet = z.object({
 });
 export type NodeSubnet = z.infer<typeof NodeSubnet>;
 
-/** Settings of the launches through EC2 Fleet. */
+/** Where the machines without a kept address run, and which machines use Spot. */
 export const FleetSettings = z.object({
   /** No slot keeps an address in these subnets. Otherwise EC2 could give it away while the slot is empty. */
   subnets: z.array(NodeSubnet).min(1),
-  /** `spot-first` uses Spot for the first attempt of each machine, and on-demand for later attempts. */
-  market: z.enum(['on-demand', 'spot', 'spot-first']),
+  /** The groups that run on Spot. A role stands for all its groups. */
+  spotGroups: z.array(z.string()),
+  /** With true, only the first attempt of each machine uses Spot, and later attempts are on demand. */
+  onDemandFallback: z.boolean(),
 });
 export type FleetSettings = z.infer<typeof FleetSettings>;
+
+/** Whether the nodes of a group run on Spot. */
+export function usesSpot(spotGroups: readonly string[], role: Role, group: string): boolean {
+  return spotGroups.includes(group) || spotGroups.includes(role);
+}
 
 /** AWS reserves the first four addresses of a subnet and the last one. */
 const RESERVED_FIRST = 4;

@@ -5,6 +5,7 @@ import { RegionName } from '../faults/region-latencies.ts';
 import { Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
 import { ClientName } from './clients.ts';
 import { DiskSetting } from './disks.ts';
+import { GroupName } from './identity.ts';
 import { hasOwnCommand, isProgram, OTHERS } from './members.ts';
 import { commandFields, MAX_PROGRAM_STOP_MS, MaxUnavailable, programFields } from './programs.ts';
 import { SecretSources } from './secrets.ts';
@@ -214,9 +215,9 @@ export const Groups = z.record(z.string(), GroupSpec, GROUPS_HINT).superRefine((
   if (names.length > MAX_GROUPS) problem([], `there are too many groups: use at most ${MAX_GROUPS}`);
   const programs = names.filter((name) => isProgram(groups[name]!));
   for (const name of names) {
+    const [wrongName] = GroupName.safeParse(name).error?.issues ?? [];
     if (reserved.includes(name)) problem([name], 'this name has another meaning in Skep: choose another');
-    else if (!/^[a-z][a-zA-Z0-9]{0,29}$/.test(name))
-      problem([name], 'name a group with up to 30 letters and digits, such as freeRiders');
+    else if (wrongName) problem([name], wrongName.message);
     else if (programs.includes(name) && name !== name.toLowerCase())
       problem([name], `this name becomes part of host names, so write it as ${name.toLowerCase()}`);
     const candidates = programs.filter((other) => other !== name);

@@ -18,7 +18,7 @@ export type Role = z.infer<typeof Role>;
 
 export const GroupName = z
   .string()
-  .max(30)
+  .regex(/^[a-z][a-zA-Z0-9]{0,29}$/, 'name a group with up to 30 letters and digits, such as freeRiders')
   .describe('`bootstrap`, `index`, `others` for the plain peers, or a group of the spec.');
 
 export const SLOT_PATTERN = '[a-z][a-z0-9]{0,29}-[1-9][0-9]{0,5}';

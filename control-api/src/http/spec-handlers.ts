@@ -54,8 +54,8 @@ export function createSpecHandlers(
     const groups = Object.values(spec.groups ?? {});
     const missing = missingFiles(spec, spec.packs) ?? buildsRefusal(groups, spec.builds, launcher.abilities);
     if (missing !== undefined) throw badRequest(missing);
-    const [withDisk] = rulesOf({ owner }).hasDisks ? groupsWithDisks(spec) : [];
-    const noDisks = withDisk && (await launcher.diskRefusal?.(withDisk.name));
+    const hasDisks = rulesOf({ owner }).hasDisks && groupsWithDisks(spec).length > 0;
+    const noDisks = hasDisks && (await launcher.diskRefusal?.(spec));
     if (noDisks) throw badRequest(noDisks);
   }
 

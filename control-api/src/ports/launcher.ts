@@ -211,8 +211,8 @@ export interface Launcher {
   logs(machine: MachineRef, tailBytes: number): Promise<string>;
   /** Returns the hosts at which machines reach the control API, in addition to its public URL. */
   apiHosts?(): readonly string[];
-  /** Says why the nodes of this group cannot get disks now. */
-  diskRefusal?(group: string): Promise<string | undefined>;
+  /** Says why a group of this spec cannot get its disks now. */
+  diskRefusal?(spec: ClusterSpec): Promise<string | undefined>;
   /**
    * Deletes the disk that a slot has had before `generation`. Call it after those machines have stopped. Idempotent. A launcher
    * that runs programs must implement it.

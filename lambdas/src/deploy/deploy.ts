@@ -29,7 +29,7 @@ export interface DeployComponents extends OrderComponents {
   readonly launches: Launches;
   readonly instances: Instances;
   readonly baseRevision: Revision;
-  readonly hasSpotPeers: boolean;
+  readonly spotGroups: string[];
   readonly readLog: (request: LogRequest) => Promise<z.infer<typeof ConsoleAnswer>>;
 }
 
@@ -69,9 +69,9 @@ export async function deploy(
     case 'follow-update':
       return followUpdate(components, request);
     case 'describe': {
-      const { baseRevision, hasSpotPeers, store } = components;
+      const { baseRevision, spotGroups, store } = components;
       const uid = request.cluster && (await uidOf(components, request.cluster));
-      return { baseRevision, hasSpotPeers, cluster: uid ? await readRunningCluster(store, uid) : undefined };
+      return { baseRevision, spotGroups, cluster: uid ? await readRunningCluster(store, uid) : undefined };
     }
     case 'ping':
       return ping(components, request.waitMs);

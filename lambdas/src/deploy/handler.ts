@@ -22,10 +22,10 @@ const components = once((): DeployComponents => {
   const deployment = { deployment: environment.SKEP_CLUSTER };
   const instances = new Ec2Instances({ ec2: new EC2Client() }, deployment);
   const runs = new Ec2Runs({ ec2: new EC2Client({ maxAttempts: 1 }), clock }, deployment);
-  const templates = environment.SKEP_LAUNCH_TEMPLATES;
+  const template = environment.SKEP_LAUNCH_TEMPLATE;
   const volumes = new Ec2Volumes(
     { ec2: new EC2Client(), clock },
-    { ...deployment, stack: environment.SKEP_STACK, template: templates.peer ?? templates['*'] },
+    { ...deployment, stack: environment.SKEP_STACK, template },
   );
   const logs = { region: environment.AWS_REGION, group: environment.SKEP_LOG_GROUP };
   const logsClient = new CloudWatchLogsClient();
@@ -36,15 +36,15 @@ const components = once((): DeployComponents => {
     { clock, random, compute, agreements, runs, instances, volumes, renderUserData },
     {
       subnets: environment.SKEP_SUBNETS,
-      launchTemplates: templates,
+      launchTemplate: template,
       fleet: environment.SKEP_FLEET,
       baseRevision,
       ...(environment.SKEP_EXPIRES_AT === undefined ? {} : { expiresAt: environment.SKEP_EXPIRES_AT }),
       ...(environment.SKEP_STACK === undefined ? {} : { stack: environment.SKEP_STACK }),
     },
   );
-  const hasSpotPeers = environment.SKEP_FLEET.market !== 'on-demand';
-  return { clock, random, store, agreements, launches, instances, readLog, baseRevision, hasSpotPeers };
+  const { spotGroups } = environment.SKEP_FLEET;
+  return { clock, random, store, agreements, launches, instances, readLog, baseRevision, spotGroups };
 });
 
 export async function handler(event: unknown, context: LambdaContext) {

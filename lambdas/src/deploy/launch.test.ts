@@ -11,7 +11,7 @@ import { Launches, type LaunchOptions } from './launch.ts';
 
 const options: LaunchOptions = {
   subnets: testSubnets,
-  launchTemplates: { bootstrap: { id: 'lt-bootstrap', version: '3' }, '*': { id: 'lt-all', version: '1' } },
+  launchTemplate: { id: 'lt-all', version: '1' },
   fleet: testFleet,
   baseRevision: { image: 'registry/skep@sha256:old' },
 };
@@ -208,24 +208,24 @@ describe('Launches', () => {
     expect(calls).toHaveLength(before);
     await launch([order], {
       baseRevision: { image: 'registry/skep@sha256:new' },
-      launchTemplates: { '*': { id: 'lt-all', version: '2' } },
+      launchTemplate: { id: 'lt-all', version: '2' },
       expiresAt: '2099-01-01T00:00:00Z',
     });
     expect(calls.length).toBeGreaterThan(before);
     expect(calls.at(-1)).toEqual(calls[0]);
   });
 
-  it('selects the subnet by address and the template by role', async () => {
+  it('selects the subnet by address, and names the group', async () => {
     const { launch, calls } = world(() => created('i-1'));
     const bootstrap = machineOrder({ slot: 'bootstrap-1' }, { address: '10.0.1.9' });
     await launch([bootstrap]);
     expect(calls[0]).toMatchObject({
       address: '10.0.1.9',
-      role: 'bootstrap',
+      group: 'bootstrap',
       frozen: {
         pools: [{ subnetId: 'subnet-b' }],
-        launchTemplateId: 'lt-bootstrap',
-        launchTemplateVersion: '3',
+        launchTemplateId: 'lt-all',
+        launchTemplateVersion: '1',
       },
     });
   });
@@ -258,13 +258,6 @@ describe('Launches', () => {
       { expiresAt: '2020-01-01T00:00:00Z' },
       'no-capacity',
       /time to live ended at 2020/,
-    ],
-    [
-      'a role without a template',
-      order,
-      { launchTemplates: {} },
-      'not-launched',
-      /no launch template for the role peer/,
     ],
   ])('does not call EC2 for %s', async (_, request, changed, outcome, message) => {
     const { launch, calls } = world(() => created('i-1'));
@@ -327,20 +320,25 @@ describe('a launch through EC2 Fleet', () => {
   });
 
   it.each([
-    ['on-demand', [false, false], ['refused', 'refused']],
-    ['spot', [true, true], ['refused', 'refused']],
-    ['spot-first', [true, false], ['no-capacity', 'refused']],
-  ] as const)(
-    'chooses the market of each attempt, and reports a full quota (%s)',
-    async (market, spot, expected) => {
-      const { launch, calls } = world(() => refused('refused'));
-      const { outcomes } = await launch([peer, fleetOrder({ attempt: 2 })], {
-        fleet: { ...testFleet, market },
-      });
-      expect(calls.map(({ frozen }) => frozen.isSpot)).toEqual(spot);
-      expect(outcomes.map(({ outcome }) => outcome)).toEqual(expected);
-    },
-  );
+    [{}, [false, false], ['refused', 'refused']],
+    [{ spotGroups: ['cache', 'program'] }, [false, false], ['refused', 'refused']],
+    [{ spotGroups: ['others'] }, [true, true], ['refused', 'refused']],
+    [{ spotGroups: ['peer'] }, [true, true], ['refused', 'refused']],
+    [{ spotGroups: ['peer'], onDemandFallback: true }, [true, false], ['no-capacity', 'refused']],
+  ])('chooses the market of each attempt, and reports a full quota (%j)', async (market, spot, expected) => {
+    const { launch, calls } = world(() => refused('refused'));
+    const { outcomes } = await launch([peer, fleetOrder({ attempt: 2 })], {
+      fleet: { ...testFleet, ...market },
+    });
+    expect(calls.map(({ frozen }) => frozen.isSpot)).toEqual(spot);
+    expect(outcomes.map(({ outcome }) => outcome)).toEqual(expected);
+  });
+
+  it('asks for Spot also for a node that keeps its address', async () => {
+    const { launch, calls } = world(() => created('i-1'));
+    await launch([order], { fleet: { ...testFleet, spotGroups: [order.config.group] } });
+    expect(calls).toMatchObject([{ address: order.config.listen.host, frozen: { isSpot: true } }]);
+  });
 
   it('asks for a new attempt after a refusal, because EC2 would repeat it for the same token', async () => {
     const { launch, calls, tearDown } = world(() => refused('refused'));

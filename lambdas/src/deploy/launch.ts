@@ -12,7 +12,6 @@ import {
   type MachineToken,
   type NodeSubnet,
   type Revision,
-  type Role,
   subnetOf,
   tableKeys,
 } from '@skep/contract';
@@ -45,11 +44,8 @@ export interface LaunchOptions {
   /** Subnets of the slots that keep their addresses. */
   readonly subnets: readonly NodeSubnet[];
   readonly fleet: FleetSettings;
-  /** Templates by role. `*` is the default. */
-  readonly launchTemplates: Readonly<
-    Partial<Record<Role | '*', { readonly id: string; readonly version: string }>>
-  >;
-  /** Skep's image as `repository@sha256:…`, and the instance type and the declared AMI of the templates. */
+  readonly launchTemplate: { readonly id: string; readonly version: string };
+  /** Skep's image as `repository@sha256:…`, and the instance type and the declared AMI of the template. */
   readonly baseRevision: Revision;
   /** Time after which launches are rejected, in ISO 8601. */
   readonly expiresAt?: string;
@@ -233,7 +229,7 @@ export class Launches {
     }
     const parameters: RunParameters = {
       machine: order.machine,
-      role: order.config.role,
+      group: order.config.group,
       frozen,
       address: order.config.listen.host,
       userData,
@@ -247,15 +243,10 @@ export class Launches {
   }
 
   #frozen(order: MachineOrder, place: Place, userDataSha256: string): FrozenParameters {
-    const { launchTemplates, baseRevision, expiresAt, stack } = this.#options;
-    const role = order.config.role === 'program' ? 'peer' : order.config.role;
-    const template = launchTemplates[role] ?? launchTemplates['*'];
-    if (template === undefined) {
-      throw new Error(`there is no launch template for the role ${role}: name one in SKEP_LAUNCH_TEMPLATES`);
-    }
+    const { launchTemplate, baseRevision, expiresAt, stack } = this.#options;
     return {
-      launchTemplateId: template.id,
-      launchTemplateVersion: template.version,
+      launchTemplateId: launchTemplate.id,
+      launchTemplateVersion: launchTemplate.version,
       revision: launchedRevision(baseRevision, order),
       ...place,
       userDataSha256,
@@ -345,7 +336,7 @@ export class Launches {
     }
     const message = `${formatMachineId(machine)} could not be launched: ${last.message}`;
     // Spot has its own quota, so the on-demand attempt may still succeed.
-    const hasFallback = permission.frozen.isSpot === true && this.#options.fleet.market === 'spot-first';
+    const hasFallback = permission.frozen.isSpot === true && this.#options.fleet.onDemandFallback;
     // Only a new attempt can use another subnet.
     const isSubnetFull = last.kind === 'no-free-address' && permission.frozen.withoutFleet;
     const kind = (last.kind === 'refused' && hasFallback) || isSubnetFull ? 'no-capacity' : last.kind;

@@ -3,7 +3,10 @@ import { expect, it } from 'vitest';
 import { type Place, placeOf, withoutFleet } from './place.ts';
 
 it('gives each attempt another zone first, and without a fleet tries every pool', () => {
-  const fleet = { subnets: ['a', 'b'].map((zone) => ({ zone, subnetId: zone })) } as FleetSettings;
+  const fleet = {
+    subnets: ['a', 'b'].map((zone) => ({ zone, subnetId: zone })),
+    spotGroups: [] as string[],
+  } as FleetSettings;
   const order = { config: { listen: {} }, choices: { instanceTypes: ['small', 'large'] } };
   const places = [1, 2, 3, 4].map(
     (attempt) =>

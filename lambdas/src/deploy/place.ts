@@ -1,5 +1,5 @@
 /** Chooses the subnets and instance types in which EC2 may launch a machine. */
-import { type FleetSettings, type MachineOrder, type NodeSubnet, subnetOf } from '@skep/contract';
+import { type FleetSettings, type MachineOrder, type NodeSubnet, subnetOf, usesSpot } from '@skep/contract';
 import type { FrozenParameters } from '../launches/agreement.ts';
 
 export type Place = Pick<FrozenParameters, 'pools' | 'isSpot' | 'withoutFleet'>;
@@ -12,8 +12,13 @@ export function placeOf(
   order: MachineOrder,
   { subnets, fleet }: { subnets: readonly NodeSubnet[]; fleet: FleetSettings },
 ): Place | NoPlace {
-  const { host } = order.config.listen;
-  return host === undefined ? fleetPlace(order, fleet) : keptPlace(order, host, subnets);
+  const { listen, role, group } = order.config;
+  const place =
+    listen.host === undefined ? fleetPlace(order, fleet.subnets) : keptPlace(order, listen.host, subnets);
+  const fallsBack = fleet.onDemandFallback && order.machine.attempt > 1;
+  return 'outcome' in place
+    ? place
+    : { ...place, isSpot: usesSpot(fleet.spotGroups, role, group) && !fallsBack };
 }
 
 /**
@@ -55,7 +60,7 @@ function keptPlace(
 /** Offers every allowed instance type in every allowed zone. The slots and their attempts take turns in which zone comes first. */
 function fleetPlace(
   { machine, choices = {} }: MachineOrder,
-  { subnets, market }: FleetSettings,
+  subnets: readonly NodeSubnet[],
 ): Place | NoPlace {
   const { instanceTypes = [undefined], zones = subnets.map(({ zone }) => zone) } = choices;
   const allowed = [...new Set(zones)].flatMap((name) => subnets.find(({ zone }) => zone === name) ?? []);
@@ -70,7 +75,7 @@ function fleetPlace(
   const pools = [...allowed.slice(first), ...allowed.slice(0, first)].flatMap((subnet) =>
     [...new Set<string | undefined>(instanceTypes)].map((instanceType) => poolOf(subnet, instanceType)),
   );
-  return { pools, isSpot: market === 'spot' || (market === 'spot-first' && machine.attempt === 1) };
+  return { pools };
 }
 
 /** Without an instance type, EC2 uses that of the launch template. */

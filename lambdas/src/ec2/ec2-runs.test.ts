@@ -8,7 +8,7 @@ import type { RunParameters } from './instances.ts';
 const { machine } = machineOrder({ slot: 'bootstrap-2', generation: 3, attempt: 2 });
 const parameters: RunParameters = {
   machine,
-  role: 'bootstrap',
+  group: 'bootstrap',
   frozen: {
     launchTemplateId: 'lt-0abc',
     launchTemplateVersion: '7',
@@ -67,7 +67,7 @@ describe('Ec2Runs', () => {
       'skep:cluster': 'bees',
       'skep:uid': machine.clusterUid,
       'skep:slot': 'bootstrap-2',
-      'skep:role': 'bootstrap',
+      'skep:group': 'bootstrap',
       'skep:generation': '3',
       'skep:attempt': '2',
       'skep:token': machine.token,

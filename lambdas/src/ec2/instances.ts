@@ -21,7 +21,7 @@ export interface Instance {
 
 export interface RunParameters {
   readonly machine: MachineToken;
-  readonly role: string;
+  readonly group: string;
   readonly frozen: FrozenParameters;
   /** The slot's address. Without one, EC2 Fleet launches the instance, unless `frozen` says otherwise. */
   readonly address?: string | undefined;

@@ -5,7 +5,7 @@ import type { RunParameters } from './instances.ts';
 
 export function tagsOf(
   deployment: string,
-  { machine, role, frozen }: Pick<RunParameters, 'machine' | 'role' | 'frozen'>,
+  { machine, group, frozen }: Pick<RunParameters, 'machine' | 'group' | 'frozen'>,
 ): Tag[] {
   const { clusterUid, slot, generation, attempt, token } = machine;
   const values: Readonly<Record<string, string | undefined>> = {
@@ -13,7 +13,7 @@ export function tagsOf(
     [tagKeys.deployment]: deployment,
     [tagKeys.uid]: clusterUid,
     [tagKeys.slot]: slot,
-    [tagKeys.role]: role,
+    [tagKeys.group]: group,
     [tagKeys.generation]: String(generation),
     [tagKeys.attempt]: String(attempt),
     [tagKeys.token]: token,

@@ -25,7 +25,6 @@ export const FrozenParameters = z.object({
   revision: Revision,
   /** The places for the instance, best first. A machine with a given address has exactly one. */
   pools: z.array(z.object({ subnetId: z.string(), instanceType: z.string().optional() })).min(1),
-  /** Whether a machine without a given address is a Spot instance. For the others, the launch template decides that. */
   isSpot: z.boolean().optional(),
   /** Set if RunInstances launches a machine without a given address, because the account denies EC2 Fleet. */
   withoutFleet: z.literal(true).optional(),

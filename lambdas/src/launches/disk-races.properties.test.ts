@@ -58,7 +58,7 @@ function openAccount(seed: number, bugs: Bugs) {
     },
     {
       subnets: testSubnets,
-      launchTemplates: { '*': { id: 'lt-1', version: '1' } },
+      launchTemplate: { id: 'lt-1', version: '1' },
       fleet: testFleet,
       baseRevision: { image: 'skep' },
     },

@@ -71,8 +71,8 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
     },
     {
       subnets: testSubnets,
-      launchTemplates: { '*': { id: 'lt-1', version: '1' } },
-      fleet: { ...testFleet, market: 'spot' },
+      launchTemplate: { id: 'lt-1', version: '1' },
+      fleet: { ...testFleet, spotGroups: ['peer'] },
       baseRevision: { image: 'registry/skep@sha256:0' },
     },
   );

@@ -13,7 +13,8 @@ export const testFleet: FleetSettings = {
     { subnetId: 'subnet-pa', zone: 'eu-north-1a', cidr: '10.0.16.0/20' },
     { subnetId: 'subnet-pb', zone: 'eu-north-1b', cidr: '10.0.32.0/20' },
   ],
-  market: 'on-demand',
+  spotGroups: [],
+  onDemandFallback: false,
 };
 export const hashing = {
   hash: (algorithm: string, bytes: Uint8Array) =>

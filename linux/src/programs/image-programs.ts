@@ -4,13 +4,14 @@
  * The program gets the environment of the image, and its working directory unless `startIn` is set.
  * The image's own command always starts in that directory.
  */
+
 import { spawn } from 'node:child_process';
+import { TOOLS_DIRECTORY } from './container-layout.ts';
 import { guardedPrograms } from './local-programs.ts';
 import type { Programs } from './programs.ts';
 import { exportsOf, quote } from './shell.ts';
 
 /** Both containers have this folder. The Dockerfile fills it. */
-const TOOLS = '/.skep';
 
 /** The image may run as any user. The caller must let that user write to the folders in a `ProgramSpec`. */
 export function imagePrograms(): Programs {
@@ -25,12 +26,12 @@ export function imagePrograms(): Programs {
       const words = command === undefined ? '"$@"' : [command, ...args].map(quote).join(' ');
       const lines = [
         ...exportsOf(env),
-        directory ? `${TOOLS}/busybox mkdir -p ${quote(directory)} || exit` : '',
+        directory ? `${TOOLS_DIRECTORY}/busybox mkdir -p ${quote(directory)} || exit` : '',
         startIn && command !== undefined ? `cd ${quote(startIn)} || exit` : '',
-        `exec ${TOOLS}/busybox sh ${TOOLS}/${script} ${mark} ${words}`,
+        `exec ${TOOLS_DIRECTORY}/busybox sh ${TOOLS_DIRECTORY}/${script} ${mark} ${words}`,
       ];
       const options = { env: { SCRIPT: lines.join('\n'), CONTAINER: container }, stdio, detached: true };
-      return spawn(`${TOOLS}/busybox`, ['sh', `${TOOLS}/proxy.sh`], options);
+      return spawn(`${TOOLS_DIRECTORY}/busybox`, ['sh', `${TOOLS_DIRECTORY}/proxy.sh`], options);
     },
   });
 }

@@ -1,7 +1,7 @@
 /** Checks whether an account can hold a deployment or a run. Without this, they fail only after many minutes. */
 
 import type { _InstanceType, Instance } from '@aws-sdk/client-ec2';
-import { type ClusterSpec, isPeerOrProgram, tagKeys } from '@skep/contract';
+import { type ClusterSpec, isPeerOrProgram, tagKeys, usesSpot } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
 import { countOf } from '@skep/contract/words';
 import * as z from 'zod';
@@ -9,7 +9,7 @@ import type { AppContext } from '../interface/flags.ts';
 import type { Finding } from '../interface/requirement.ts';
 import type { AwsAccount } from './account.ts';
 import { costSettings } from './app-context.ts';
-import type { DeploymentSize } from './cost/cost.ts';
+import type { DeploymentSize, NodeGroup } from './cost/cost.ts';
 import type { DeployOptions } from './deploy-options.ts';
 import { checkFleet, checkLaunch, checkSpot } from './dry-runs.ts';
 import { freePlanTypes, isOnFreePlan } from './free-plan.ts';
@@ -136,16 +136,16 @@ async function checkBootstrap(account: AwsAccount): Promise<Finding> {
 const isOn = (value: string | undefined) => z.stringbool().safeParse(value).data;
 
 function onlyForPrices({ context }: AccountNeeds): string | undefined {
-  return context.spot === 'peer' && isOn(context.onDemandFallback) ? 'lower prices' : undefined;
+  return isOn(context.onDemandFallback) ? 'lower prices' : undefined;
 }
 
 type Market = 'onDemand' | 'spot';
 
 /** Returns the type of each instance that the deployment takes from one vCPU quota. */
 function instancesOf({ size, context: { spot = '' } }: AccountNeeds, market: Market): string[] {
-  const isSpot = (role: string) => isOn(spot) ?? spot.includes(role);
+  const isSpot = ({ role, name }: NodeGroup) => isOn(spot) ?? usesSpot(spot.split(/, */), role, name);
   const nodes = size.nodes
-    .filter(({ role }) => isSpot(role) === (market === 'spot'))
+    .filter((group) => isSpot(group) === (market === 'spot'))
     .flatMap(({ count, instanceType }) => Array<string>(count).fill(instanceType));
   const control = market === 'onDemand' && size.controlInstanceType;
   return control ? [control, ...nodes] : nodes;

@@ -16,7 +16,7 @@ describe('--set', () => {
     ['@aws-cdk/core:x=1', /KEY=VALUE/],
     ['peers=3', /field peers of the spec/],
     ['volumeGib=100', /one of the keys .*volumeGiB/],
-    ['spot=peers', /spot=peer\./],
+    ['spot=cache peer', /spot=cache,peer\./],
     ['stack=Bees', /--stack/],
     ['expiresAt=2027-01-31T18:00:00Z', /--ttl/],
   ])('rejects %s', (text, message) => {

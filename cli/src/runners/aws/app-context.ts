@@ -1,4 +1,5 @@
 /** Context values for the CDK app, from `--set KEY=VALUE`. infra/lib/deployment-context.ts reads them. */
+import { GroupName } from '@skep/contract';
 import { InvalidArgumentError } from 'commander';
 import { usageError } from '../../basics/failure.ts';
 import type { AppContext } from '../interface/flags.ts';
@@ -33,9 +34,9 @@ export function parseContext(text: string, previous: AppContext = {}): AppContex
   if (where !== undefined) throw new InvalidArgumentError(`Use ${where} instead.`);
   if (!contextKeys.includes(key))
     throw new InvalidArgumentError(`Use one of the keys ${contextKeys.join(', ')}.`);
-  if (key === 'spot' && !/^(true|false|((bootstrap|index|peer)(, *|$))+)$/.test(value))
+  if (key === 'spot' && !value.split(/, */).every((name) => GroupName.safeParse(name).success))
     throw new InvalidArgumentError(
-      'Use spot=true, or list the roles bootstrap, index and peer, as in spot=peer.',
+      'Use spot=true, or list groups and roles with commas, as in spot=cache,peer.',
     );
   return { ...previous, [key]: value };
 }

@@ -10,6 +10,7 @@
 import type { LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
 import {
+  type ClusterSpec,
   ClusterUid,
   ConsoleAnswer,
   type DeployRequest,
@@ -178,9 +179,9 @@ export class AwsLauncher implements Launcher {
     return (await this.#deploy({ action: 'describe' }, DescribeAnswer)).baseRevision;
   }
 
-  async diskRefusal(group: string): Promise<string | undefined> {
-    const { hasSpotPeers } = await this.#deploy({ action: 'describe' }, DescribeAnswer);
-    return hasSpotPeers ? spotRefusal(group) : undefined;
+  async diskRefusal(spec: ClusterSpec): Promise<string | undefined> {
+    const { spotGroups } = await this.#deploy({ action: 'describe' }, DescribeAnswer);
+    return spotRefusal(spotGroups, spec);
   }
 
   /** Every machine starts with an empty root volume, which is deleted with the instance. */

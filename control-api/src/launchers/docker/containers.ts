@@ -1,7 +1,15 @@
 /** Container settings for a machine: minimal privileges, and limits for Skep's own nodes. */
+
 import { type AgentConfig, EXEC_SCRIPT, programContainer } from '@skep/contract';
 import { DEFAULT_MEMORY_BYTES } from '@skep/host/memory-budget';
-import { networkHelperCommand } from '@skep/linux';
+import {
+  DATA_DIRECTORY,
+  DISK_MOUNT,
+  networkHelperCommand,
+  TOOLS_DIRECTORY,
+  USER_ID,
+  VOLUME_DIRECTORY,
+} from '@skep/linux';
 import type { ContainerCreateOptions, HostConfig, MountSettings } from 'dockerode';
 import { type LaunchRequest, type MachineRef, withSlotHost } from '../../ports/launcher.ts';
 import type { ArchiveEntry } from './archive.ts';
@@ -16,15 +24,6 @@ export interface ContainerLimits {
   readonly cpus?: number | undefined;
 }
 
-/** The user that the image runs as. */
-export const USER_ID = 10001;
-/** Mount point of the agent's volume, which holds the slot's data and one directory per machine. */
-export const VOLUME_DIRECTORY = '/data';
-export const DATA_DIRECTORY = `${VOLUME_DIRECTORY}/slot`;
-/** Mount point of a program's disk. The agent's files are not on it, so a node also starts if it is full. */
-export const DISK_MOUNT = `${VOLUME_DIRECTORY}/disk`;
-/** Holds BusyBox and the pipes through which the agent starts programs in the user's image. */
-export const TOOLS_DIRECTORY = '/.skep';
 const DEFAULT_CPUS = 1;
 const MAX_PROCESSES = 256;
 const MAX_LOG_BYTES = '8m';

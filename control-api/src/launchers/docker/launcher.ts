@@ -6,9 +6,11 @@
  * - Each slot has a volume, which it keeps across generations. The disk of a program is a second one.
  * - Each cluster has a network, in which each slot has a fixed address.
  */
+
 import { describeLostDisk, describeMissingImage, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
+import { VOLUME_DIRECTORY } from '@skep/linux';
 import {
   calledOffError,
   LaunchError,
@@ -30,7 +32,6 @@ import {
   containerOf,
   evidenceOf,
   tombstoneOf,
-  VOLUME_DIRECTORY,
 } from './containers.ts';
 import { DeathWatch } from './deaths.ts';
 import { type ContainerDetails, type DockerEngine, isAlive } from './engine.ts';

@@ -1,16 +1,16 @@
 /** The pod and secret of a machine. Without kernel shaping and `keepsUser`, the pod meets the `restricted` standard. */
 
 import { defined } from '@skep/contract/unknown-values';
-import { networkHelperCommand } from '@skep/linux';
-import * as z from 'zod';
-import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
 import {
   DATA_DIRECTORY,
   DISK_MOUNT,
+  networkHelperCommand,
   TOOLS_DIRECTORY,
   USER_ID,
   VOLUME_DIRECTORY,
-} from '../docker/containers.ts';
+} from '@skep/linux';
+import * as z from 'zod';
+import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
 import { containerName, diskName, hostName, labels, machineLabels } from '../docker/naming.ts';
 import { MEMORY_ADVICE, type Pod } from './status.ts';
 

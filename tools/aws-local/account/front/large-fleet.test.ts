@@ -93,7 +93,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
     {
       subnets: testSubnets,
       fleet: testFleet,
-      launchTemplates: { '*': { id: 'lt-1', version: '1' } },
+      launchTemplate: { id: 'lt-1', version: '1' },
       baseRevision: { image: 'skep' },
     },
   );
@@ -103,7 +103,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
         ...components,
         launches,
         baseRevision: { image: 'skep' },
-        hasSpotPeers: false,
+        spotGroups: [],
         readLog: async () => ({ text: '' }),
       },
       DeployRequest.parse(request),
