@@ -49,3 +49,27 @@ it('names a cluster only with --cluster', { tags: ['slow'] }, () => {
   const namesCluster = /cluster name|name of the cluster|only this cluster/;
   expect(others.map(({ description }) => description).filter((text) => namesCluster.test(text))).toEqual([]);
 });
+
+/** The options that the command gets. */
+async function flagsOf(line: string): Promise<unknown> {
+  const args = line.split(' ');
+  const seen: unknown[] = [];
+  const program = await createProgram(async (flags) => void seen.push(flags), args);
+  for (const command of withSubcommands(program)) command.configureOutput({ writeErr: () => {} });
+  await program.parseAsync(args, { from: 'user' });
+  return seen[0];
+}
+
+it.each([
+  'nodes -c side --json remove db-1',
+  'nodes -c side --json redeployments cancel db-1@2',
+  'fault -c side --json list',
+])('passes the options before a subcommand on to it: %s', { tags: ['slow'] }, async (line) => {
+  expect(await flagsOf(line)).toMatchObject({ cluster: 'side', json: true });
+});
+
+it('refuses an option that the subcommand would ignore', { tags: ['slow'] }, async () => {
+  await expect(flagsOf('nodes redeployments --steps cancel db-1@2')).rejects.toThrow(
+    '`cancel` has no option --steps',
+  );
+});

@@ -99,5 +99,17 @@ function prepare(command: Command): void {
     writeErr: (text) => process.stderr.write(withNpx(text, process.env)),
     outputError: (text, write) => write(text.replace(/^error: /, 'skep: ')),
   });
+  if (command.parent !== null) command.hook('preSubcommand', passOptions);
   command.commands.forEach(prepare);
+}
+
+/** Commander gives a subcommand none of the options before its name. `skep nodes -c lab remove db-1` would then hit another cluster. */
+function passOptions(parent: Command, subcommand: Command): void {
+  for (const option of parent.options) {
+    const key = option.attributeName();
+    if (parent.getOptionValueSource(key) !== 'cli') continue;
+    if (!subcommand.options.some(({ long }) => long === option.long))
+      subcommand.error(`skep: \`${subcommand.name()}\` has no option ${option.long}. Remove it.`);
+    subcommand.setOptionValueWithSource(key, parent.getOptionValue(key), 'cli');
+  }
 }

@@ -7,6 +7,7 @@ import type { Context, Perform } from '../../basics/context.ts';
 import { readInputFile } from '../../basics/input-file.ts';
 import { formatDuration, formatTable } from '../../basics/terminal/format.ts';
 import { describeFault, timeLeft } from '../../operations/cluster/live-state.ts';
+import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { awaitingElection, parseInFileForm } from './selection.ts';
 
@@ -27,7 +28,7 @@ const FAULT_HELP = `
   {kind: move, nodes: redis-1}                        gives a program's node a new IP address
   {kind: clock, nodes: [peer-1, peer-2], skew: -1m, for: 20s}
   {kind: disk, nodes: peer-1, full: true, for: 20s}   also: delay, readErrorRate, corruptReadRate, ...
-\`nodes\` takes a slot, a group, bootstrap, index, peer, seeder, leech, leader, control-api, a random choice,
+\`nodes\` takes a slot, a group, bootstrap, index, peer, program, seeder, leech, leader, control-api, a random choice,
 {highest: GROUP.METRIC}, {lowest: GROUP.METRIC}, or a list.
 The cluster replaces a node that is paused or cut off for longer than its grace period (6 s by default).
 It does not replace a program after a fault.
@@ -48,8 +49,8 @@ export function faultCommand(perform: Perform): Command {
         context.output.result(view);
         const end =
           view.state === 'active'
-            ? `It expires in ${formatDuration(view.untilMs - view.injectedAtMs)}. Cancel it with \`skep fault cancel ${view.id}\`.`
-            : 'Watch the effects with `skep events -f`.';
+            ? `It expires in ${formatDuration(view.untilMs - view.injectedAtMs)}. Cancel it with \`${advisedCommand(['fault', 'cancel', view.id], flags)}\`.`
+            : `Watch the effects with \`${advisedCommand(['events', '-f'], flags)}\`.`;
         context.output.line(`Injected fault ${view.id} (${describeFault(view)}). ${end}`);
       }),
     );

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
+import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { nodeNamed, parseInFileForm, selectNodes } from './selection.ts';
 
@@ -45,7 +46,9 @@ export function killCommand(perform: Perform): Command {
         );
         context.output.result(nodes);
         const names = nodes.map(({ slot, generation }) => `${slot} (generation ${generation})`);
-        context.output.line(`Killed ${names.join(', ')}. Watch the effects with \`skep events -f\`.`);
+        context.output.line(
+          `Killed ${names.join(', ')}. Watch the effects with \`${advisedCommand(['events', '-f'], flags)}\`.`,
+        );
       }),
     );
 }

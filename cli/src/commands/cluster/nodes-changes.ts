@@ -5,6 +5,7 @@ import type { Perform } from '../../basics/context.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
+import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
 export function addNodeCommand(perform: Perform): Command {
@@ -32,9 +33,13 @@ export function removeNodeCommand(perform: Perform): Command {
         });
         await awaitProgramStops(context, { api, cluster }, [node]);
         context.output.result(node);
-        context.output.line(`Removing ${slot}. Watch the progress with \`skep events -f\`.`);
+        context.output.line(
+          `Removing ${slot}. Watch the progress with \`${advisedCommand(['events', '-f'], flags)}\`.`,
+        );
         if (node.program?.disk)
-          context.output.line(`Its disk stays until you run \`skep nodes delete-disk ${slot}\`.`);
+          context.output.line(
+            `Its disk stays until you run \`${advisedCommand(['nodes', 'delete-disk', slot], flags)}\`.`,
+          );
       }),
     );
 }

@@ -205,11 +205,12 @@ async function change(
   if (update === undefined) return plan;
   const ended = await followUpdate(context, { api, cluster }, update, { ...flags, cluster });
   if (ended.state === 'complete') return plan;
+  const next = ended.state === 'cancelled' ? 'to resume the update' : 'with a corrected spec';
   return failUpdate(
     context,
     { api, cluster },
     ended,
-    ' Run this command again with a corrected spec, or with the earlier one to go back.',
+    ` Run this command again ${next}, or with the earlier spec to go back.`,
   );
 }
 
