@@ -72,6 +72,17 @@ it('brings a removed node back at its address, before it stops another', async (
   });
 });
 
+it.each([0, 1, 2, 3, 4])(
+  'spares ready nodes that lose their quorum when a removed one returns (after %i s)',
+  async (seconds) => {
+    const { lab, apply } = await start({ groups: db({ command: 'quorum' }) });
+    await apply({ groups: db({ count: 2, command: 'quorum' }) });
+    await lab.pass(seconds);
+    const update = await apply({ groups: db({ count: 4, command: 'crash' }) });
+    expect(update).toMatchObject({ state: 'failed', pending: ['db-1@1', 'db-2@1'] });
+  },
+);
+
 it('keeps the ready nodes if the survivor has failed', async () => {
   const { apply, breakProgram } = await start({ groups: db() });
   await breakProgram('db-1');

@@ -100,12 +100,26 @@ function dataRefusal({ state, update, nodes }: Situation): string | undefined {
 
 function nextStep(situation: Situation): Step {
   const { update } = situation;
-  const startGroups = () => firstStep(update.firstGroups, (group) => addNext(situation, group));
+  const startGroups = () => firstStep(update.firstGroups, (group) => addFirst(situation, group));
   const changeOthers = () => firstStep([updateNext, growNext], (step) => step(situation));
   const removal = removeUseless(situation);
   if (typeof removal === 'object') return removal;
   const work = startGroups() ?? changeOthers() ?? awaitLastMachines(situation);
   return work ?? removeNext(situation) ?? adoptNext(situation);
+}
+
+/** New nodes can take the quorum from the old ones. Those must not then count as broken from the start, or they would all get the new version. */
+function addFirst(situation: Situation, group: string): Step {
+  const mustWait = situation.staying.some(
+    (node) => node.slot.group === group && hasOpenCheck(situation, node),
+  );
+  return mustWait ? `The nodes of ${group} must pass their checks.` : addNext(situation, group);
+}
+
+/** Whether a program has neither passed nor failed its check since the update began. */
+function hasOpenCheck({ update }: Situation, node: JudgedNode): boolean {
+  const { phase, notReady } = recordOf(update, node.slot.slot);
+  return phase === 'pending' && notReady === true && !isFailing(node) && node.silentMs === undefined;
 }
 
 function updateNext(situation: Situation): Step {
@@ -138,9 +152,7 @@ function nextFailing(situation: Situation, pending: readonly JudgedNode[]): Judg
   if (group.role !== 'program') return failing.find((node) => hasRoom || hasNothingToLose(node));
   const hasNotBeenReady = ({ slot }: JudgedNode) => recordOf(update, slot.slot).notReady;
   // Wait for the open checks. Afterwards, nobody could tell whether a node has failed before the new version or because of it.
-  const hasOpenCheck = (node: JudgedNode) =>
-    hasNotBeenReady(node) && !isFailing(node) && node.silentMs === undefined;
-  if (pending.some(hasOpenCheck)) return undefined;
+  if (pending.some((node) => hasOpenCheck(situation, node))) return undefined;
   const members = staying.filter(({ slot }) => slot.group === group.name);
   const isUntouched = members.length === pending.length;
   const isMostlyWell = members.filter(isWell).length * 2 > members.length;
