@@ -63,7 +63,7 @@ export interface OwnerRules {
   readonly healsBeforeGrowth: boolean;
   /** Whether `skep run --cluster` may use it. */
   readonly acceptsRuns: boolean;
-  /** Whether the control API deletes it at its shutdown. An agent that exits after `orphanMs` also deletes its own data. */
+  /** Whether it is ephemeral: the control API deletes it at its shutdown. An agent that exits after `orphanMs` also deletes its own data. */
   readonly endsWithControlApi: boolean;
 }
 

@@ -153,12 +153,19 @@ export const fixedShapes = {
 
 /** Compares two specs. The result is the same in both directions, so the reverse of an accepted change is accepted too. */
 export function specChanges(before: ClusterSpec, after: ClusterSpec): SpecChange[] {
+  const ofGroups = Object.keys({ ...before.groups, ...after.groups }).flatMap((name) =>
+    groupChanges(before, after, name),
+  );
+  // These fields come and go with the groups that need them, and the user has not written them.
+  const isSideEffect = (field: string) =>
+    ofGroups.length > 0 &&
+    filledInFields.includes(field) &&
+    !(fieldOf(before, field) && fieldOf(after, field));
+  const ownFields = Object.fromEntries(Object.entries(cluster).filter(([field]) => !isSideEffect(field)));
   const changes = [
-    ...changedFields(cluster, before, after, ''),
+    ...changedFields(ownFields, before, after, ''),
     ...changedFields(placement, before.placement, after.placement, 'placement.'),
-    ...Object.keys({ ...before.groups, ...after.groups }).flatMap((name) =>
-      groupChanges(before, after, name),
-    ),
+    ...ofGroups,
   ];
   // Without `bootstrap`, the ring follows from the other counts. The refusal then names the count that has changed.
   const resized = changes.find(({ change }) => change === resize);
@@ -185,6 +192,7 @@ function groupChanges(before: ClusterSpec, after: ClusterSpec, name: string): Sp
 
 /** Skep derives these fields from other fields of the user's file. */
 const namesInFiles: Record<string, string> = { packs: 'files', builds: 'build', sources: 'strategy' };
+const filledInFields = [...Object.keys(namesInFiles), 'directory'];
 
 function changedFields(
   rows: Record<string, FieldChange>,

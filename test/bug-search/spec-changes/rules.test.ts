@@ -48,6 +48,13 @@ it('keeps its peers when a group of programs grows', async () => {
   expect(plan).toEqual({ ...emptyPlan, changed: ['groups.db.count'], add: ['db-4'] });
 });
 
+it('names the folder that `skep up` fills in only if it has moved', async () => {
+  const { put } = await start({ bootstrap: 1, peers: 0 });
+  const changed = async (directory: string) =>
+    (await put({ bootstrap: 1, peers: 0, directory, groups: db() })).plan.changed;
+  expect([await changed('/one'), await changed('/other')]).toEqual([['groups.db'], ['directory']]);
+});
+
 it('accepts a field that only states the value that the cluster has', async () => {
   const { api, put } = await start({ groups: db() });
   const { shaping, orphanMs } = await api.getCluster({ params });

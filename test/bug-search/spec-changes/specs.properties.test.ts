@@ -219,9 +219,9 @@ class Operator {
       const living = this.#lab.living();
       const left = ready.filter((slot) => !living.has(slot));
       ready = remove.filter((slot) => living.get(slot)?.isReady);
-      for (const [pool, { length }] of Map.groupBy(left, prefixOf)) {
+      for (const [name, { length }] of Map.groupBy(left, prefixOf)) {
         const survivors = [...living.keys()].filter(
-          (slot) => prefixOf(slot) === pool && !remove.includes(slot),
+          (slot) => prefixOf(slot) === name && !remove.includes(slot),
         );
         expect(
           [...survivors, ...add].filter(
@@ -229,7 +229,7 @@ class Operator {
           ),
           'ready nodes leave last',
         ).toEqual([]);
-        expect(length).toBeLessThanOrEqual(Number(this.specs.at(-1)!.groups![pool]?.maxUnavailable ?? 2));
+        expect(length).toBeLessThanOrEqual(Number(this.specs.at(-1)!.groups![name]?.maxUnavailable ?? 2));
       }
     };
   }
