@@ -45,7 +45,7 @@ export function buildProject(
     assumedBy: new iam.ServicePrincipal('codebuild.amazonaws.com'),
     description: props.description,
   });
-  role.addToPolicy(
+  role.addToPrincipalPolicy(
     new iam.PolicyStatement({
       sid: 'ReadTheSource',
       actions: ['s3:GetObject', 's3:GetObjectVersion'],

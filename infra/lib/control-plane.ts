@@ -140,7 +140,7 @@ export class ControlPlane extends Construct {
     this.state.grantUse(this.role);
     this.events.grantConsume(this.role);
     grantInvoke(this.role, [deploy, teardown, ...(build ? [build] : [])]);
-    this.role.addToPolicy(this.#recordChangeStatement('UPSERT'));
+    this.role.addToPrincipalPolicy(this.#recordChangeStatement('UPSERT'));
 
     const host = containerHost({
       ...props,

@@ -9,7 +9,7 @@ export function instanceRole(scope: Construct, id: string, description: string):
     assumedBy: new iam.ServicePrincipal('ec2.amazonaws.com'),
     description,
   });
-  role.addToPolicy(
+  role.addToPrincipalPolicy(
     new iam.PolicyStatement({
       sid: 'SessionManager',
       actions: [

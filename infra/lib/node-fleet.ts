@@ -103,7 +103,7 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     repository?.grantPull(this.role);
     ecr.AuthorizationToken.grantRead(this.role);
     const groupImages = `arn:${Aws.PARTITION}:ecr:${Aws.REGION}:${Aws.ACCOUNT_ID}:repository/skep-groups/*`;
-    this.role.addToPolicy(
+    this.role.addToPrincipalPolicy(
       new iam.PolicyStatement({
         sid: 'PullImagesOfGroups',
         actions: ['ecr:BatchGetImage', 'ecr:GetDownloadUrlForLayer'],

@@ -35,7 +35,7 @@ export function grantSecrets(role: iam.Role, sources: readonly SecretSource[]): 
   if (resources.length === 0) return;
   const reason = 'Each node has its own secret. The condition limits decryption to those secrets.';
   for (const resource of [...resources, '*']) acknowledgeWildcard(role, resource, reason);
-  role.addToPolicy(
+  role.addToPrincipalPolicy(
     new iam.PolicyStatement({
       sid: 'ReadSecretsOfPrograms',
       actions: ['secretsmanager:GetSecretValue'],
@@ -43,7 +43,7 @@ export function grantSecrets(role: iam.Role, sources: readonly SecretSource[]): 
     }),
   );
   // The app does not know which key an imported secret has. By default, a key's policy lets IAM decide.
-  role.addToPolicy(
+  role.addToPrincipalPolicy(
     new iam.PolicyStatement({
       sid: 'DecryptSecretsOfPrograms',
       actions: ['kms:Decrypt'],

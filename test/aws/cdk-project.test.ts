@@ -64,11 +64,13 @@ async function expectOnEachNode(source: string): Promise<void> {
 
 beforeAll(async () => {
   mkdirSync(project);
+  // `cdk init` pins its own command, but takes the newest library. That may be too new for the command.
+  const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   // npm's scripts and npx prefer the project's own Node.
   await shell(`
     npm run --prefix "$REPOSITORY" pack -- --to ${scratch} @skep/infra
     "$REPOSITORY/node_modules/.bin/cdk" init app --language typescript --generate-only --no-notices
-    npm install --prefer-offline --no-audit ../skep-infra-*.tgz node@22
+    npm install --prefer-offline --no-audit ../skep-infra-*.tgz node@22 aws-cdk-lib@${dependencies['aws-cdk-lib']}
     mkdir etcd`);
   user = await emulatedUser();
   await user.bootstrap();
