@@ -1,7 +1,9 @@
 import time
 from pathlib import Path
 
-from skep_swarm import Cluster, Run, Study
+import pytest
+
+from skep_swarm import Cluster, Run, SkepError, Study
 
 COMMAND = """echo '{"metrics":{"delayMs":1'$SKEP_INDEX'}}'; exec sleep 600"""
 
@@ -13,6 +15,8 @@ def test_the_metrics_of_programs_select_a_node() -> None:
             time.sleep(0.2)
         assert cluster.metrics("app") == {"app-1": {"delayMs": 10}, "app-2": {"delayMs": 11}}
         assert cluster.metrics("others") == {}
+        with pytest.raises(SkepError, match="no ring"):
+            cluster.leader()
         assert [node["slot"] for node in cluster.kill({"highest": "app.delayMs"})] == ["app-2"]
 
 

@@ -124,8 +124,8 @@ class Cluster:
         """Returns the latest metrics of the programs and strategies, by slot and then by name."""
         return {
             node["slot"]: recorded["metrics"]
-            for node in self.nodes("peer")
-            if group in (None, node.get("group"))
+            for node in self.nodes()
+            if group in (None, node["group"])
             and (recorded := node.get("program") or node.get("strategy"))
         }
 
@@ -133,7 +133,7 @@ class Cluster:
         """Returns the ring's leader. Waits during an election."""
         for _ in poll(timeout, "a leader"):
             status = self.status()
-            if status["spec"]["bootstrap"] == 0:
+            if not any(node["role"] == "bootstrap" for node in status["nodes"]):
                 raise SkepError(
                     f"{self.name} has no ring. Find your program's leader with `metrics()`.", "usage"
                 )
@@ -213,8 +213,6 @@ class Cluster:
         """Returns each peer's verified part of a torrent, from 0 to 1, by slot."""
         progress = {}
         for node in self.nodes("peer"):
-            if not node["slot"].startswith("peer-"):  # Programs download nothing.
-                continue
             have = sum(
                 held["haveBytes"] for held in node["torrents"] if held["infoHash"] == torrent["infoHash"]
             )
