@@ -18,18 +18,19 @@ export async function watchUpdate(
   const outputs = await account.outputs(stack).catch(() => undefined);
   if (outputs?.ClusterName === undefined) return;
   const request = { action: 'follow-update', cluster: outputs.ClusterName, waitMs: 0 };
-  let last: { id: number; text: string } | undefined;
+  let last: string | undefined;
   // One more poll follows the end of the deployment, to tell how its update has ended.
   for (let isLastPoll = false; !isLastPoll; ) {
     isLastPoll = signal.aborted;
     const update = await account
       .invoke(outputs.DeployFunction, request, { stack, answer: UpdateView, timeoutMs: POLL_MS })
       .catch(() => undefined);
-    if (update && (isUpdating(update) || (update.id === last?.id && update.state === 'complete'))) {
+    // At first, a complete update is that of an earlier deployment. Later, it may be a rollback that no poll saw running.
+    if (update && (isUpdating(update) || (last !== undefined && update.state === 'complete'))) {
       const kills = update.killed.length > 0 ? [describeKills(update.killed)] : [];
       const text = printable([describeUpdate(update), ...kills, ...update.warnings].join(' '));
-      if (text !== last?.text) note(text);
-      last = { id: update.id, text };
+      if (text !== last) note(text);
+      last = text;
     }
     await sleep(clock, POLL_MS, signal).catch(() => undefined);
   }
