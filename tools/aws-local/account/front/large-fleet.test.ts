@@ -2,6 +2,7 @@
  * Runs the control API, the launcher and the `deploy` and `teardown` functions against the front's EC2, on a
  * virtual clock and with AWS's request rates. No instance boots.
  */
+import { DescribeInstancesCommand } from '@aws-sdk/client-ec2';
 import type { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
 import { createApiClient, DeployRequest, TeardownRequest } from '@skep/contract';
@@ -75,6 +76,8 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
     if (action === 'CreateFleet' || action === 'RunInstances') await sleep(clock, LAUNCH_MS);
     return (await front.answer(new URLSearchParams(request).toString()))!;
   });
+  // The SDK reads files for its first request. On a busy computer, minutes of virtual time would pass meanwhile.
+  await ec2.send(new DescribeInstancesCommand({}));
 
   const store = new MemoryStore();
   const own = { deployment: 'Skep' };
