@@ -125,8 +125,7 @@ class Cluster:
         return {
             node["slot"]: recorded["metrics"]
             for node in self.nodes()
-            if group in (None, node["group"])
-            and (recorded := node.get("program") or node.get("strategy"))
+            if group in (None, node["group"]) and (recorded := node.get("program") or node.get("strategy"))
         }
 
     def leader(self, *, timeout: float | None = 60) -> models.Node:
