@@ -180,7 +180,7 @@ const GroupSpec = z
       [
         isOwnProgram && typeof group.count === 'string',
         'count',
-        'a share counts peers, and a program is no peer: write a number',
+        'a percentage works only for peers: write a number for a group of programs',
       ],
       ...Object.entries(group).map(
         ([field, value]) =>

@@ -177,7 +177,7 @@ export interface NodeFacts {
   readonly toAdopt?: true | undefined;
   /**
    * It is among the latest removed nodes, until they are gone and the rest of their group has stayed ready for a while.
-   * This is no phase, because a rollback takes over the wait, and may add the node again meanwhile.
+   * This is not a phase, because a rollback continues the wait, and may add the node again meanwhile.
    */
   readonly inRemovalBatch?: true | undefined;
   /** The generations whose programs did not end within `stopGracePeriod`. */

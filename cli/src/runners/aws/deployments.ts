@@ -12,7 +12,7 @@ const Deployment = z.object({
   region: z.string(),
   profile: z.string().optional(),
   expiresAt: z.iso.datetime(),
-  /** The user's `--set` values, which an advised deployment must repeat. */
+  /** The user's `--set` values, which a suggested deploy command must repeat. */
   context: z.record(z.string(), z.string()).optional(),
 });
 export type Deployment = z.infer<typeof Deployment>;

@@ -89,7 +89,7 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
   return nodes.map((node) => ({ ...node, ...judge(node) }));
 }
 
-/** Whether an exit with 0 is no success. An old program counts if the new version has a check, which may need that node. */
+/** Whether an exit with 0 is a failure too. An old program counts if the new version has a check, which may need that node. */
 function mustKeepRunning({ about, machines, update }: ClusterState, slot: string): boolean {
   if (update === undefined || update.state === 'complete') return false;
   const record = recordOf(update, slot);

@@ -194,7 +194,7 @@ function roomIn({ state, update, records, nodes }: Situation, group: CurrentGrou
   return limit - inPhase(records, 'starting').filter(counts).length;
 }
 
-/** Explains why the healthy machines of a group must wait. A slot of Skep's own that stays empty on purpose is no reason. */
+/** Explains why the healthy machines of a group must wait. They do not wait for one of Skep's slots that is empty on purpose. */
 function troubleOf(
   { state, update, records, nodes, staying, now }: Situation,
   group: string,
