@@ -15,6 +15,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     playground: async () => (await import('./commands/cluster/playground.ts')).playgroundCommand,
     up: async () => (await import('./commands/cluster/up.ts')).upCommand,
     down: async () => (await import('./commands/cluster/down.ts')).downCommand,
+    disks: async () => (await import('./commands/cluster/disks.ts')).disksCommand,
     share: async () => (await import('./commands/cluster/share.ts')).shareCommand,
     fetch: async () => (await import('./commands/cluster/fetch.ts')).fetchCommand,
     status: async () => (await import('./commands/cluster/status.ts')).statusCommand,

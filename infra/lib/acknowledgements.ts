@@ -1,11 +1,11 @@
 /** Records the reason for each wildcard in an IAM policy. cdk-nag reports wildcards that have none. */
 import { Stack, Validations } from 'aws-cdk-lib';
-import type * as iam from 'aws-cdk-lib/aws-iam';
+import * as iam from 'aws-cdk-lib/aws-iam';
 import { Construct } from 'constructs';
 
 /** Pass `resource` exactly as it appears in the policy, including CDK tokens. */
 export function acknowledgeWildcard(grantee: iam.IGrantable, resource: string, reason: string): void {
-  const role = grantee.grantPrincipal;
+  const role = grantee instanceof iam.Policy ? grantee : grantee.grantPrincipal;
   // Only a construct can hold an acknowledgement.
   if (!Construct.isConstruct(role)) return;
   const written = formatArn(Stack.of(role).resolve(resource));

@@ -20,6 +20,8 @@ const changes: Record<keyof typeof DeploymentContext.shape, [unknown, ...string[
   cluster: [false, 'UpdateCheck', 'Runningskep'],
   rollingUpdate: [false, 'UpdateCheck', 'Runningskep'],
   replace: ['old', 'UpdateCheck'],
+  removalPolicy: ['destroy', 'Disks', 'Runningskep', 'FunctionsTeardown'],
+  allowEmptyMembers: [true, 'Runningskep'],
   unset: ['spec', 'UpdateCheck'],
   bootstrap: [5, 'Runningskep'],
   index: [1, 'Runningskep'],

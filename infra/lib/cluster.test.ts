@@ -58,7 +58,7 @@ describe('tags', () => {
 
   it.each(taggable)('are on %s', (_, resource) => {
     expect(tagsOf(resource)).toMatchObject({
-      'skep:cluster': 'Bees',
+      'skep:deployment': 'Bees',
       'skep:stack': { Ref: 'AWS::StackId' },
     });
   });
@@ -80,7 +80,7 @@ describe('tags', () => {
       LaunchTemplateData: {
         TagSpecifications: ['instance', 'volume'].map((ResourceType) => ({
           ResourceType,
-          Tags: Match.arrayWith([{ Key: 'skep:cluster', Value: 'Bees' }]),
+          Tags: Match.arrayWith([{ Key: 'skep:deployment', Value: 'Bees' }]),
         })),
       },
     });
@@ -233,12 +233,11 @@ describe('deleting the stack', () => {
     },
   );
 
-  it('retains no resources or snapshots', () => {
-    expect(
-      Object.entries(resources).filter(([, { DeletionPolicy }]) =>
-        /Retain|Snapshot/.test(DeletionPolicy ?? ''),
-      ),
-    ).toEqual([]);
+  it('retains only the disks of programs', () => {
+    const retained = Object.values(resources).filter(({ DeletionPolicy }) =>
+      /Retain|Snapshot/.test(DeletionPolicy ?? ''),
+    );
+    expect(retained.map(({ Type }) => Type)).toEqual(['Custom::SkepDisks']);
   });
 
   it('empties the bucket and the repository so that they can be deleted', () => {
@@ -260,7 +259,7 @@ describe('the cluster resource', () => {
     expect(running.Properties).toMatchObject({ Kind: 'cluster', Deploy: {}, Teardown: {} });
     expect(running.Properties.ExpiresAt).toMatch(/^20\d\d-/);
     const own = Object.values(resources).filter(({ Type }) => /^Custom::Skep/.test(Type));
-    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual([...Array(6).fill('960'), '3600']);
+    expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual([...Array(7).fill('960'), '3600']);
   });
 
   it('depends on all other resources', () => {

@@ -1,10 +1,21 @@
 import * as contract from '@skep/contract';
-import { Annotations, CfnOutput, type CustomResource, Duration, Fn, Lazy, Stack } from 'aws-cdk-lib';
+import {
+  Annotations,
+  CfnOutput,
+  type CustomResource,
+  Duration,
+  Fn,
+  Lazy,
+  type RemovalPolicy,
+  Stack,
+} from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import type * as ecr from 'aws-cdk-lib/aws-ecr';
+import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Construct } from 'constructs';
 import * as z from 'zod';
+import { acknowledgeWildcard } from './acknowledgements.ts';
 import { type Architecture, DEFAULT_ARCHITECTURE, type VolumeProps } from './container-host.ts';
 import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
@@ -17,6 +28,7 @@ import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
 import { DEFAULT_CIDR, type INetwork, Network } from './network.ts';
 import { NodeFleet } from './node-fleet.ts';
+import { ProgramDisks } from './program-disks.ts';
 import { grantSecrets, type SecretSource } from './secret-grants.ts';
 import { createServiceLinkedRole } from './service-linked-roles.ts';
 import { tagDeployment } from './tags.ts';
@@ -38,10 +50,22 @@ export interface ClusterProps extends VolumeProps, AlertProps {
   readonly cluster?: ClusterSpec | false;
   /**
    * The name of the cluster that the stack has declared so far. An update that renames or removes that cluster
-   * deletes it with its data, and so fails without this property.
+   * deletes it, and so fails without this property. Its disks follow the `removalPolicy` of the last deployment.
    * @default - no cluster may be deleted
    */
   readonly replace?: string;
+  /**
+   * What happens to the disks of programs in a destroy, with `replace`, and in a call of the `teardown` function. A later
+   * cluster of the same name and deployment gets the disks that stay. `SNAPSHOT` is not possible.
+   * @default RemovalPolicy.RETAIN
+   */
+  readonly removalPolicy?: RemovalPolicy;
+  /**
+   * Lets a new cluster start although only some nodes of a group find their earlier disks. An empty member can make a quorum
+   * forget data, so set this for one deployment only.
+   * @default false
+   */
+  readonly allowEmptyMembers?: boolean;
   /**
    * Whether a deployment replaces the outdated machines of its cluster, and waits for that. Otherwise an operator
    * does it later, with `skep nodes redeploy --outdated`.
@@ -60,7 +84,7 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    */
   readonly options?: OptionNames;
   /**
-   * Value of the `skep:cluster` tag on all resources. Must be unique within the account and region.
+   * Value of the `skep:deployment` tag on all resources. Must be unique within the account and region.
    * It has 2 to 39 letters, digits and dashes.
    * @default - the stack name
    */
@@ -140,7 +164,8 @@ export interface ClusterProps extends VolumeProps, AlertProps {
  * default it also starts a cluster on this infrastructure, with one EC2 instance for each node.
  *
  * The constructor throws if a name, `cluster` or `expiresAt` is not valid, or if two properties contradict each other.
- * Deleting the stack terminates the nodes, and deletes all data. An update that drops the construct keeps the disks of programs.
+ * Deleting the stack terminates the nodes. The disks of programs stay, unless `removalPolicy` is `DESTROY`. An update that drops
+ * the construct always keeps them.
  *
  * @example
  * // Three bootstrap nodes and 20 peers on Spot, which end after four hours.
@@ -171,6 +196,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
   readonly image: string;
   readonly deploymentName: string;
   readonly #cluster: DeclaredCluster | undefined;
+  readonly #disks: ProgramDisks;
 
   constructor(scope: Construct, id: string, props: ClusterProps = {}) {
     super(scope, id);
@@ -280,16 +306,26 @@ export class Cluster extends Construct implements ec2.IConnectable {
       reap: this.functions.get('reap'),
     });
     new Monitoring(this, 'Monitoring', { ...props, deploymentName, reap: this.functions.get('reap') });
+    this.#disks = new ProgramDisks(this, 'Disks', {
+      lifecycle,
+      teardown: this.functions.get('teardown'),
+      removalPolicy: props.removalPolicy,
+      volumeKey: props.volumeKey,
+    });
     this.#checkDisks(spec);
     this.#checkUpdates(props, spec);
     const running = this.#run(props, spec);
     this.#addOutputs(props, spec?.name, running);
   }
 
-  #declared({ rollingUpdate = true }: ClusterProps, image: string): contract.DeclaredCluster {
+  #declared(
+    { rollingUpdate = true, allowEmptyMembers }: ClusterProps,
+    image: string,
+  ): contract.DeclaredCluster {
     return {
       ...this.#cluster!.properties,
       RollingUpdate: `${rollingUpdate}`,
+      ...(allowEmptyMembers && { AllowEmptyMembers: 'true' }),
       BaseRevision: this.fleet.baseRevision(image),
     };
   }
@@ -307,6 +343,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       ...(running && { OutdatedNodes: running.getAttString('OutdatedNodes') }),
       ...(replace && { ReplacedCluster: replace }),
       Deployment: this.deploymentName,
+      DiskPolicy: this.#disks.policy,
       ControlSettings: Lazy.string({ produce: () => controlPlane.settingsHash }),
       ControlGroup: controlPlane.group.autoScalingGroupName,
       ControlName: controlPlane.name,
@@ -426,7 +463,18 @@ export class Cluster extends Construct implements ec2.IConnectable {
     });
     // The function invokes itself to wait for a rolling update, which can take longer than one invocation.
     const policy = invokePolicy(this, 'LifecycleRuns', lifecycle, [deploy, teardown, lifecycle]);
+    const declarations = this.controlPlane.state.bundles.arnForObjects(contract.declarationKey('*'));
+    acknowledgeWildcard(policy, declarations, 'An update may give the cluster another name.');
+    policy.addStatements(
+      new iam.PolicyStatement({
+        sid: 'SaveDeclarations',
+        actions: ['s3:PutObject'],
+        resources: [declarations],
+      }),
+    );
     serving.node.addDependency(...others, policy);
+    // The disks go after the machines, and before the functions and the table.
+    this.#disks.resource.node.addDependency(policy, this.controlPlane.state);
     // The user's own VPC is not a child of this construct, but the nodes need its routes.
     const { vpc, nodeSubnets, peerSubnets } = this.network;
     for (const subnets of [nodeSubnets, peerSubnets])
@@ -451,6 +499,8 @@ export class Cluster extends Construct implements ec2.IConnectable {
       ...shared,
       Kind: 'cluster',
       Deployment: this.deploymentName,
+      DiskPolicy: this.#disks.policy,
+      Bucket: this.controlPlane.state.bundles.bucketName,
       ...this.#declared(props, this.image),
     };
     // Another name gives another resource. CloudFormation then deletes the old one, but only after a successful update.
@@ -538,6 +588,7 @@ function checkCluster(props: ClusterProps, spec: ClusterSpec | undefined): void 
     throw new Error(
       `Cluster ${spec.name} cannot replace itself. Give the new cluster another name, or remove replace.`,
     );
-  if (spec === undefined && props.rollingUpdate !== undefined)
-    throw new Error('rollingUpdate has no effect with cluster=false. Remove it.');
+  const ignored = (['rollingUpdate', 'allowEmptyMembers'] as const).find((key) => props[key] !== undefined);
+  if (spec === undefined && ignored)
+    throw new Error(`${ignored} has no effect with cluster=false. Remove it.`);
 }

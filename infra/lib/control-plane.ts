@@ -48,7 +48,7 @@ export interface ControlPlaneProps extends ContainerHostProps, Pick<VolumeProps,
   /** The nodes' security group, which may connect to the control API. */
   readonly nodeSecurityGroup: ec2.ISecurityGroup;
   /**
-   * Value of the `skep:cluster` tag.
+   * Value of the `skep:deployment` tag.
    * @default - the stack name
    */
   readonly deploymentName?: string;

@@ -16,6 +16,7 @@ import {
 } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
+import { RemovalPolicy } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
 import * as z from 'zod';
@@ -53,6 +54,11 @@ const Settings = z.strictObject({
   cluster: flag.default(true),
   /** `false` leaves the replacement of outdated machines to an operator. */
   rollingUpdate: flag.optional(),
+  /** `destroy` lets a destroy or `replace` delete the disks of programs. */
+  removalPolicy: z
+    .enum(['retain', 'destroy'])
+    .transform((name) => (name === 'destroy' ? RemovalPolicy.DESTROY : RemovalPolicy.RETAIN))
+    .optional(),
   bootstrap: count(0, 100),
   index: count(0, 100),
   peers: count(0, 10_000),
@@ -107,10 +113,12 @@ const Settings = z.strictObject({
 });
 
 export const DeploymentContext = Settings.extend({
-  /** The stack name, also used for the `skep:cluster` tag. */
+  /** The stack name, also used for the `skep:deployment` tag. */
   stack: DeploymentName.default('Skep'),
   /** The name of the deployed cluster, if this deployment may delete it. */
   replace: ClusterName.optional(),
+  /** Lets a new cluster start although only some nodes of a group find their disks. */
+  allowEmptyMembers: flag.optional(),
   /** Keys of the last deployment that return to their defaults. */
   unset: list(Settings.keyof()).optional(),
 });

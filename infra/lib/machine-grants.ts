@@ -6,7 +6,7 @@ import { Aws } from 'aws-cdk-lib';
 import type * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { acknowledgeWildcard } from './acknowledgements.ts';
-import { DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG } from './tags.ts';
+import { DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG, USED_TAG } from './tags.ts';
 
 export interface LaunchScope {
   readonly launchTemplateId: string;
@@ -77,6 +77,12 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
   });
   const useDisks = ['ec2:AttachVolume', 'ec2:ModifyVolume'];
   grant(grantee, 'UseTaggedDisks', useDisks, anyOf(grantee, 'volume'), taggedWith(deploymentName, DISK_TAG));
+  const ownDisks = taggedWith(deploymentName, DISK_TAG);
+  grant(grantee, 'MarkDisksAsUsed', ['ec2:CreateTags'], anyOf(grantee, 'volume'), {
+    ...ownDisks,
+    StringEquals: { ...ownDisks.StringEquals, [`aws:RequestTag/${USED_TAG}`]: 'true' },
+    'ForAllValues:StringEquals': { 'aws:TagKeys': [USED_TAG] },
+  });
   grant(
     grantee,
     'AttachToTaggedMachines',
@@ -118,16 +124,26 @@ function taggedWith(deploymentName: string, tag: string) {
   };
 }
 
-/** Allows listing instances, and removing the deployment's machines, their network interfaces and their disks. */
+/** Allows listing instances, and removing the deployment's machines and their network interfaces. */
 export function grantTerminate(grantee: iam.IGrantable, deploymentName: string): void {
   for (const [sid, action, kind, tag] of [
     ['TerminateTaggedMachines', 'ec2:TerminateInstances', 'instance', MACHINE_TAG],
     ['DeleteTaggedInterfaces', 'ec2:DeleteNetworkInterface', 'network-interface', MACHINE_TAG],
-    ['DeleteTaggedDisks', 'ec2:DeleteVolume', 'volume', DISK_TAG],
   ] as const) {
     grant(grantee, sid, [action], anyOf(grantee, kind), taggedWith(deploymentName, tag));
   }
   grantDescribe(grantee);
+}
+
+/** Allows deleting the disks of the deployment's programs. */
+export function grantDeleteDisks(grantee: iam.IGrantable, deploymentName: string): void {
+  grant(
+    grantee,
+    'DeleteTaggedDisks',
+    ['ec2:DeleteVolume'],
+    anyOf(grantee, 'volume'),
+    taggedWith(deploymentName, DISK_TAG),
+  );
 }
 
 /**

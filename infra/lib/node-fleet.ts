@@ -17,7 +17,7 @@ export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
   /** Holds the image that instances may pull. A public image needs none. */
   readonly repository?: ecr.IRepository | undefined;
   /**
-   * Value of the `skep:cluster` tag, which every launched instance must have.
+   * Value of the `skep:deployment` tag, which every launched instance must have.
    * @default - the stack name
    */
   readonly deploymentName?: string;

@@ -31,7 +31,7 @@ const instance = ec2('instance', 'i-0123456789abcdef0');
 const interfaceArn = ec2('network-interface', 'eni-0123456789abcdef0');
 const tags = (values: Record<string, string>) =>
   Object.fromEntries(Object.entries(values).map(([key, value]) => [`aws:ResourceTag/${key}`, value]));
-const machine = tags({ 'skep:cluster': DEPLOYMENT, 'skep:token': 'a'.repeat(64) });
+const machine = tags({ 'skep:deployment': DEPLOYMENT, 'skep:token': 'a'.repeat(64) });
 
 const terminate = (context: Request['context'] = machine): Request => ({
   action: 'ec2:TerminateInstances',
@@ -41,7 +41,7 @@ const terminate = (context: Request['context'] = machine): Request => ({
 
 const template = permissions.named('AWS::EC2::LaunchTemplate', 'FleetTemplate');
 const fromTemplate = { 'ec2:LaunchTemplate': ec2('launch-template', template) };
-const taggedAtLaunch = { 'aws:RequestTag/skep:cluster': DEPLOYMENT };
+const taggedAtLaunch = { 'aws:RequestTag/skep:deployment': DEPLOYMENT };
 const run = (resource: string, context: Request['context'] = {}): Request => ({
   action: 'ec2:RunInstances',
   resource,
@@ -130,7 +130,7 @@ describe('launching', () => {
     ['without the tag', run(instance, fromTemplate)],
     [
       'with another deployment’s tag',
-      run(instance, { 'aws:RequestTag/skep:cluster': 'Wasps', ...fromTemplate }),
+      run(instance, { 'aws:RequestTag/skep:deployment': 'Wasps', ...fromTemplate }),
     ],
     ['with another template as its resource', run(ec2('launch-template', 'lt-0123456789abcdef0'))],
     [
@@ -151,7 +151,7 @@ describe('launching', () => {
       {
         action: 'ec2:CreateTags',
         resource: instance,
-        context: { 'aws:RequestTag/skep:cluster': DEPLOYMENT },
+        context: { 'aws:RequestTag/skep:deployment': DEPLOYMENT },
       },
     ],
     [
@@ -178,8 +178,8 @@ describe('launching', () => {
       resource: instance,
       context,
     });
-    expect(await deploy.may(console(tags({ 'skep:cluster': DEPLOYMENT })))).toBe(true);
-    expect(await deploy.may(console(tags({ 'skep:cluster': 'Wasps' })))).toBe(false);
+    expect(await deploy.may(console(tags({ 'skep:deployment': DEPLOYMENT })))).toBe(true);
+    expect(await deploy.may(console(tags({ 'skep:deployment': 'Wasps' })))).toBe(false);
   });
 });
 
@@ -190,8 +190,8 @@ describe('terminating', () => {
 
   it.each([
     ['without tags', {}],
-    ['of another deployment', tags({ 'skep:cluster': 'Wasps', 'skep:token': 'a'.repeat(64) })],
-    ['without a machine tag, such as the control API’s', tags({ 'skep:cluster': DEPLOYMENT })],
+    ['of another deployment', tags({ 'skep:deployment': 'Wasps', 'skep:token': 'a'.repeat(64) })],
+    ['without a machine tag, such as the control API’s', tags({ 'skep:deployment': DEPLOYMENT })],
   ])('is denied for an instance %s', async (_, context) => {
     expect(await allowedRoles(terminate(context))).toEqual([]);
   });
@@ -203,7 +203,7 @@ describe('terminating', () => {
       context,
     });
     expect(await allowedRoles(remove(machine))).toEqual(['FunctionsTeardownRole', 'FunctionsReapRole']);
-    expect(await allowedRoles(remove(tags({ 'skep:cluster': 'Wasps' })))).toEqual([]);
+    expect(await allowedRoles(remove(tags({ 'skep:deployment': 'Wasps' })))).toEqual([]);
   });
 });
 
@@ -460,7 +460,7 @@ describe('function roles', () => {
     const empty = (name: string): Request => ({
       action: 'autoscaling:UpdateAutoScalingGroup',
       resource: group,
-      context: tags({ 'skep:cluster': name }),
+      context: tags({ 'skep:deployment': name }),
     });
     expect(await allowedRoles(empty(DEPLOYMENT))).toEqual(['FunctionsReapRole', 'FunctionsLifecycleRole']);
     expect(await allowedRoles(empty('Wasps'))).toEqual([]);
@@ -468,7 +468,7 @@ describe('function roles', () => {
     const remove = (name: string): Request => ({
       action: 'elasticloadbalancing:DeleteLoadBalancer',
       resource: balancer,
-      context: tags({ 'skep:cluster': name }),
+      context: tags({ 'skep:deployment': name }),
     });
     expect(await allowedRoles(remove(DEPLOYMENT))).toEqual(['FunctionsReapRole']);
     expect(await allowedRoles(remove('Wasps'))).toEqual([]);
@@ -531,24 +531,24 @@ describe('the user policy in docs/how-to/deploy-on-aws.md', () => {
     may({ action: 'ssm:StartSession', resource, context });
 
   it('allows tunnels only to the deployment’s instances', async () => {
-    expect(await startSession(instance, { 'ssm:resourceTag/skep:cluster': 'Skep' })).toBe(true);
-    expect(await startSession(instance, { 'ssm:resourceTag/skep:cluster': 'Wasps' })).toBe(false);
+    expect(await startSession(instance, { 'ssm:resourceTag/skep:deployment': 'Skep' })).toBe(true);
+    expect(await startSession(instance, { 'ssm:resourceTag/skep:deployment': 'Wasps' })).toBe(false);
     expect(await startSession(instance)).toBe(false);
   });
 });
 
 describe('the volume of a program', () => {
   const volume = ec2('volume', 'vol-0123456789abcdef0');
-  const disk = tags({ 'skep:cluster': DEPLOYMENT, 'skep:disk': 'b'.repeat(32) });
+  const disk = tags({ 'skep:deployment': DEPLOYMENT, 'skep:disk': 'b'.repeat(32) });
 
   it.each([
     ['ec2:AttachVolume', ['FunctionsDeployRole']],
     ['ec2:ModifyVolume', ['FunctionsDeployRole']],
-    ['ec2:DeleteVolume', ['FunctionsTeardownRole', 'FunctionsReapRole']],
+    ['ec2:DeleteVolume', ['FunctionsTeardownRole']],
     ['ec2:DetachVolume', []],
   ])('allows %s only to %j, and no other volume does', async (action, roles) => {
     expect(await allowedRoles({ action, resource: volume, context: disk })).toEqual(roles);
-    for (const context of [machine, { ...disk, ...tags({ 'skep:cluster': 'Wasps' }) }])
+    for (const context of [machine, { ...disk, ...tags({ 'skep:deployment': 'Wasps' }) }])
       expect(await allowedRoles({ action, resource: volume, context })).toEqual([]);
   });
 });

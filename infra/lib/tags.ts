@@ -5,12 +5,14 @@
 import { Aws, Stack, Tags } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
 
-export const DEPLOYMENT_TAG = 'skep:cluster';
+export const DEPLOYMENT_TAG = 'skep:deployment';
 export const STACK_TAG = 'skep:stack';
 /** Set at launch on a machine's resources. The control API's instance does not have it. */
 export const MACHINE_TAG = 'skep:token';
 /** Set on the volume of a slot. Root volumes do not have it. */
 export const DISK_TAG = 'skep:disk';
+/** Says whether a disk may have data. */
+export const USED_TAG = 'skep:used';
 /** Below the default priority of `Tags.of`, so that it can override a tag of the stack's `tags` property. */
 const STACK_TAG_PRIORITY = 50;
 

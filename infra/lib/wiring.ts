@@ -1,6 +1,6 @@
 /**
  * Environment variables and permissions of the Lambda functions. Only `deploy` may launch machines, and only
- * `teardown` and `reap` may terminate them. Like the control API, the watchdog Lambda invokes `deploy` and
+ * `teardown` and `reap` may terminate them. Only `teardown` may delete a disk. Like the control API, the watchdog Lambda invokes `deploy` and
  * `teardown`.
  */
 import { Aws, Stack } from 'aws-cdk-lib';
@@ -13,7 +13,7 @@ import type { ControlPlane } from './control-plane.ts';
 import { grantLogs } from './deployment-logs.ts';
 import type { Functions } from './functions.ts';
 import { grantInvoke, invokeStatement } from './invocation.ts';
-import { grantImageLookup } from './machine-grants.ts';
+import { grantDeleteDisks, grantImageLookup } from './machine-grants.ts';
 import type { NodeFleet } from './node-fleet.ts';
 import { DEPLOYMENT_TAG } from './tags.ts';
 
@@ -57,8 +57,9 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   state.grantListing(deploy, ['cluster/*', 'name/']);
 
   const teardown = functions.get('teardown');
-  addEnvironment(teardown, { ...nameEnv, ...tableEnv, SKEP_STACK: Aws.STACK_ID });
+  addEnvironment(teardown, { ...nameEnv, ...tableEnv });
   fleet.grantTerminate(teardown);
+  grantDeleteDisks(teardown, deployment.deploymentName);
   state.grantRows(teardown, ['launch/', 'disk/', 'closed/']);
   state.grantListing(teardown, ['name/']);
 

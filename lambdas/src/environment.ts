@@ -2,7 +2,7 @@
  * Schemas for the environment variables of each function. Handlers read them on a request, never at import.
  * Lists and maps are JSON. The SDK reads its own variables for regions and endpoints.
  */
-import { FleetSettings, NodeSubnet, Revision } from '@skep/contract';
+import { DiskPolicy, FleetSettings, NodeSubnet, Revision } from '@skep/contract';
 import * as z from 'zod';
 
 const text = z.string({ error: 'must be set' }).min(1, 'must be set');
@@ -41,7 +41,11 @@ export const DeployEnvironment = z.object({
   SKEP_LOG_GROUP: text,
   AWS_REGION: text,
 });
-export const TeardownEnvironment = z.object({ ...deployment, ...table, ...stack });
+export const TeardownEnvironment = z.object({
+  ...deployment,
+  ...table,
+  SKEP_DISK_POLICY: DiskPolicy.default('Retain'),
+});
 export const RunTestsEnvironment = z.object({ ...table });
 /** These variables have the same values as in the control API's environment. */
 export const WatchdogEnvironment = z.object({

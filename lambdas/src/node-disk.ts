@@ -4,7 +4,7 @@ import * as boot from './instance-boot.ts';
 
 export interface NodeDisk {
   readonly volumeId: string;
-  /** See `DiskOrder`. */
+  /** Whether the volume may have data. */
   readonly isUsed: boolean;
 }
 

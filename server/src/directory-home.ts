@@ -34,11 +34,12 @@ export async function openDirectory(host: Host, env: Environment): Promise<Home>
     masterSecret: Buffer.from(secretFile(host, join(directory, 'master-secret')), 'hex'),
     isShared: false,
     tokenFiles: { adminTokenFile, viewerTokenFile },
-    async portFor(requested) {
-      // Reuse the previous port only if a cluster exists, because its agents know that port. Otherwise a new
-      // port is safer, because another program may have taken the previous one.
-      const isKept = existsSync(portFile) && (await store.list('name/')).length > 0;
-      return requested === 0 && isKept ? Number(readFileSync(portFile, 'utf8')) : requested;
+    async portFor(requested, hasMachines) {
+      if (requested !== 0 || !existsSync(portFile)) return requested;
+      // Reuse the previous port only if agents may know it. Otherwise a new port is safer, because another
+      // program may have taken the previous one.
+      const isKept = (await store.list('name/')).length > 0 || (await hasMachines());
+      return isKept ? Number(readFileSync(portFile, 'utf8')) : requested;
     },
     onListening: (port) => writeAtomic(portFile, String(port)),
     close: async () => store.close(),

@@ -21,7 +21,7 @@ export interface Home {
    * Returns the port to listen on. If `requested` is 0 (any port), prefers the port that machines already
    * use.
    */
-  portFor(requested: number): Promise<number>;
+  portFor(requested: number, hasMachines: () => Promise<boolean>): Promise<number>;
   /** Called once the control API is listening on this port. */
   onListening(port: number): void;
   close(): Promise<void>;

@@ -23,7 +23,7 @@ export async function settleOldClusters(
   if (oldClusters === 'refuse' && names.length > 0)
     throw new Error(
       `An earlier installation left ${names.join(', ')} on the volume. ` +
-        "Set the chart's value `oldClusters` to `resume` or `delete`. Both keep the results of finished runs.",
+        "Set the chart's value `oldClusters` to `resume` or `delete`. Both keep the disks of programs, and the results of finished runs.",
     );
   if (oldClusters === 'delete') {
     for (const study of open) await studies!.cancelStudy(study.id);

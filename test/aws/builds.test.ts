@@ -109,7 +109,9 @@ describe('a group with build on AWS', { timeout: STEP_MS }, () => {
     expect(stderr).toContain(`The nodes run on ${ownArchitecture}.`);
     expect(groupBuilds()).toEqual(['FAILED', 'SUCCEEDED']);
     expect(stderr).toMatch(/Reusing the image of app, which CodeBuild built .* at 20\d\d-.* --rebuild/);
-    expect(await skep('down', '-c', 'app', '--yes', '--api', api)).toMatchObject({ code: 0 });
+    expect(await skep('down', '--delete-disks', '--yes', '-c', 'app', '--api', api)).toMatchObject({
+      code: 0,
+    });
   });
 
   it('is built again with --rebuild, and runs the new image', async () => {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createNodeHost } from '@skep/host/node';
-import { startCli } from 'skep/testing';
+import { runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import * as z from 'zod';
 import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
@@ -152,9 +152,12 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
     expect(user.controlInstance()!.instanceId).toBe(instanceId);
   });
 
-  it('leaves nothing after cdk destroy', async () => {
+  it('leaves only the disks after cdk destroy, and the guide’s command deletes them', async () => {
     await cdk('destroy --force');
-    expect(user.machines()).toEqual([]);
+    expect([user.machines(), user.account.front.volumes.all().length]).toEqual([[], 3]);
+    const args = /^npx skep (disks delete .*)/m.exec(guide)![1]!.split(' ');
+    expect(await runCli(args, user.state, user.environment)).toMatchObject({ code: 0 });
+    expect(user.account.front.volumes.all()).toEqual([]);
     await expect.poll(() => cluster.resources()).toEqual([]);
   });
 });

@@ -161,7 +161,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
     const { code, stderr } = await runCli(args, user.state, user.environment);
     expect({ code, stderr }).toEqual({
       code: 0,
-      stderr: expect.stringContaining('This deletes second and its data'),
+      stderr: expect.stringContaining('This deletes second.'),
     });
     await expectClusters('called', 'rest');
   });

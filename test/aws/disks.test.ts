@@ -37,7 +37,7 @@ const skep = (...args: string[]) => start(...args).finished;
 /** For a cluster beside the stack, which is deleted after the test. */
 function ownCluster() {
   onTestFinished(async () => {
-    expect(await skep('down', '--yes')).toMatchObject({ code: 0 });
+    expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
     expect(volumes()).toEqual([]);
   }, STEP_MS);
   return { deploy: (...args: string[]) => skep('up', ...args, '--api', api), skep, image: BASE_IMAGE };
@@ -58,7 +58,7 @@ afterAll(async () => {
 }, STEP_MS);
 
 describe('on AWS', { timeout: STEP_MS }, () => {
-  it('etcd keeps its keys in three zones, and its deletion leaves no volume', async () => {
+  it('etcd keeps its keys in three zones, and `replace` keeps its volumes', async () => {
     const deploy = (...args: string[]) => deployStack(...args, '--set', 'cluster=true');
     await expectEtcdToKeepItsKeys({ deploy, skep, spec: zones(), image: etcdImage() }, (nodes) =>
       user.account.front.instances.terminate(
@@ -69,6 +69,8 @@ describe('on AWS', { timeout: STEP_MS }, () => {
     expect(new Set(volumes().map(({ request }) => request.AvailabilityZone)).size).toBe(3);
     expect(volumes()).toMatchObject(Array(3).fill({ request: { Encrypted: true } }));
     await deployEmptyStack('--set', 'replace=lab');
+    expect(volumes()).toHaveLength(3);
+    expect(await skep('disks', 'delete', '--all', '--cluster', 'lab', '--yes')).toMatchObject({ code: 0 });
     expect(volumes()).toEqual([]);
   });
 
@@ -94,9 +96,7 @@ describe('on AWS', { timeout: STEP_MS }, () => {
   });
 
   it('a node leaves, returns and loses its disk', () =>
-    expectToManageDisks(ownCluster(), ({ disks }) =>
-      user.account.front.volumes.delete(disks![0]!.volume!.id),
-    ));
+    expectToManageDisks(ownCluster(), ({ id }) => user.account.front.volumes.delete(id)));
 
   it('an update spares the data in a VOLUME', () => expectToProtectVolumes(ownCluster()));
 

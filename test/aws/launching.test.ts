@@ -102,7 +102,7 @@ describe('launching on moto', { timeout: 120_000 }, () => {
     expect(peer).toMatchObject({ PrivateIpAddress: '10.0.1.4', InstanceType: 't4g.medium' });
     const tags = Object.fromEntries(peer!.Tags!.map(({ Key, Value }) => [Key, Value]));
     expect(tags).toMatchObject({
-      'skep:cluster': deployment.name,
+      'skep:deployment': deployment.name,
       'skep:uid': orders[1]!.machine.clusterUid,
       'skep:slot': 'peer-1',
       'skep:group': 'others',

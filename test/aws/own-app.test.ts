@@ -30,6 +30,7 @@ function cdk(command: string, id: string, more: object = {}) {
   const db = { command: COUNTER, ready: { log: 'starts' } };
   const props = {
     localBuild: true,
+    removalPolicy: 'destroy',
     baseImage: BASE_IMAGE,
     cluster: { name: 'store', groups: { db } },
     ...more,
@@ -123,7 +124,7 @@ describe('an app with localBuild', { timeout: STEP_MS }, () => {
     ]);
   });
 
-  it('leaves nothing after cdk destroy', async () => {
+  it('leaves nothing after cdk destroy, with the policy DESTROY', async () => {
     await cdk('destroy --force', 'Nodes');
     expect([user.machines(), user.account.front.volumes.all()]).toEqual([[], []]);
     await expect.poll(() => stack.resources()).toEqual([]);

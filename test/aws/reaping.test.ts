@@ -11,6 +11,7 @@ import {
   DescribeImagesCommand,
   DescribeInstancesCommand,
   DescribeNetworkInterfacesCommand,
+  DescribeVolumesCommand,
   RunInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import {
@@ -143,7 +144,6 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
     expect(await run()).toEqual({
       terminated: [late],
       interfaces: [free],
-      volumes: [],
       groups: ['late-control'],
       balancers: [balancer],
       left: [],
@@ -162,14 +162,13 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
     expect(await run()).toEqual({
       terminated: [],
       interfaces: [],
-      volumes: [],
       groups: [],
       balancers: [],
       left: [],
     });
   });
 
-  it('reaps instances and disks whose stack no longer exists', async () => {
+  it('reaps instances whose stack no longer exists, but no disk', async () => {
     const make = async (StackName: string) =>
       (await cloudFormation.send(new CreateStackCommand({ StackName, TemplateBody: template }))).StackId!;
     const [gone, there] = [await make('gone'), await make('there')];
@@ -187,9 +186,11 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
         TagSpecifications: [{ ResourceType: 'volume', Tags }],
       }),
     );
-    expect(await run()).toMatchObject({ terminated: [forgotten], volumes: [] });
+    expect(await run()).toMatchObject({ terminated: [forgotten] });
     await cloudFormation.send(new DeleteStackCommand({ StackName: gone }));
-    expect(await run()).toMatchObject({ terminated: [orphan], volumes: [VolumeId] });
+    expect(await run()).toMatchObject({ terminated: [orphan] });
+    const { Volumes } = await account.ec2.send(new DescribeVolumesCommand({ VolumeIds: [VolumeId!] }));
+    expect(Volumes).toMatchObject([{ State: 'available' }]);
     expect([await isRunning(kept), await isRunning(forgotten)]).toEqual([true, false]);
   });
 

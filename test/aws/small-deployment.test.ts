@@ -68,7 +68,7 @@ it('deploys, replaces a killed leader, keeps data through a second deployment an
     results: expect.arrayContaining([expect.objectContaining({ slot: 'app-1', generation: 2 })]),
   });
 
-  await aws('destroy');
+  await aws('destroy', '--delete-disks');
   expect(user.machines()).toEqual([]);
   expect(user.controlInstance()).toBeUndefined();
   expect(user.account.front.volumes.all()).toEqual([]);

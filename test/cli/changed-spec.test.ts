@@ -1,5 +1,5 @@
 /** `skep up` on a cluster of processes that already runs. */
-import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeView } from '@skep/contract';
@@ -14,7 +14,7 @@ function newState() {
   const folder = mkdtempSync(join(tmpdir(), 'skep-up-'));
   const skep = (...args: string[]) => runCli(args, join(folder, 'state'));
   onTestFinished(async () => {
-    await skep('down');
+    await skep('down', '--delete-disks', '--yes');
     rmSync(folder, { recursive: true });
   });
   async function json(...args: string[]) {
@@ -36,16 +36,17 @@ it('a cluster follows its spec', () => {
 
 it('a node leaves, returns and loses its disk', () => {
   const { skep } = newState();
-  return expectToManageDisks({ deploy: (...args) => skep('up', ...args), skep }, ({ uid }, slot) =>
-    rmSync(realpathSync(`/tmp/skep-${uid.slice(0, 8)}-${slot}`), { recursive: true }),
+  return expectToManageDisks({ deploy: (...args) => skep('up', ...args), skep }, ({ folder }) =>
+    rmSync(folder!, { recursive: true }),
   );
 });
 
 it('a program with its own user keeps its data if a reboot empties /tmp', async () => {
   const { skep, json, fileWith } = newState();
   const app = { user: 'nobody', command: 'echo x >>$SKEP_DATA/starts; exec sleep 1d' };
-  const { uid } = (await json('up', fileWith({ app }))).cluster;
-  rmSync(`/tmp/skep-${uid.slice(0, 8)}-app-1`, { recursive: true, force: true });
+  await json('up', fileWith({ app }));
+  const [{ id }] = await json('disks');
+  rmSync(`/tmp/skep-${id.slice(-8)}-app-1`, { recursive: true, force: true });
   await json('nodes', 'redeploy', 'app');
   expect((await skep('exec', 'app-1', 'cat $SKEP_DATA/starts')).stdout).toBe('x\nx\n');
 });

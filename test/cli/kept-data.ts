@@ -1,8 +1,8 @@
 /** Programs keep their data through everything that ends their machines. The tests of all runners share this. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ClusterView, NodeView } from '@skep/contract';
+import type { ClusterView, Disk, NodeView } from '@skep/contract';
 import type { Finished } from 'skep/testing';
 import { expect, onTestFinished } from 'vitest';
 
@@ -28,6 +28,8 @@ export function openProject({ deploy, skep, image, spec }: DiskRunner) {
   return {
     folder,
     cluster,
+    disks: async (...args: string[]): Promise<Disk[]> =>
+      JSON.parse((await skep('disks', '--json', ...args)).stdout),
     run: (...args: string[]) => skep(...args).then(textOf),
     node: async (name: string) => (await cluster())?.nodes.find(({ slot }) => slot === name),
     /** Writes a Dockerfile with these lines, and returns the fields of a group that builds it. */
@@ -69,7 +71,7 @@ export async function expectEtcdToKeepItsKeys(
   runner: DiskRunner,
   endAll: (nodes: NodeView[]) => unknown,
 ): Promise<void> {
-  const { cluster, node, build, apply } = openProject(runner);
+  const { cluster, disks, node, build, apply } = openProject(runner);
   const applyVersion = (version: string) =>
     apply({
       db: {
@@ -96,7 +98,8 @@ export async function expectEtcdToKeepItsKeys(
 
   expect(await applyVersion('1')).toMatch(/exit 0$/);
   await expectAllKeys([1, 1, 1]);
-  const { disks } = (await cluster())!;
+  const diskIds = async () => (await disks()).map(({ id }) => id);
+  const firstIds = await diskIds();
   expect(await applyVersion('2')).toMatch(/replace +db-1, db-2, db-3 .*exit 0$/s);
   await expectAllKeys([2, 2, 2]);
   expect(await applyVersion('bad')).toMatch(/keeps failing.*exit 1$/s);
@@ -104,7 +107,98 @@ export async function expectEtcdToKeepItsKeys(
   await expectAllKeys([4, 2, 2]);
   await endAll(await databases());
   await expectAllKeys([5, 3, 3]);
-  expect((await cluster())!.disks).toEqual(disks);
+  expect(await diskIds()).toEqual(firstIds);
+}
+
+export interface EtcdSteps {
+  /** Expects all keys so far, and one new key from each member. */
+  expectKeys(): Promise<void>;
+  /** Applies the spec with this number of members, and returns the output. */
+  up(count?: number): Promise<string>;
+}
+
+/** Starts three members of etcd, and lets `steps` stop and start them. Each member reads the keys from its own copy. */
+export async function withEtcd(
+  runner: DiskRunner,
+  steps: (etcd: EtcdSteps & ReturnType<typeof openProject>) => Promise<void>,
+): Promise<void> {
+  const project = openProject(runner);
+  const { cluster, build, apply } = project;
+  // Each start writes one key, and then publishes all that the member has. `ready` passes only after the write.
+  const report = `until etcdctl put key-$SKEP_SLOT-$SKEP_INCARNATION x; do sleep 1; done; touch /tmp/wrote-$SKEP_INCARNATION
+while sleep 1; do keys=$(etcdctl get key- --prefix --keys-only --consistency=s | xargs); echo '{"tags": {"keys": "'$keys'"}}'; done`;
+  const db = {
+    ...build('db', ''),
+    disk: '1GiB',
+    command: `(${report}) & ${ETCD}`,
+    ready: { command: 'test -e /tmp/wrote-$SKEP_INCARNATION', within: '3m' },
+  };
+  const up = (count = 3) => apply({ db: { ...db, count } });
+  let acknowledged: string[] = [];
+  async function expectKeys(): Promise<void> {
+    const keysOfMembers = async () =>
+      (await cluster())?.nodes.map(({ tags }) => tags?.keys?.split(' ') ?? []);
+    // A repeated incarnation would overwrite a key, and an empty cluster would lack the earlier ones.
+    const wanted = acknowledged.length + 3;
+    await expect
+      .poll(async () => (await keysOfMembers())?.map(({ length }) => length), patiently)
+      .toEqual([wanted, wanted, wanted]);
+    const found = (await keysOfMembers())!;
+    expect(found).toEqual(Array(3).fill(expect.arrayContaining(acknowledged)));
+    acknowledged = found[0]!;
+  }
+  expect(await up()).toMatch(/exit 0$/);
+  await expectKeys();
+  await steps({ ...project, up, expectKeys });
+}
+
+/** `skep down` keeps the keys of etcd and the addresses, and only a request deletes the disks. */
+export function expectEtcdToOutlastDown(runner: DiskRunner): Promise<void> {
+  return withEtcd(runner, async ({ run, up, expectKeys, disks, cluster }) => {
+    // Only a pod gets a new address.
+    const addresses = async () =>
+      (await cluster())!.nodes.map(({ machine, address }) => machine!.startsWith('skep-') || address);
+    const before = await addresses();
+    expect(await run('disks', 'delete', 'db-1', '--yes')).toMatch(/db-1 still uses its disk.*exit [^0]$/s);
+    expect(await run('down', '--yes')).toMatch(
+      /disks stay: db-1 .*db-3 .*skep disks delete --all --cluster lab.*exit 0$/s,
+    );
+    expect(await disks()).toMatchObject(members.map((slot) => ({ cluster: 'lab', slot, state: 'unused' })));
+    expect(await up()).toMatch(/earlier disks, with the data: db-1 .*exit 0$/s);
+    await expectKeys();
+    expect(await addresses()).toEqual(before);
+
+    expect(await run('down', '--delete-disks')).toMatch(/deletes the disks of db-1 .*Use --yes.*exit 2$/s);
+    expect(await run('down', '--yes')).toMatch(/exit 0$/);
+    expect(await run('disks', 'delete', '--all', '--cluster', 'lab')).toMatch(/Use --yes.*exit 2$/s);
+    expect(await run('disks', 'delete', 'db-3', '--yes')).toMatch(/exit 0$/);
+    expect(await disks()).toHaveLength(2);
+    expect(await run('disks', 'delete', '--all', '--cluster', 'lab', '--yes')).toMatch(/exit 0$/);
+    expect(await disks()).toEqual([]);
+  });
+}
+
+/** The control API dies and loses its store. `state` is the state folder of a local runner. */
+export function expectEtcdToOutlastItsStore(runner: DiskRunner, state: string): Promise<void> {
+  return withEtcd(runner, async ({ run, up, expectKeys, disks }) => {
+    async function loseStore(): Promise<void> {
+      const { pid } = JSON.parse(readFileSync(join(state, 'control-api.json'), 'utf8'));
+      process.kill(pid, 'SIGKILL');
+      await expect.poll(() => existsSync(`/proc/${pid}/fd/0`)).toBe(false);
+      for (const path of globSync(join(state, 'control-api/*.sqlite*'))) rmSync(path);
+      expect(await run('status')).toMatch(/does not list.*db-1, db-2, db-3/s);
+    }
+    await loseStore();
+    expect(await run('disks', 'delete', 'db-1', '--yes')).toMatch(/still runs on the disk.*exit [^0]$/s);
+    expect(await up()).toMatch(/machines that the store does not list.*exit 0$/s);
+    await expectKeys();
+
+    await loseStore();
+    expect(await run('down')).toMatch(/exit 0$/);
+    expect(await disks()).toMatchObject(Array(3).fill({ state: 'unused' }));
+    expect(await up()).toMatch(/exit 0$/);
+    await expectKeys();
+  });
 }
 
 /** Appends to a file at each start, and publishes the file as a tag. */
@@ -115,9 +209,9 @@ const counter = { command: COUNTER, ready: { log: 'starts' }, minReady: '1s' };
 /** A node leaves and returns, loses its disk, and gets an empty one. `loseDisk` destroys the disk of an ended machine. */
 export async function expectToManageDisks(
   runner: DiskRunner,
-  loseDisk: (cluster: ClusterView, slot: string) => unknown,
+  loseDisk: (disk: Disk) => unknown,
 ): Promise<void> {
-  const { cluster, run, node, build, apply } = openProject(runner);
+  const { disks, run, node, build, apply } = openProject(runner);
   const groups = {
     app: { ...build('app', ''), ...counter, disk: '1GiB' },
     cache: { ...counter, disk: 'none' },
@@ -128,7 +222,7 @@ export async function expectToManageDisks(
       .toMatchObject({ generation, health: 'healthy', tags: { starts } });
   async function removeApp(): Promise<void> {
     expect(await run('nodes', 'remove', 'app-1')).toMatch(/Its disk stays.*exit 0$/s);
-    await expect.poll(() => run('nodes'), patiently).toContain('Unused disks: app-1');
+    await expect.poll(() => run('status'), patiently).toContain('Unused disks: app-1');
   }
 
   expect(await apply(groups)).toMatch(/exit 0$/);
@@ -139,14 +233,14 @@ export async function expectToManageDisks(
 
   const { address } = (await node('app-1'))!;
   await removeApp();
-  expect(await apply(groups)).toMatch(/return with their old data: app-1.*exit 0$/s);
+  expect(await apply(groups)).toMatch(/earlier disks, with the data: app-1 \(.* old\).*exit 0$/s);
   await expectStarts('app-1', 3, 'xxx');
   // Only a pod gets a new address.
   if (!(await node('app-1'))!.machine!.startsWith('skep-'))
     expect((await node('app-1'))!.address).toEqual(address);
 
   await removeApp();
-  await loseDisk((await cluster())!, 'app-1');
+  await loseDisk((await disks())[0]!);
   expect(await apply(groups)).toMatch(/disk of app-1 is lost.*--empty-disk.*exit [^0]$/s);
   expect(await run('nodes', 'redeploy', 'app-1', '--empty-disk')).toMatch(/Use --yes.*exit 2$/s);
   for (const generation of [5, 6]) {
@@ -155,7 +249,7 @@ export async function expectToManageDisks(
   }
 
   await removeApp();
-  expect(await run('nodes', 'delete-disk', 'app-1', '--yes')).toMatch(/exit 0$/);
+  expect(await run('disks', 'delete', 'app-1', '--yes')).toMatch(/exit 0$/);
   expect(await apply(groups)).toMatch(/exit 0$/);
   await expectStarts('app-1', 7, 'x');
 }

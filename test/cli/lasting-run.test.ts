@@ -61,7 +61,7 @@ beforeAll(async () => {
   expect(await redis('redis-cli set old data')).toMatch(/exit 0$/);
 });
 afterAll(async () => {
-  for (const cluster of ['ring', 'lab']) await skep('down', '-c', cluster);
+  for (const cluster of ['ring', 'lab']) await skep('down', '--delete-disks', '--yes', '-c', cluster);
   rmSync(folder, { recursive: true });
 });
 

@@ -145,7 +145,7 @@ describe('a custom fault', () => {
 
   it('works through REST, and ends when it is cancelled', async () => {
     writeFileSync(at('up.yaml'), JSON.stringify({ name: 'lab', for: '1s', cluster: { groups: idle } }));
-    onTestFinished(async () => void (await skep(['down'])));
+    onTestFinished(async () => void (await skep(['down', '--delete-disks', '--yes'])));
     expect(await skep(['up', at('up.yaml')])).toMatchObject({ code: 0 });
     const log = async () => (await skep(['logs', 'app-1'])).stdout;
     await skep(['fault', JSON.stringify(custom({ start: 'echo on', end: 'echo off', for: '1h' }).fault)]);

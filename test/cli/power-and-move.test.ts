@@ -56,7 +56,7 @@ function file(fields: object): string {
 }
 
 async function up(cluster: object): Promise<void> {
-  onTestFinished(async () => void (await skep('down')));
+  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes')));
   await succeed('up', file({ for: '1s', cluster: { reportInterval: '200ms', ...cluster } }));
 }
 
@@ -98,7 +98,7 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
       '/run/lock\n/tmp/on-disk',
     );
     expect(await succeed('logs', 'waiter-1')).not.toContain('closed');
-    await succeed('down');
+    await succeed('down', '--delete-disks', '--yes');
     await expect.poll(loopDevices, PATIENCE).toEqual([]);
   });
 

@@ -67,7 +67,7 @@ it('names the line and the new form of a field in a cluster file', async () => {
 
 it('starts the cluster of a scenario, and explains its selectors', async () => {
   const path = file('lab', { cluster, network: { latency: '1ms' }, for: '1s', setup: 'touch lab' });
-  onTestFinished(async () => void (await skep('down')));
+  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes')));
   for (const _ of ['new', 'existing'])
     expect(await skep('up', path)).toMatchObject({ code: 0, said: expect.stringContaining('but not its') });
   expect(existsSync(at('lab'))).toBe(true);

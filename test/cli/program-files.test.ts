@@ -58,7 +58,7 @@ describe('the files of a group', { timeout: 120_000 }, () => {
   it('are there for skep exec, and on a machine that replaces another', async () => {
     const { at, file, skep } = benchWith({ files: ['text'], command: 'sleep 99' });
     writeFileSync(at('text'), 'sent');
-    onTestFinished(async () => void (await skep('down')));
+    onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes')));
     expect(await skep('up', file)).toMatchObject({ code: 0 });
     writeFileSync(at('text'), 'edited');
     expect((await skep('up', file, '--dry-run')).stdout).toContain('app-1 (changed: files)');

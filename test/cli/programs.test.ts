@@ -210,7 +210,7 @@ it('starts a program that fails again, in a cluster from skep up', async () => {
   const command = 'echo start $SKEP_INCARNATION; sleep 2; exit 1';
   writeFileSync(at('live.yaml'), JSON.stringify({ name: 'live', groups: { app: { command } } }));
   const skep = (...args: string[]) => runCli(args, at('live'));
-  onTestFinished(async () => void (await skep('down', '-c', 'live')));
+  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes', '-c', 'live')));
   expect(await skep('up', at('live.yaml'))).toMatchObject({ code: 0 });
   const log = async () => (await skep('logs', 'app-1')).stdout;
   await expect.poll(log, { timeout: 30_000, interval: 1_000 }).toMatch(/start 1.*start 2/s);
@@ -222,11 +222,11 @@ it('gives each start of a program a higher incarnation, and counts machines apar
   writeFileSync(at('rising.yaml'), JSON.stringify({ name: 'rising', groups: { app: { command } } }));
   const skep = (...args: string[]) => runCli(args, at('rising'));
   const starts = () => readFileSync(at('incarnations'), 'utf8').split('\n').slice(0, -1);
-  onTestFinished(async () => void (await skep('down')));
+  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes')));
   expect(await skep('up', at('rising.yaml'))).toMatchObject({ code: 0 });
   const steps = [
     ['fault', '{ kind: restart, nodes: app-1, disk: keep }'],
-    ['fault', '{ kind: restart, nodes: app-1, disk: lose }'],
+    ['fault', '{ kind: restart, nodes: app-1, disk: lose }', '--yes'],
     ['kill', 'app-1'],
     ['nodes', 'redeploy', 'app-1', '--empty-disk', '--yes'],
   ];

@@ -109,7 +109,7 @@ export async function expectSecretsAndAccess(runner: SecretRunner): Promise<void
   expect(await run('fault', '{kind: stop, nodes: db-1}')).toMatch(/exit 0$/);
   await expect.poll(() => node('db-1'), patiently).toMatchObject({ program: { state: 'stopped' } });
   expect(await run('cp', `${folder}/backup/.`, 'db-1:.')).toMatch(/has files.*--replace.*exit 5$/s);
-  expect(await run('cp', '--replace', `${folder}/backup/.`, 'db-1:.')).toMatch(/exit 0$/);
+  expect(await run('cp', '--replace', '--yes', `${folder}/backup/.`, 'db-1:.')).toMatch(/exit 0$/);
   expect(await run('fault', '{kind: restart, nodes: db-1, disk: keep}')).toMatch(/exit 0$/);
   await expectSecrets('db-1', 2, 'keys/db-1', 'common/token');
   expect(await run('cp', 'db-1:$SKEP_DATA', join(folder, 'again'))).toMatch(/2 files.*exit 0$/s);

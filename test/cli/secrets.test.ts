@@ -10,7 +10,7 @@ vi.setConfig({ testTimeout: 300_000 });
 
 function openBench() {
   const bench = studyBench();
-  onTestFinished(() => bench.skep('down').then(() => undefined));
+  onTestFinished(() => bench.skep('down', '--delete-disks', '--yes').then(() => undefined));
   function write(path: string, content: string | object): string {
     fs.mkdirSync(join(bench.at(path), '..'), { recursive: true });
     fs.writeFileSync(bench.at(path), typeof content === 'string' ? content : JSON.stringify(content));
@@ -71,7 +71,7 @@ it('a program restarts without the control API, and a new machine waits for its 
   await expect.poll(() => run('status'), { timeout: 60_000 }).toMatch(/app-1 cannot get its secret `key`/);
   write('key', 'second');
   await expect.poll(() => read('out/seen'), { timeout: 60_000 }).toBe('firstfirstsecond');
-  await skep('down');
+  await skep('down', '--delete-disks', '--yes');
   expect(fs.existsSync(folder)).toBe(false);
 });
 
@@ -137,8 +137,21 @@ it('the commands of a restore can follow each other at once', async () => {
   for (const emptiesDisk of [false, true]) {
     if (emptiesDisk) await run('nodes', 'redeploy', 'app-1', '--empty-disk', '--yes');
     await run('fault', '{kind: stop, nodes: app-1}');
-    expect(await run('cp', '--replace', `${at('backup')}/.`, 'app-1:.')).toMatch(/exit 0$/);
+    expect(await run('cp', '--replace', '--yes', `${at('backup')}/.`, 'app-1:.')).toMatch(/exit 0$/);
     await run('fault', '{kind: restart, nodes: app-1, disk: keep}');
     expect(await run('exec', 'app-1', 'sleep 4; cat $SKEP_DATA/state')).toBe('restoredexit 0');
   }
+});
+
+it('a copy or a fault empties a disk only on request', async () => {
+  const { up, run, at } = openBench();
+  expect(await up({ command: 'echo kept >$SKEP_DATA/state; exec sleep 1d' })).toMatch(/exit 0$/);
+  expect(await run('fault', '{kind: restart, nodes: app-1, disk: lose}')).toMatch(/app-1.*--yes.*exit 2$/s);
+  await run('fault', '{kind: stop, nodes: app-1}');
+  fs.mkdirSync(at('empty'));
+  const replace = (...args: string[]) => run('cp', '--replace', ...args);
+  expect(await replace(`${at('empty')}/.`, 'app-1:.')).toMatch(/disk of app-1.*--yes.*exit 2$/s);
+  expect(await replace('--yes', `${at('empty')}/.`, 'app-1:.')).toMatch(/is empty.*exit [^0]$/s);
+  expect(await replace('--yes', '/.', 'app-1:.')).toMatch(/Check your variables.*exit 2$/s);
+  expect(await run('cp', 'app-1:state', at('state-copy'))).toMatch(/exit 0$/);
 });

@@ -153,7 +153,7 @@ it('copies the files where the file system allows no overlay', async () => {
 
 it('gives the exit code of an interactive shell', async () => {
   onTestFinished(async () => {
-    await runCli(['down'], at('state'));
+    await runCli(['down', '--delete-disks', '--yes'], at('state'));
   });
   expect(await runCli(['up', scenario(1, { fields: { for: '1s' } })], at('state'))).toMatchObject({
     code: 0,
@@ -183,7 +183,7 @@ it('cuts only one node off from the control API, although all reports share a co
     return nodes.filter(({ heardAgoMs }) => heardAgoMs! > 4_000).map(({ slot }) => slot);
   }
   onTestFinished(async () => {
-    await skep('down');
+    await skep('down', '--delete-disks', '--yes');
   });
   const options = { cluster: { grace: '1m' }, fields: { for: '1s' } };
   expect(await skep('up', scenario(3, options))).toMatchObject({ code: 0 });
@@ -203,7 +203,7 @@ it('keeps a cluster through a restart of the control API, and heals it after the
     );
   }
   onTestFinished(async () => {
-    await skep('down');
+    await skep('down', '--delete-disks', '--yes');
   });
   expect(await skep('up', scenario(8, { fields: { for: '1s' } }))).toMatchObject({ code: 0 });
   const first = programs();
@@ -224,6 +224,6 @@ it('keeps a cluster through a restart of the control API, and heals it after the
   expect(programs()).toHaveLength(8);
   const health = await skep('exec', 'app-2', '--', 'curl', '-s', 'http://127.0.0.1:61883/healthz');
   expect(JSON.parse(health.stdout)).toEqual({ state: 'serving', slot: 'app-2', generation: 2 });
-  expect(await skep('down')).toMatchObject({ code: 0 });
+  expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
   await expectAllGone();
 }, 240_000);

@@ -226,7 +226,7 @@ it('ends a build after Ctrl-C', async () => {
 it('builds for `skep up`, which notices a later change', async () => {
   writeApp(1);
   onTestFinished(async () => {
-    await runCli(['down'], `${folder}-state`);
+    await runCli(['down', '--delete-disks', '--yes'], `${folder}-state`);
   });
   expect(await run(['up', at('app.yaml')])).toMatchObject({ code: 0 });
   const { stdout } = await runCli(['exec', 'app-1', 'cat', 'app.sh'], `${folder}-state`);

@@ -1,13 +1,21 @@
 /** `skep up` on a cluster of containers that already runs. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { etcdImage, redisImage } from '../aws/redis-image.ts';
 import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
-import { expectEtcdToKeepItsKeys, expectToManageDisks, expectToProtectVolumes } from '../cli/kept-data.ts';
+import {
+  COUNTER,
+  expectEtcdToKeepItsKeys,
+  expectEtcdToOutlastDown,
+  expectEtcdToOutlastItsStore,
+  expectToManageDisks,
+  expectToProtectVolumes,
+  openProject,
+} from '../cli/kept-data.ts';
 import { expectSecretsAndAccess, textBelow } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
@@ -18,7 +26,7 @@ function newState() {
   const folder = mkdtempSync(join(tmpdir(), 'skep-up-'));
   const skep = (...args: string[]) => runCli(args, join(folder, 'state'));
   onTestFinished(async () => {
-    await skep('down');
+    await skep('down', '--delete-disks', '--yes');
     rmSync(folder, { recursive: true });
   });
   return {
@@ -39,15 +47,32 @@ it('etcd keeps its keys', () => {
   );
 });
 
+it('etcd keeps its keys through `skep down`', () =>
+  expectEtcdToOutlastDown({ ...newState(), image: etcdImage() }));
+
+it('etcd keeps its keys through the loss of the store', () => {
+  const runner = { ...newState(), image: etcdImage() };
+  return expectEtcdToOutlastItsStore(runner, join(runner.folder, 'state'));
+});
+
+it('a node returns to its disk after Docker has pruned the network', async () => {
+  const { folder, ...runner } = newState();
+  const { apply, node } = openProject(runner);
+  const applyCount = (count: number) => apply({ db: { count, command: COUNTER, ready: { log: 'starts' } } });
+  expect([await applyCount(1), await applyCount(0)]).toEqual(Array(2).fill(expect.stringMatching(/exit 0$/)));
+  const owner = readFileSync(join(folder, 'state/control-api/docker-owner'), 'utf8').trim();
+  const prune = (kind: string) =>
+    execFileSync('docker', [kind, 'prune', '--force', `--filter=label=skep.control-api=${owner}`]).toString();
+  prune('container');
+  expect(prune('network')).toContain('skep');
+  expect(await applyCount(1)).toMatch(/exit 0$/);
+  expect(await node('db-1')).toMatchObject({ tags: { starts: 'xx' } });
+});
+
 it('a node leaves, returns and loses its disk', () =>
-  expectToManageDisks({ ...newState(), image: BASE_IMAGE }, ({ uid }, slot) => {
-    const volume = `skep-${uid.slice(0, 12)}-${slot}`;
-    execFileSync('sh', [
-      '-c',
-      'docker rm $(docker ps -aq --filter volume=$0) && docker volume rm $0',
-      volume,
-    ]);
-  }));
+  expectToManageDisks({ ...newState(), image: BASE_IMAGE }, ({ id }) =>
+    execFileSync('sh', ['-c', 'docker rm $(docker ps -aq --filter volume=$0) && docker volume rm $0', id]),
+  ));
 
 it('an update spares the data in a VOLUME', () =>
   expectToProtectVolumes({ ...newState(), image: BASE_IMAGE }));

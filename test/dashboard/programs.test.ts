@@ -19,7 +19,7 @@ const cluster = { groups: { app: { count: 2, command } } };
 
 afterAll(async () => {
   await browser?.close();
-  for (const name of ['lab', 'store']) await skep('down', '-c', name);
+  for (const name of ['lab', 'store']) await skep('down', '--delete-disks', '--yes', '-c', name);
   rmSync(directory, { recursive: true, force: true });
 });
 
@@ -115,7 +115,7 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
 });
 
 it('shows a running update, and the node that is not ready', { timeout: 240_000 }, async () => {
-  await skep('down', '-c', 'lab');
+  await skep('down', '--delete-disks', '--yes', '-c', 'lab');
   const file = join(directory, 'store.json');
   const up = (prefix: string) => {
     const db = {

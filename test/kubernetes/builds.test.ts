@@ -8,7 +8,12 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { etcdImage, redisImage } from '../aws/redis-image.ts';
 import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
-import { expectEtcdToKeepItsKeys, expectToManageDisks, expectToProtectVolumes } from '../cli/kept-data.ts';
+import {
+  expectEtcdToKeepItsKeys,
+  expectEtcdToOutlastDown,
+  expectToManageDisks,
+  expectToProtectVolumes,
+} from '../cli/kept-data.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { expectSecretsAndAccess } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
@@ -68,7 +73,7 @@ async function openCluster(disks: number) {
   await namespace.addDisks(disks);
   const skep = (...args: string[]) => runCli(args, join(folder, namespace.name));
   const options = ['--runner', 'kubernetes', '--namespace', namespace.name, '--registry', `${REGISTRY}/lab`];
-  onTestFinished(() => skep('down', '--yes').then(namespace.remove), 300_000);
+  onTestFinished(() => skep('down', '--delete-disks', '--yes').then(namespace.remove), 300_000);
   return { ...namespace, skep, deploy: (...args: string[]) => skep('up', ...args, ...options) };
 }
 
@@ -90,15 +95,18 @@ describe('a lasting cluster', { timeout: 1_200_000 }, () => {
       code: 2,
       stderr: expect.stringMatching(/db-3 \(skep-.*--yes/s),
     });
-    expect(await skep('down', '--yes')).toMatchObject({ code: 0 });
+    expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
     await expect
       .poll(() => kubectl('get', 'pvc', '--output=name'), { timeout: 60_000 })
       .toBe('persistentvolumeclaim/skep');
   });
 
+  it('of etcd keeps its keys through `skep down`', async () =>
+    expectEtcdToOutlastDown({ ...(await openCluster(3)), image: etcdImage() }));
+
   it('has a node that leaves, returns and loses its disk', async () => {
     const cluster = await openCluster(4);
-    await expectToManageDisks({ ...cluster, image: BASE_IMAGE }, (_, slot) =>
+    await expectToManageDisks({ ...cluster, image: BASE_IMAGE }, ({ slot }) =>
       cluster.kubectl('delete', 'pods,pvc', `--selector=skep.slot=${slot}`),
     );
   });

@@ -10,7 +10,7 @@ vi.setConfig({ testTimeout: 600_000 });
 
 async function openCluster() {
   const lab = await openLab();
-  onTestFinished(() => lab.skep('down', '--yes').then(() => undefined), 300_000);
+  onTestFinished(() => lab.skep('down', '--delete-disks', '--yes').then(() => undefined), 300_000);
   const up = (disk: string) => {
     const app = { disk, command: 'echo $SKEP_GENERATION >>$SKEP_DATA/starts; exec sleep 1d', minReady: '1s' };
     return lab.skep('up', lab.write('lab.yaml', JSON.stringify({ groups: { app } })), ...lab.flags);
@@ -22,13 +22,13 @@ it('says early that there is no storage, and its advice works', async () => {
   const { up, skep } = await openCluster();
   const { code, stderr } = await up('1TiB');
   expect([code, stderr]).toEqual([7, expect.stringMatching(/no storage for its disk.*1Ti.*`disk: none`/)]);
-  await skep('down', '--yes');
+  await skep('down', '--delete-disks', '--yes');
   expect(await up('none')).toMatchObject({ code: 0 });
 });
 
-it('starts with the old size if a claim cannot grow, and keeps the claim after helm uninstall', async () => {
-  const { up, addDisks, helm, kubectl } = await openCluster();
-  await addDisks(1);
+it('starts with the old size if a claim cannot grow, and finds the claim again after helm uninstall', async () => {
+  const { up, addDisks, helm, kubectl, json } = await openCluster();
+  const [volume] = await addDisks(1);
   await up('1GiB');
   const { code, stderr } = await up('20GiB');
   expect([code, stderr]).toEqual([
@@ -38,6 +38,10 @@ it('starts with the old size if a claim cannot grow, and keeps the claim after h
   await helm('uninstall', 'skep', '--cascade=foreground');
   await expect.poll(() => kubectl('get', 'pods', '--output=name'), patiently).toBe('');
   expect(await kubectl('get', 'pvc', '--selector=skep.slot=app-1', '--no-headers')).toContain('Bound');
+  await kubectl('delete', 'pvc', 'skep', '--ignore-not-found');
+  expect(await json('disks')).toMatchObject([{ cluster: 'lab', slot: 'app-1', state: 'unused' }]);
+  expect(await up('1GiB')).toMatchObject({ code: 0 });
+  expect(readFileSync(join(volume!, 'program/starts'), 'utf8').trim().split('\n')).toHaveLength(3);
 });
 
 it('starts no program on a disk that another pod still uses', async () => {

@@ -283,7 +283,7 @@ async function exercise(
     if (after.machine === before.machine) throw new Error(`${before.machine} was not replaced.`);
     if (!before.tags?.note || after.tags?.note !== before.tags.note)
       throw new Error('The new instance has another file.');
-    await skep(['down', '--yes']);
+    await skep(['down', '--delete-disks', '--yes']);
   });
 }
 
@@ -373,14 +373,14 @@ async function cleanUp(): Promise<void> {
   };
   await step("Save the stack's logs", saveLogs, { cleansUp: true });
   const destroy = (...more: string[]) =>
-    skep(['aws', 'destroy', ...inStack, '--yes', ...more], { accepted: [0, NOT_FOUND] });
+    skep(['aws', 'destroy', ...inStack, '--delete-disks', '--yes', ...more], { accepted: [0, NOT_FOUND] });
   const destroyAnyway = () =>
     destroy().catch(async (error) => {
       await destroy('--discard-results');
       throw error;
     });
   if (!(await step('Destroy, and look for leftovers', destroyAnyway, { cleansUp: true })))
-    console.log(`Resources may remain. Run: npx skep aws destroy ${inStack.join(' ')}`);
+    console.log(`Resources may remain. Run: npx skep aws destroy --delete-disks ${inStack.join(' ')}`);
 }
 
 try {

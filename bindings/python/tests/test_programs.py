@@ -51,3 +51,14 @@ def test_a_scenario_runs_on_a_lasting_cluster(tmp_path: Path) -> None:
             scenario = {"name": "lasting", "timeline": [crash, {"at": "end", "script": script}]}
             assert cluster.run(scenario, out=tmp_path).verdict == verdict
         assert [node["program"]["starts"] for node in cluster.nodes()] == [3, 1]
+
+
+def test_only_a_request_deletes_a_disk() -> None:
+    with Cluster.start(groups={"app": {"count": 2, "command": COMMAND}}) as cluster:
+        with pytest.raises(SkepError, match="delete the data of app-1"):
+            cluster.inject({"kind": "restart", "nodes": "app-1", "disk": "lose"})
+        with pytest.raises(SkepError, match="still uses its disk"):
+            cluster.delete_disk(cluster.disks()[0])
+        cluster.delete()
+        cluster.delete_disk(cluster.disks()[0])
+        assert [disk["slot"] for disk in cluster.disks()] == ["app-2"]

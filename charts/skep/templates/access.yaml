@@ -11,7 +11,7 @@ rules:
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/exec], verbs: [create, get] }
   - { apiGroups: [""], resources: [secrets], verbs: [create, get, deletecollection] }
-  - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [create, get, patch, delete, deletecollection] }
+  - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [create, get, list, patch, delete] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

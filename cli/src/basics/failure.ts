@@ -90,6 +90,7 @@ export function describeFailure(error: unknown): Failure {
   // Match these by name, because importing their package would slow down every command.
   if (cause.name === 'ScenarioError') return failureOf('bad-scenario', exitCodes.usage, cause.message);
   if (cause.name === 'SelectorError') return failureOf('bad-selector', exitCodes.usage, cause.message);
+  if (cause.name === 'DataLossRefused') return failureOf('disk-protected', exitCodes.refused, cause.message);
   if (cause.name === 'ResultsError' && 'code' in cause) {
     const exitCode = cause.code === 'not-found' ? exitCodes.notFound : exitCodes.usage;
     return failureOf(String(cause.code), exitCode, cause.message);

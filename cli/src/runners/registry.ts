@@ -15,7 +15,7 @@ import { simRunner } from './sim/runner.ts';
 const runners: readonly Runner[] = [simRunner, processRunner, dockerRunner, kubernetesRunner, awsRunner];
 
 /** The commands, and the part of a runner that each needs. */
-const neededParts = { run: 'runs', hunt: 'runs', demo: 'demo', up: 'clusters' } as const;
+const neededParts = { run: 'runs', hunt: 'runs', demo: 'demo', up: 'clusters', disks: 'disks' } as const;
 type Use = keyof typeof neededParts;
 type RunnerFor<U extends Use> = Runner & Required<Pick<Runner, (typeof neededParts)[U]>>;
 

@@ -13,6 +13,8 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'cluster-exists': [409, 'The cluster exists'],
   'cluster-deleting': [409, 'The cluster is being deleted'],
   'cluster-owned': [409, 'The cluster has another owner'],
+  'disk-protected': [409, 'This would lose data'],
+  'disk-conflict': [409, 'A node cannot take its earlier disk'],
   'fault-not-possible': [409, 'This fault is not possible here'],
   'role-vacant': [409, 'No node has this role now'],
   'torrent-exists': [409, 'The torrent exists'],
@@ -45,6 +47,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'store-unavailable': [503, 'The store is unavailable'],
   'node-silent': [504, 'The node did not answer'],
   'index-unavailable': [503, 'The index is unavailable'],
+  'disks-unavailable': [503, 'The runner cannot reach its disks'],
   'builder-unavailable': [503, 'The builder of images is unavailable'],
   'no-free-address': [503, 'No free address'],
 };

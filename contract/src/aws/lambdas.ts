@@ -2,7 +2,7 @@
  * Requests and responses of the Lambda functions, and the orders that they queue for the control API.
  *
  * A deployment is the result of one `cdk deploy`: a control API, its table and its functions. All its
- * resources have the deployment's name in the tag `skep:cluster`. Functions may only change resources with
+ * resources have the deployment's name in the tag `skep:deployment`. Functions may only change resources with
  * that tag.
  *
  * One EC2 call creates and tags a machine's instance, volume and network interface together. An interface
@@ -13,7 +13,7 @@ import * as z from 'zod';
 import { AgentConfig } from '../cluster/agent.ts';
 import { BuildId, BuildView, LogCursor } from '../cluster/builds.ts';
 import { MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
-import { DiskOrder, Volume } from '../cluster/disks.ts';
+import { Disk, DiskOrder, Volume } from '../cluster/disks.ts';
 import { type GroupsSpec, groupsWithDisks } from '../cluster/groups.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
 import { Declaration, RunningCluster } from '../cluster/plan.ts';
@@ -40,7 +40,9 @@ export function spotRefusal(spotGroups: readonly string[], spec: GroupsSpec): st
 /** Tag keys used to find resources. The value of `expiresAt` is an ISO 8601 time. */
 export const tagKeys = {
   /** The deployment's name. IAM policies use this tag as a condition. */
-  deployment: 'skep:cluster',
+  deployment: 'skep:deployment',
+  /** The name of a disk's cluster. Unlike the uid, it is the same after a destroy and a new deployment. */
+  cluster: 'skep:cluster',
   uid: 'skep:uid',
   slot: 'skep:slot',
   group: 'skep:group',
@@ -50,7 +52,11 @@ export const tagKeys = {
   token: 'skep:token',
   /** Marks the volume of a slot. The value is the ClientToken of its creation. */
   disk: 'skep:disk',
-  /** Id of the CloudFormation stack that is responsible for deleting the resource. */
+  /** `false` until a machine has joined with the disk. Only then may an instance format it. */
+  used: 'skep:used',
+  /** The first IP address of a disk's node. */
+  address: 'skep:address',
+  /** Id of the CloudFormation stack that has created the resource. */
   stack: 'skep:stack',
   expiresAt: 'skep:expires-at',
 } as const;
@@ -167,6 +173,16 @@ export const DeployRequest = z.discriminatedUnion('action', [
       .max(200)
       .optional(),
   }),
+  /** Lists the deployment's disks. Works without the control API and the table. */
+  z.strictObject({ action: z.literal('disks'), cluster: ClusterName.optional(), slot: SlotName.optional() }),
+  /** Marks the disks of these nodes as used, so that no instance formats them again. */
+  z.strictObject({
+    action: z.literal('mark-used'),
+    nodes: z
+      .array(Disk.pick({ cluster: true, slot: true }))
+      .min(1)
+      .max(100),
+  }),
   /** Returns the end of a machine's log in CloudWatch. If it has none, returns its console output. */
   z.strictObject({
     action: z.literal('console'),
@@ -211,6 +227,7 @@ export const PingAnswer = z.object({ serving: z.boolean(), revision: z.string().
 export const ClustersAnswer = z.object({
   clusters: z.array(z.object({ name: ClusterName, uid: ClusterUid })),
 });
+export const DisksAnswer = z.object({ disks: z.array(Disk) });
 export const LaunchAnswer = z.object({ outcomes: z.array(LaunchOutcome) });
 export const ListedInstance = z.object({
   /** Set if EC2 has ended the instance for a reason that the user must fix. Other terminated instances are not listed. */
@@ -224,36 +241,37 @@ export const ListAnswer = z.object({ instances: z.array(ListedInstance) });
 /** An answer has about a megabyte at most. With `earlier`, another call gets the text before it. */
 export const ConsoleAnswer = z.object({ text: z.string(), earlier: z.string().optional() });
 
-/** Keeps the volumes of programs, also in all later teardowns of these clusters. */
-const keepDisks = z.boolean().optional();
+/** Whether the disks of programs are deleted too. The default follows the deployment's removal policy. */
+const deleteDisks = z.boolean().optional();
 
 export const TeardownRequest = z.discriminatedUnion('scope', [
   /**
    * Deletes one cluster for good, by its name or its uid. With neither, it deletes all that exist now. The function
-   * blocks their launches, and deletes their machines, network interfaces and disks. The control API then frees their names.
+   * blocks their launches, and deletes their machines and network interfaces. The control API then frees their names.
+   * Disks belong to a name, so a call with a uid never deletes one.
    */
   z
     .strictObject({
       scope: z.literal('cluster'),
       cluster: ClusterName.optional(),
       clusterUid: ClusterUid.optional(),
-      keepDisks,
+      deleteDisks,
+      /** Succeeds also if nothing has the name `cluster`. */
+      ignoreMissing: z.boolean().optional(),
       waitMs: z.int().min(0).max(840_000).default(600_000),
     })
-    .refine(({ cluster, clusterUid }) => !(cluster && clusterUid), 'Use either cluster or clusterUid.'),
+    .refine(({ cluster, clusterUid }) => !(cluster && clusterUid), 'Use either cluster or clusterUid.')
+    .refine((each) => !(each.deleteDisks && each.clusterUid), 'deleteDisks needs the name of the cluster.'),
   /** Deletes all machines, and blocks all launches for good. This is a step of the stack's deletion. */
   z.strictObject({
     scope: z.literal('deployment'),
-    keepDisks,
+    deleteDisks,
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
-  /** Deletes the volume of a slot whose machines have ended. */
+  /** Deletes these volumes, once no instance has them. */
   z.strictObject({
-    scope: z.literal('disk'),
-    clusterUid: ClusterUid,
-    slot: SlotName,
-    /** Spares the volumes of this generation and later ones, so that a late call cannot delete the next disk. */
-    before: Generation,
+    scope: z.literal('disks'),
+    ids: z.array(Disk.shape.id).min(1),
     waitMs: z.int().min(0).max(840_000).default(0),
   }),
   /** Terminates machines in parallel. Cancels the launch of any that have not been launched yet. */
@@ -275,8 +293,8 @@ export const TeardownAnswer = z.object({
   left: z.array(z.string()),
   /** Tokens of the requested machines that are confirmed to be terminated or never launched. */
   gone: z.array(z.string()),
-  /** With `keepDisks`, the volumes that remain, each as ID and slot. */
-  kept: z.array(z.string()).optional(),
+  /** The disks that stay, after a call for a name or for all clusters. */
+  kept: z.array(Disk).optional(),
 });
 export type TeardownAnswer = z.infer<typeof TeardownAnswer>;
 
@@ -349,8 +367,6 @@ export const WatchdogAnswer = z.object({
 export const ReapAnswer = z.object({
   terminated: z.array(z.string()),
   interfaces: z.array(z.string()),
-  /** The disks of deleted stacks. */
-  volumes: z.array(z.string()),
   /** Control plane Auto Scaling groups that were scaled to zero. */
   groups: z.array(z.string()),
   /** ARNs of load balancers. */
@@ -376,10 +392,18 @@ export const DeclaredCluster = z.object({
     )
     .optional(),
   RollingUpdate: z.enum(['true', 'false']),
+  AllowEmptyMembers: z.literal('true').optional(),
   /** Before a build, `image` is the hash of the build's inputs. */
   BaseRevision: Revision,
 });
 export type DeclaredCluster = z.infer<typeof DeclaredCluster>;
+
+/** The values of CloudFormation's `DeletionPolicy` that the disks of programs can have. */
+export const DiskPolicy = z.enum(['Retain', 'RetainExceptOnCreate', 'Delete']);
+export type DiskPolicy = z.infer<typeof DiskPolicy>;
+
+/** The object in the deployment's bucket that has the latest `Declaration` of a stack's cluster. It outlasts the table. */
+export const declarationKey = (cluster: string): string => `declared/${cluster}.json`;
 
 /** The description of the stack's output that names a deployment's `deploy` function. */
 export const deployOutputDescription = (deployment: string): string => `The deploy function of ${deployment}`;
@@ -438,11 +462,16 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
     Kind: z.literal('cluster'),
     ...DeclaredCluster.shape,
     Deployment: z.string(),
+    DiskPolicy,
+    /** Gets a copy of the declaration, for `skep aws up`. */
+    Bucket: z.string(),
     /** An ISO 8601 time after which no cluster is created. */
     ExpiresAt: z.string().optional(),
     Deploy: z.string(),
     Teardown: z.string(),
   }),
+  /** Stands for the disks of all programs, and has their removal policy. Only the deletion of the stack deletes them. */
+  z.object({ Kind: z.literal('disks'), DiskPolicy, Teardown: z.string() }),
   /** The deployment's log group. It stays after a rollback and after an update that drops the construct, because it explains those. */
   z.object({ Kind: z.literal('logs'), Name: z.string(), Deployment: z.string() }),
   /** Creates the service-linked role of a service, such as `autoscaling.amazonaws.com`. Deletion keeps the role. */
@@ -505,7 +534,7 @@ export const tableKeys = {
   launch: (machine: { clusterUid: string; token: string }) => `launch/${machine.clusterUid}/${machine.token}`,
   /** Key prefix of the launches of one cluster, or of the whole deployment. */
   launches: (clusterUid?: string) => (clusterUid === undefined ? 'launch/' : `launch/${clusterUid}/`),
-  /** Coordinates the creation and the deletion of a slot's volume. */
+  /** Lets all launches of a slot create only one volume. */
   disk: (disk: { clusterUid: string; slot: string }) => `disk/${disk.clusterUid}/${disk.slot}`,
   /** Key prefix of the disks of one cluster, or of the whole deployment. */
   disks: (clusterUid?: string) => (clusterUid === undefined ? 'disk/' : `disk/${clusterUid}/`),

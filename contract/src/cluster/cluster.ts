@@ -5,7 +5,6 @@ import { AppliedFaults, FaultAges } from '../faults/fault-id.ts';
 import { NetworkSpec } from '../faults/network.ts';
 import { Builds } from './builds.ts';
 import { KernelFacts, RunningClient, Shaping } from './clients.ts';
-import { DiskView } from './disks.ts';
 import { Groups, PlacementNames } from './group-spec.ts';
 import { Address, ClusterName, ClusterUid, Generation, GroupName, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
@@ -327,7 +326,6 @@ export const ClusterView = z
         'Set while the control API is overloaded: how late the reports and the commands of the peers are.',
       ),
     update: UpdateView.optional().describe('The latest rolling update, while it runs or if it has failed.'),
-    disks: z.array(DiskView).optional().describe('The disks of the programs. Missing if there are none.'),
     nodes: z.array(NodeView),
   })
   .meta({ id: 'Cluster' });

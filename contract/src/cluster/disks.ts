@@ -1,7 +1,7 @@
 /** The disk on which a program of a lasting cluster keeps `SKEP_DATA`. See docs/how-to/keep-data.md. */
 import * as z from 'zod';
 import { sizes } from '../scenario/units.ts';
-import { SlotName } from './identity.ts';
+import { Address, ClusterName, SlotName } from './identity.ts';
 
 export const GIB = 2 ** 30;
 const DEFAULT_DISK = '10GiB';
@@ -20,8 +20,10 @@ export function diskGiBOf({ disk = DEFAULT_DISK }: { readonly disk?: string | un
 export const DiskOrder = z.strictObject({
   /** The size of a new disk. A smaller disk should grow to it. */
   minGiB: z.int().min(1),
-  /** Whether an earlier generation has joined with this disk. A launcher must then never create or format it. */
+  /** Whether the store knows that the slot has had a disk with data. A launcher must then never create or format one. */
   isUsed: z.boolean(),
+  /** See `Disk`. */
+  project: z.string().optional(),
 });
 export type DiskOrder = z.infer<typeof DiskOrder>;
 
@@ -34,14 +36,64 @@ export const Volume = z
   .meta({ id: 'Volume', description: 'A disk on AWS or Kubernetes.' });
 export type Volume = z.infer<typeof Volume>;
 
-export const DiskView = z
+export const Disk = z
   .object({
+    id: z.string().describe('The ID of the EBS volume, or the name of the claim, the volume or the folder.'),
+    deployment: z.string(),
+    cluster: ClusterName,
     slot: SlotName,
-    isUnused: z.literal(true).optional().describe('Set if the node was removed. It gets this disk again.'),
-    volume: Volume.optional().describe('Missing on a local runner, and before the first launch.'),
+    state: z
+      .enum(['in-use', 'unused', 'unknown-machine', 'deleting'])
+      .describe(
+        'With `unknown-machine`, a machine runs on the disk, but the store does not list that machine.',
+      ),
+    machine: z.string().optional().describe('The runner’s name for the machine that has the disk now.'),
+    createdAtMs: z.number(),
+    createdBy: z.string().describe('The uid of the cluster that has created it.'),
+    mayHaveData: z.boolean().describe('False only if the runner knows that no program has had the disk.'),
+    address: Address.optional().describe('The first address of its node, which gets it again if it is free.'),
+    project: z.string().optional().describe('On a local runner, the folder of the spec that has created it.'),
+    folder: z.string().optional().describe('Its place on the process runner.'),
+    zone: z.string().optional(),
+    sizeGiB: z.number().optional().describe('Missing on a local runner.'),
+    damage: z.string().optional().describe('Why no machine can use the disk.'),
   })
-  .meta({ id: 'Disk' });
-export type DiskView = z.infer<typeof DiskView>;
+  .meta({ id: 'Disk', description: 'The disk of a program, as its runner records it.' });
+export type Disk = z.infer<typeof Disk>;
+
+/** Without a field, all disks of the deployment match. */
+export interface DiskFilter {
+  readonly cluster?: string | undefined;
+  readonly slot?: string | undefined;
+}
+
+/**
+ * Chooses the disk for a new machine from `found`, which are the disks with the names of its cluster and its slot. Without a
+ * `disk` in the result, the launcher must create one. A `problem` is a sentence, and the machine must then not start.
+ */
+export function chooseDisk<D extends Disk>(
+  slot: string,
+  { isUsed }: Pick<DiskOrder, 'isUsed'>,
+  found: readonly D[],
+): { readonly disk: D | undefined } | { readonly problem: string; readonly isTemporary?: true } {
+  const candidates = found.filter(({ state }) => state !== 'deleting');
+  const [disk] = candidates;
+  if (candidates.length > 1) return { problem: describeCandidates(candidates) };
+  if (disk === undefined)
+    return isUsed ? { problem: describeLostDisk(slot, 'The runner no longer has it.') } : { disk };
+  if (disk.damage !== undefined) return { problem: describeLostDisk(slot, disk.damage) };
+  if (disk.machine === undefined) return { disk };
+  return {
+    problem: `The machine ${disk.machine} still has the disk of ${slot}. See \`skep disks\`.`,
+    isTemporary: true,
+  };
+}
+
+/** The reason why a node with several disks stays down. */
+export function describeCandidates(disks: readonly Disk[]): string {
+  const ids = disks.map(({ id }) => id).join(' and ');
+  return `${disks[0]!.slot} has ${disks.length} disks, ${ids}, and Skep cannot tell which has its data. Delete all but one, or remove the others from the deployment. See \`skep disks\`.`;
+}
 
 export const EmptyData = z.object({
   imageVolume: z
@@ -81,6 +133,6 @@ export function misplacedDataRefusal(slot: string, imageVolume: string): string 
 }
 
 /** The reason why a node stays down. `problem` is a sentence. */
-export function describeLostDisk(slot: string, problem: string): string {
+function describeLostDisk(slot: string, problem: string): string {
   return `The disk of ${slot} is lost. ${problem} To start with an empty one, run \`skep nodes redeploy ${slot} --empty-disk\`.`;
 }

@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { countOf, shortList } from '../words.ts';
 import { ClusterSpec, ClusterView } from './cluster.ts';
+import { type DiskPlan, Risk } from './disk-plan.ts';
 import { EmptyData, misplacedDataRefusal } from './disks.ts';
 import { type Group, type NodeTemplate, resolveGroups } from './groups.ts';
 import { GroupName, SlotName } from './identity.ts';
@@ -60,6 +61,8 @@ export const Declaration = z.object({
   rollingUpdate: z.boolean().optional(),
   /** Set in a rollback of CloudFormation, which no program's misplaced data may block. */
   isRollback: z.boolean().optional(),
+  /** Accepts that only some nodes of a new cluster's group find their disks. */
+  allowEmptyMembers: z.boolean().optional(),
   /** When the deployment began. A request with the same time only follows it, and one with an earlier time fails. */
   declaredAtMs: z.number().optional(),
 });
@@ -87,6 +90,7 @@ export const ClusterPlan = z
         'New nodes start before old ones leave. Meanwhile the cluster exceeds its old and its new size by this number.',
       ),
     notes: z.array(z.string()).describe('Further consequences, as sentences.'),
+    risks: z.array(Risk).describe('The request must accept each of these, or it changes nothing.'),
   })
   .meta({ id: 'ClusterPlan', description: 'The work that makes a cluster meet a spec.' });
 export type ClusterPlan = z.infer<typeof ClusterPlan>;
@@ -123,7 +127,13 @@ export const emptyPlan: ClusterPlan = {
   stayOutdated: [],
   spareMachines: 0,
   notes: [],
+  risks: [],
 };
+
+/** Adds the part of a plan that depends on the runner's disks. */
+export function withDiskPlan<P extends ClusterPlan>(plan: P, { notes, risks }: DiskPlan): P {
+  return { ...plan, notes: [...notes, ...plan.notes], risks };
+}
 
 /** Whether the plan does anything to a node. */
 export function hasWork({ add, adopt, restart, replace, remove }: ClusterPlan): boolean {
@@ -162,12 +172,6 @@ export function planChange(
       refusal: `A node of ${attackers} was removed, and attackers cannot join later. Create the cluster again.`,
     };
 
-  const withOldDisk = running.disks.find((slot) => spec.groups?.[prefixOf(slot)]?.disk === 'none');
-  if (withOldDisk !== undefined)
-    return {
-      refusal: `${withOldDisk} still has a disk, so its group cannot have \`disk: none\`. Use another name for the group, or run \`skep nodes delete-disk ${withOldDisk}\` when the node has left.`,
-    };
-
   const removed = new Set(remove);
   const staying = { ...running, nodes: running.nodes.filter(({ slot }) => !removed.has(slot)) };
   const work = planOutdated(staying, { spec, base }, rollingUpdate);
@@ -183,6 +187,7 @@ export function planChange(
     replace: [...work.replace, ...empty.map(({ slot }) => ({ slot, parts: ['machine'] }))],
     remove,
     spareMachines: Math.min(add.length, remove.length),
+    risks: [],
   };
   const replaced = new Set(work.replace.map(({ slot }) => slot));
   const misplaced = running.nodes.filter(
@@ -332,8 +337,7 @@ function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster):
   const empty = new Set(running.nodes.filter(({ emptyData }) => emptyData).map(({ slot }) => slot));
   const ending = [...plan.replace.map(({ slot }) => slot), ...plan.remove].filter(runsProgram);
   return [
-    ...noteOn('Removed nodes return with their old data', plan.add.filter(hasDisk)),
-    ...noteOn('These nodes keep their disks until `skep nodes delete-disk`', plan.remove.filter(hasDisk)),
+    ...noteOn('These nodes keep their disks until `skep disks delete`', plan.remove.filter(hasDisk)),
     ...noteOn(
       'These programs have no disk, so they lose their data',
       ending.filter((slot) => !hasDisk(slot)),

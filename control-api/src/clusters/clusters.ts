@@ -19,7 +19,16 @@ import {
 import { ProblemError } from '../decisions/problem-error.ts';
 import { machineKey, SINGLE } from '../decisions/rows.ts';
 import type { Journal } from '../ports/journal.ts';
-import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
+import {
+  describeOtherFormat,
+  type Json,
+  type NewEvent,
+  type Row,
+  STORE_FORMAT,
+  type Store,
+  StoreError,
+  type Write,
+} from '../ports/store.ts';
 import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';
 import { ClusterRecord } from './cluster-record.ts';
 
@@ -66,10 +75,12 @@ export class Clusters {
     return Math.floor(this.#wallOriginMs + this.#clock.now());
   }
 
-  /** Reads everything from the store. */
+  /** Reads everything from the store. Rejects with StoreError, also if a cluster has another format. */
   async load(): Promise<void> {
-    for (const { value } of await this.#store.list('name/')) {
-      const { uid } = value as { uid: string };
+    for (const { key, value } of await this.#store.list('name/')) {
+      const { uid, format = 1 } = value as { uid: string; format?: number };
+      if (format !== STORE_FORMAT)
+        throw new StoreError(`The store's row ${key} ${describeOtherFormat(format)}`);
       const record = new ClusterRecord(uid);
       await this.#reload(record);
       if (record.ended) continue;
@@ -124,7 +135,7 @@ export class Clusters {
   async #commitCreation(record: ClusterRecord, name: string, decision: Decided<undefined>): Promise<boolean> {
     const { uid } = record;
     const changes = decision.changes ?? [];
-    const named = { key: `name/${name}`, expectedVersion: 0, put: { uid } };
+    const named = { key: `name/${name}`, expectedVersion: 0, put: { uid, format: STORE_FORMAT } };
     if (changes.length <= MAX_CHANGES) return this.#commit(record, name, decision, [named]);
     const last = changes.filter(({ table }) => table === 'about');
     const before = changes.filter(({ table }) => table !== 'about');

@@ -2,6 +2,7 @@
  * Injects and cancels faults. Timers expire them and continue faults that need several commits. The timers
  * are restored after a restart. Agents also expire their conditions by their own clocks.
  */
+
 import type { Fault } from '@skep/contract';
 import { addressFamily, type Host, type Timer } from '@skep/host';
 import type { NetworkContext } from '../decisions/conditions.ts';
@@ -10,6 +11,7 @@ import {
   decideCancelFault,
   decideFaultsDue,
   decideInjectFault,
+  type FaultInput,
   nextFaultDueMs,
 } from '../decisions/faults.ts';
 import type { FaultRow } from '../decisions/rows.ts';
@@ -83,7 +85,11 @@ export class Faults {
   }
 
   /** Rejects with ProblemError if `decideInjectFault` refuses. */
-  inject(record: ClusterRecord, fault: Fault, runKey?: string): Promise<FaultRow> {
+  inject(
+    record: ClusterRecord,
+    fault: Fault,
+    request: Pick<FaultInput, 'runKey' | 'emptyDisk'> = {},
+  ): Promise<FaultRow> {
     const { clusters, healing, launcher } = this.#components;
     const canPause = launcher.pause !== undefined && launcher.resume !== undefined;
     const knowsControlApi = this.networkContext.controlApiHosts.length > 0;
@@ -91,7 +97,7 @@ export class Faults {
       const reportedTerm = healing.reportedTerm(record);
       return decideInjectFault(
         state,
-        { fault, runKey, canPause, abilities: launcher.abilities, knowsControlApi, reportedTerm },
+        { ...request, fault, canPause, abilities: launcher.abilities, knowsControlApi, reportedTerm },
         now,
       );
     });

@@ -11,6 +11,7 @@ import {
   ApiError,
   type Declaration,
   Order,
+  type ProblemCode,
   type SelfTestResult,
   tableKeys,
 } from '@skep/contract';
@@ -38,6 +39,8 @@ const TESTS_POLL_MS = 500;
 const TIMEOUT_MS = 1_800_000;
 /** Max size of the results in an order's row. Leaves room for the other fields. */
 const MAX_RESULT_CHARACTERS = commitLimits.valueBytes / 4;
+
+const temporaryProblems: readonly (ProblemCode | undefined)[] = ['store-unavailable', 'disks-unavailable'];
 
 type Outcome = Pick<Order, 'state' | 'clusterUid' | 'update' | 'revision' | 'results' | 'message'>;
 
@@ -145,7 +148,7 @@ export class Orders {
       });
       return { state: 'done', update: id };
     } catch (error) {
-      if (!(error instanceof ApiError) || error.problem?.code === 'store-unavailable') throw error;
+      if (!(error instanceof ApiError) || temporaryProblems.includes(error.problem?.code)) throw error;
       // The name is free again when the old cluster is gone.
       if (ask.kind === 'apply-spec' && error.problem?.code === 'cluster-deleting')
         return { state: 'working' };
@@ -159,10 +162,17 @@ export class Orders {
     declaredAtMs,
     rollingUpdate = true,
     isRollback = false,
+    allowEmptyMembers = false,
   }: Declaration): Promise<Outcome> {
     const { cluster, update } = await this.#components.client.applySpec({
       params: { cluster: spec.name },
-      query: { owner, declaredAtMs, rollingUpdate: `${rollingUpdate}`, isRollback: `${isRollback}` },
+      query: {
+        owner,
+        declaredAtMs,
+        rollingUpdate: `${rollingUpdate}`,
+        isRollback: `${isRollback}`,
+        allowEmptyMembers: `${allowEmptyMembers}`,
+      },
       body: spec,
     });
     return defined({ state: 'done' as const, clusterUid: cluster!.uid, update: update?.id });

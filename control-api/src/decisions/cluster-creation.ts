@@ -2,6 +2,7 @@
 import {
   type ClusterSpec,
   countsByRole,
+  type Disk,
   membersOf,
   Numbering,
   numberOf,
@@ -21,26 +22,32 @@ import { placementFor } from './placement.ts';
 import type { AboutRow, SlotPlace, SlotRow } from './rows.ts';
 
 /** What decides the rows of a new cluster. */
-export type NewCluster = { readonly spec: ClusterSpec } & Ownership & RunnerSettings;
+export type NewCluster = { readonly spec: ClusterSpec } & Pick<AboutRow, 'project'> &
+  Ownership &
+  RunnerSettings;
 
-/** The slots of a new cluster, in the order of address allocation. */
-export function plannedSlots(cluster: Pick<AboutRow, 'spec' | 'owner' | 'run'>): NewSlot[] {
+/** The slots of a new cluster, in the order of address allocation. `disks` have the cluster's name. */
+export function plannedSlots(
+  cluster: Pick<AboutRow, 'spec' | 'owner' | 'run'>,
+  disks: readonly Disk[] = [],
+): NewSlot[] {
+  const diskOf = new Map(disks.map((disk) => [disk.slot, disk]));
   return membersOf(cluster.spec).map(({ slot, group }): NewSlot => {
     const { role, template } = targetGroups(cluster).get(group)!;
     const { zones } = template.launch;
-    if (getsDisk(cluster, group)) return { role, group, zones, groupHosts: [] };
+    if (getsDisk(cluster, group)) return { role, group, zones, groupHosts: [], disk: diskOf.get(slot) };
     return { role, group, zones: zones && [zones[(numberOf(slot) - 1) % zones.length]!] };
   });
 }
 
 /** A slot that joins a group of a running cluster. */
-export function plannedSlot({ about, slots }: ClusterState, group: string): NewSlot {
+export function plannedSlot({ about, slots }: ClusterState, group: string, disk?: Disk): NewSlot {
   const role = roleOfGroup(about.spec, group);
   if (!getsDisk(about, group)) return { role, group };
   const groupHosts = [...slots.values()]
     .filter((row) => row.group === group && !row.leaving)
     .flatMap(({ addresses }) => addresses.listen.host ?? []);
-  return { role, group, zones: targetGroups(about).get(group)!.template.launch.zones, groupHosts };
+  return { role, group, zones: targetGroups(about).get(group)!.template.launch.zones, groupHosts, disk };
 }
 
 /** Creates the slots, their first machines, the launch effects and the initial ring configuration. */
@@ -49,8 +56,10 @@ export function decideCreateCluster(
   uid: string,
   addresses: readonly SlotPlace[],
   now: number,
+  disks: readonly Disk[] = [],
 ): Decided<undefined> {
   const { spec } = cluster;
+  const withData = new Set(disks.filter(({ mayHaveData }) => mayHaveData).map(({ slot }) => slot));
   const groups = targetGroups(cluster);
   const numbering = new Numbering();
   let attackers = 0;
@@ -84,7 +93,9 @@ export function decideCreateCluster(
       put.lease({ term: 0, untilMs: now }),
       put.ring(firstRing(slots)),
       ...slots.flatMap((slot) => firstMachine(cluster, slot, now)),
-      ...slots.filter(({ group }) => getsDisk(cluster, group)).map(({ slot }) => put.disk({ slot })),
+      ...slots
+        .filter(({ group }) => getsDisk(cluster, group))
+        .map(({ slot }) => put.disk({ slot, ...(withData.has(slot) && { usedSince: 0 }) })),
     ],
     events: [
       {

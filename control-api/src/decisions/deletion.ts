@@ -7,9 +7,14 @@ import { effectKey } from './rows.ts';
  * Returns the next batch of deletion changes that fits in a commit. The reconciler repeats it until nothing
  * changes. This also catches launches that another control API added before it saw the deletion.
  */
-export function decideDelete(state: ClusterState, now: number): Decided<undefined> {
+export function decideDelete(state: ClusterState, now: number, deletesDisks = false): Decided<undefined> {
   const isBegun = state.about.state === 'deleting';
-  const needless = [...state.effects].filter(([, { kind }]) => kind === 'launch' || kind === 'delete-disk');
+  const needless = [...state.effects].filter(([, { kind }]) => kind === 'launch');
+  const about = {
+    ...state.about,
+    state: 'deleting' as const,
+    ...(deletesDisks && { deletesDisksAtMs: now }),
+  };
   const stops = [...state.machines.values()]
     .filter((machine) => !machine.gone)
     .map(({ slot, generation, attempt }) => ({
@@ -21,7 +26,7 @@ export function decideDelete(state: ClusterState, now: number): Decided<undefine
     }))
     .filter((effect) => !state.effects.has(effectKey(effect)));
   const changes = [
-    ...(isBegun ? [] : [put.about({ ...state.about, state: 'deleting' as const })]),
+    ...(isBegun && !deletesDisks ? [] : [put.about(about)]),
     ...needless.map(([key]) => remove('effects', key)),
     ...stops.map(put.effect),
     ...[...state.redeployments.values()]

@@ -1,17 +1,9 @@
-/** The disks of programs. A disk belongs to its slot, and only the user deletes one that may have data. */
+/** The disks of programs. A disk belongs to its slot, and only the user deletes one. */
 
-import type { DiskOrder, DiskView } from '@skep/contract';
+import type { Approved, Disk, DiskOrder } from '@skep/contract';
 import { rulesOf } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import {
-  type Change,
-  type ClusterState,
-  type Decision,
-  inSlotOrder,
-  put,
-  refuse,
-  remove,
-} from './decision.ts';
+import { type Change, type ClusterState, type Decided, put, remove } from './decision.ts';
 import { currentGroups, policyOf, templateOf } from './groups.ts';
 import type { AboutRow, SlotRow } from './rows.ts';
 
@@ -28,40 +20,28 @@ export function diskOrderOf(state: ClusterState, slot: SlotRow): DiskOrder | und
   return {
     minGiB: Math.min(...sizes.filter((size) => size > 0)),
     isUsed: (disk.usedSince ?? Infinity) < slot.generation,
+    ...defined({ project: state.about.project }),
   };
 }
 
 /** The effect that deletes a slot's disk. It runs after the stops of `generation`, and before the launch of the next one. */
 export function diskDeletion(
-  { slot, generation }: Pick<SlotRow, 'slot' | 'generation'>,
+  { slot, generation }: SlotRow,
+  { id }: Approved<Pick<Disk, 'id'>>,
   now: number,
 ): Change {
-  return put.effect({ kind: 'delete-disk', slot, generation: generation + 1, attempt: 0, notBeforeMs: now });
+  const next = { slot, generation: generation + 1, attempt: 0 };
+  return put.effect({ kind: 'delete-disk', ...next, diskId: id, notBeforeMs: now });
 }
 
-/** Deletes the disk of a removed node, and frees its address. */
-export function decideDeleteDisk(state: ClusterState, slot: string, now: number): Decision<DiskView> {
-  const { name } = state.about;
-  const disk = diskViews(state).find((each) => each.slot === slot);
-  if (disk === undefined) return refuse('not-found', `${name} has no disk of ${slot}. See \`skep nodes\`.`);
-  if (!disk.isUnused)
-    return refuse(
-      'bad-request',
-      `${slot} still uses its disk. Remove the node first, or run \`skep nodes redeploy ${slot} --empty-disk\`.`,
-    );
-  const { generation } = state.removedSlots.get(slot)!;
+/** Forgets the deleted disk of a removed node, and frees its address. */
+export function decideDiskDeleted(state: ClusterState, slot: string): Decided<undefined> {
+  const removed = state.removedSlots.get(slot);
+  if (removed === undefined || state.slots.has(slot) || !state.disks.has(slot)) return { answer: undefined };
+  const { generation } = removed;
   return {
-    answer: disk,
-    changes: [
-      remove('disks', slot),
-      put.removedSlot({ slot, generation }),
-      diskDeletion({ slot, generation }, now),
-    ],
+    answer: undefined,
+    changes: [remove('disks', slot), put.removedSlot({ slot, generation })],
+    events: [{ kind: 'disk-deleted', slot, generation, data: {} }],
   };
-}
-
-export function diskViews(state: ClusterState): DiskView[] {
-  return [...state.disks.values()]
-    .sort(inSlotOrder(state))
-    .map(({ slot, volume }) => defined({ slot, isUnused: !state.slots.has(slot) || undefined, volume }));
 }

@@ -6,6 +6,7 @@
 
 import {
   type Abilities,
+  approveDataLoss,
   CONTROL_API_NODE,
   type Fault,
   type FaultNode,
@@ -41,6 +42,8 @@ import { type Attempt, type EffectRow, effectKey, type FaultRow, machineKey } fr
 export interface FaultInput {
   readonly fault: Fault;
   readonly runKey?: string | undefined;
+  /** Whether the user has asked to empty the disks that `disk: lose` hits. */
+  readonly emptyDisk?: boolean | undefined;
   /** Whether the launcher supports pause and resume. */
   readonly canPause: boolean;
   readonly abilities?: Abilities | undefined;
@@ -57,11 +60,17 @@ const MAX_TARGETS = 2_000;
 /** Max nodes in a move. Their rows must fit in one commit. */
 const MAX_MOVED = 50;
 
+/** Throws `DataLossRefused` if the fault would empty a disk without `emptyDisk`. */
 export function decideInjectFault(state: ClusterState, input: FaultInput, now: number): Decision<FaultRow> {
   const { about } = state;
   const { fault } = input;
   const refusal = refusalOf(state, input);
   if (refusal !== undefined) return refusal;
+  const emptied = 'disk' in fault && fault.disk === 'lose' ? fault.nodes : [];
+  approveDataLoss(
+    emptied.flatMap((slot) => state.disks.get(slot) ?? []),
+    { isRequested: input.emptyDisk ?? false, parameter: 'emptyDisk' },
+  );
   const id = String(about.nextFault ?? 1);
   const ofRun = input.runKey === undefined ? {} : { runKey: input.runKey };
   const forMs = ('forMs' in fault && fault.forMs) || 0;

@@ -20,7 +20,7 @@ export function decideJoin(
   return { ...decision, isFinal: !secretMatches || !isNewerThanRows(state, request) };
 }
 
-/** Whether another process may have launched the machine after this one read the rows. */
+/** Whether the machine was launched after these rows were written. Another process may have newer rows. */
 function isNewerThanRows(state: ClusterState, { machine, attempt }: JoinRequest): boolean {
   const slot = state.slots.get(machine.slot);
   if (slot === undefined) {
@@ -42,9 +42,12 @@ function admit(
   const name = formatMachineId(request.machine);
   const row = state.slots.get(slot);
   const machine = state.machines.get(machineKey(slot, generation));
-  if (!secretMatches || row === undefined) {
+  if (!secretMatches)
     return refuse('join-refused', `wrong join secret for ${name}, attempt ${request.attempt}`);
-  }
+  // An agent with a disk keeps running after this answer. Its machine may be fine, and the store outdated.
+  if (isNewerThanRows(state, request))
+    return refuse('join-refused', `the store does not list ${name}, attempt ${request.attempt}`);
+  if (row === undefined) return refuse('generation-over', `${slot} has been removed`);
   if (generation < row.generation) {
     return refuse(
       'generation-over',

@@ -149,6 +149,13 @@ function withFailedStart(machine: MachineRow, reason: string): MachineRow {
   return { ...machine, failedStarts: { count, attempt: machine.attempt, reason } };
 }
 
+/** Whether the rows track this machine, either as a live attempt or through a pending stop. */
+export function isTracked(state: ClusterState, machine: Attempt): boolean {
+  const row = state.machines.get(machineKey(machine.slot, machine.generation));
+  const isPresent = row?.attempt === machine.attempt && !row.gone;
+  return isPresent || state.effects.has(effectKey({ ...machine, kind: 'stop' }));
+}
+
 /** Whether the slot still needs a machine of this generation. */
 function isWanted(state: ClusterState, { slot, generation }: MachineRow): boolean {
   const row = state.slots.get(slot);

@@ -38,6 +38,10 @@ export interface AboutRow extends Ownership, RunnerSettings {
   /** The latest deployment: the time that identifies it, and its update if it needed one. */
   readonly deployment?: { readonly declaredAtMs: number; readonly update?: number };
   readonly state: 'active' | 'deleting';
+  /** When the user has asked to delete the cluster together with its disks. */
+  readonly deletesDisksAtMs?: number;
+  /** See `Disk`. */
+  readonly project?: string | undefined;
   readonly createdAtMs: number;
   readonly lastNumbers: LastNumbers;
   /** The highest `batch` so far. */
@@ -107,10 +111,10 @@ export interface RemovedSlotRow extends Pick<SlotRow, 'slot' | 'generation'> {
   readonly addresses?: SlotPlace;
 }
 
-/** The disk of a program's slot in a lasting cluster. The row exists from the slot's creation until the user deletes the disk. */
+/** Says that a slot has a disk, so that Skep notices its loss. The runner records which disk that is. */
 export interface DiskRow {
   readonly slot: string;
-  /** The first generation that has joined with this disk. Until then, no program can have written to it. */
+  /** The first generation that has joined with this disk. It is 0 if an earlier cluster has used the disk. */
   readonly usedSince?: number;
   /** Set by each launch on a runner with volumes. */
   readonly volume?: Volume;
@@ -332,6 +336,8 @@ export interface Attempt {
 /** A pending launcher action. The reconciler performs it and then removes the row. */
 export interface EffectRow extends Attempt {
   readonly kind: 'delete-disk' | 'kill' | 'launch' | 'pause' | 'resume' | 'stop';
+  /** The disk that a `delete-disk` deletes. An outdated store may repeat the effect, and must not delete a newer disk. */
+  readonly diskId?: string;
   /** Makes a kill simulate a power failure, which loses unsynced data. */
   readonly power?: true;
   /** Lets a stop end without the runner's proof. An operator has asked for that. */

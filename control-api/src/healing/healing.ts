@@ -2,6 +2,7 @@
  * Handles redeployment requests and runs the watchdog. The watchdog checks each cluster on a timer, and
  * immediately when a confirmed death leaves the ring without a majority.
  */
+
 import { clusterKindOf } from '@skep/contract';
 import type { Clock, Timer } from '@skep/host';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
@@ -14,7 +15,7 @@ import type { Clusters } from '../clusters/clusters.ts';
 import { isSameHolder, type LeaseHolder, machineActor } from '../decisions/actor.ts';
 import { currentMachine, type Decision } from '../decisions/decision.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
-import { decideRedeployNode } from '../decisions/healing/operator.ts';
+import { decideRedeployNode, type RedeployNodeInput } from '../decisions/healing/operator.ts';
 import { decideRedeployment, type RedeploymentInput } from '../decisions/healing/redeployment.ts';
 import { decideWatchdog, lostVoters } from '../decisions/healing/watchdog.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
@@ -90,12 +91,16 @@ export class Healing {
   }
 
   /** Handles an operator's request. Rejects with ProblemError if `decideRedeployNode` refuses. */
-  redeployNode(record: ClusterRecord, slot: string, deletesDisk = false): Promise<RedeploymentRow> {
+  redeployNode(
+    record: ClusterRecord,
+    slot: string,
+    oldDisks?: RedeployNodeInput['oldDisks'],
+  ): Promise<RedeploymentRow> {
     return this.#components.clusters.transact(record, (state, now) => {
       const generation = state.slots.get(slot)?.generation ?? 0;
       return decideRedeployNode(
         state,
-        { slot, deletesDisk, ...this.#observed(record, { slot, generation }, now) },
+        { slot, oldDisks, ...this.#observed(record, { slot, generation }, now) },
         now,
       );
     });

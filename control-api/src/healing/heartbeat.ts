@@ -16,7 +16,8 @@ export interface HeartbeatOptions {
   /** The watchdog passes these on to CloudWatch. Only the control API has the reports that they need. */
   readonly countHealth: () => HealthCounts;
   /**
-   * Called after a gap so long that another control API may have taken over. Its errors go to `onError`.
+   * Called after a gap so long that another control API may have taken over, and if the store has lost
+   * rows. Its errors go to `onError`.
    */
   readonly onReturn: () => Promise<void>;
   readonly onError: (message: string) => void;
@@ -35,6 +36,7 @@ export class Heartbeat {
   #timer: Timer | undefined;
   #stopped = false;
   #isFailing = false;
+  #version = 0;
   #beatAtMs: number | undefined;
 
   constructor(components: HeartbeatComponents, options: HeartbeatOptions) {
@@ -64,7 +66,8 @@ export class Heartbeat {
       // A conflict is harmless: another control API has just written the heartbeat.
       await store.commit([{ key, expectedVersion, put }]);
       const silentMs = clock.now() - (this.#beatAtMs ?? clock.now());
-      if (silentMs > LONG_SILENCE_MS) await this.#options.onReturn();
+      if (silentMs > LONG_SILENCE_MS || expectedVersion < this.#version) await this.#options.onReturn();
+      this.#version = expectedVersion + 1;
       this.#beatAtMs = clock.now();
       this.#isFailing = false;
     } catch (error) {

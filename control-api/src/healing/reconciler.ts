@@ -4,13 +4,21 @@
  * slot's effects run in order; different slots run concurrently.
  */
 
-import { launchedRevision, PROGRAM_STOP_MS, placementOf, rulesOf, runsProgram } from '@skep/contract';
+import {
+  formatMachineId,
+  launchedRevision,
+  PROGRAM_STOP_MS,
+  placementOf,
+  rulesOf,
+  runsProgram,
+} from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Random, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { rowsTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
+import type { Disks } from '../clusters/disks.ts';
 import { type ClusterState, currentMachine, type Decision } from '../decisions/decision.ts';
 import { decideDelete, isEnded } from '../decisions/deletion.ts';
 import { diskOrderOf } from '../decisions/disks.ts';
@@ -26,11 +34,12 @@ import {
   decideStopped,
   decideUnconfirmed,
   decideWaiting,
+  isTracked,
   needsProofOfEnd,
 } from '../decisions/machine-life.ts';
 import { placementCount } from '../decisions/placement.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
-import { type Attempt, type EffectRow, effectKey, machineKey } from '../decisions/rows.ts';
+import { type AboutRow, type Attempt, type EffectRow, effectKey, machineKey } from '../decisions/rows.ts';
 import {
   EndUnconfirmed,
   FaultDelayed,
@@ -46,6 +55,7 @@ export interface ReconcilerComponents {
   readonly clock: Clock;
   readonly random: Random;
   readonly clusters: Clusters;
+  readonly disks: Disks;
   readonly launcher: Launcher;
   readonly wakeups: Wakeups;
 }
@@ -84,6 +94,7 @@ export class Reconciler {
   readonly #exitedEarlier = new Set<string>();
   #inProgress = 0;
   #stopped = false;
+  #looksAtDisks = false;
   #ticks = 0;
   #timer: Timer | undefined;
   #kickTimer: Timer | undefined;
@@ -95,7 +106,7 @@ export class Reconciler {
     this.#options = options;
   }
 
-  /** Adopts running machines, stops unknown ones, records missed exits and resumes pending effects. */
+  /** Adopts running machines, stops unknown ones that have no disk, records missed exits and resumes pending effects. */
   async start(): Promise<void> {
     const { clusters, launcher } = this.#components;
     this.#unsubscribe = [
@@ -119,7 +130,7 @@ export class Reconciler {
   }
 
   async #adopt(): Promise<void> {
-    const { clusters, launcher } = this.#components;
+    const { clusters, disks, launcher } = this.#components;
     const living = await launcher.list();
     const tokens = new Set(living.map(({ machine }) => machine.token));
     this.#adopted = tokens;
@@ -128,9 +139,18 @@ export class Reconciler {
       for (const { token } of stops.map((stop) => this.#ref(record, stop)))
         if (!tokens.has(token)) this.#exitedEarlier.add(token);
     }
-    for (const { machine } of living) {
+    const unknown = living.filter(({ machine }) => {
       const record = clusters.all().find(({ uid }) => uid === machine.clusterUid);
-      if (record !== undefined && isWanted(record, machine)) continue;
+      return record === undefined || !isTracked(record, machine);
+    });
+    const withDisks = unknown.length > 0 ? await disks.unknownMachines() : [];
+    for (const { machine } of unknown) {
+      if (withDisks.some(({ token }) => token === machine.token)) {
+        this.#options.onError(
+          `${formatMachineId(machine)} has a disk, so it keeps running, although the store does not list it`,
+        );
+        continue;
+      }
       this.#options.onError(
         `stopping ${machine.slot}@${machine.generation}, which the store does not list as a live machine`,
       );
@@ -151,6 +171,8 @@ export class Reconciler {
 
   #kick(record: ClusterRecord): void {
     this.#components.wakeups.wake(rowsTopic(record.uid));
+    // A cluster also ends if its rows vanish from the store, and its machines are then unknown.
+    if (record.ended && record.disks.size > 0) this.#looksAtDisks = true;
     if (record.ended || this.#stopped) return;
     this.#kicked.add(record);
     this.#kickTimer ??= this.#components.clock.setTimer(0, () => {
@@ -194,8 +216,12 @@ export class Reconciler {
   }
 
   async #launch(record: ClusterRecord, effect: EffectRow): Promise<void> {
-    const { clusters, launcher, wakeups } = this.#components;
+    const { clusters, disks, launcher, wakeups } = this.#components;
     if (!(await this.#until(record, effect, () => false))) return;
+    if (record.disks.size > 0) {
+      await disks.settled(record.about.name);
+      if (!record.effects.has(effectKey(effect))) return;
+    }
     if (launcher.abilities?.hasQuota && waitsForHealing(record, effect, clusters.all(), clusters.now())) {
       // The effect stays, so the caller tries it again.
       await wakeups.wait([], TICK_MS);
@@ -282,7 +308,7 @@ export class Reconciler {
   async #deleteDisk(record: ClusterRecord, effect: EffectRow): Promise<void> {
     const { slot, generation } = effect;
     try {
-      await this.#components.launcher.deleteDisk?.({ clusterUid: record.uid, slot, generation });
+      await this.#components.disks.deleteApproved({ cluster: record.about.name, slot }, effect.diskId!);
     } catch (error) {
       const reason = `The old disk of ${slot} could not be deleted yet. ${messageOf(error)}`;
       await this.#transact(record, (state) => decideWaiting(state, slot, reason));
@@ -341,8 +367,13 @@ export class Reconciler {
   }
 
   async #end(record: ClusterRecord): Promise<void> {
-    const { launcher, clusters } = this.#components;
+    const { launcher, clusters, disks } = this.#components;
     await launcher.forget(record.uid);
+    // A second request may add the disks to the deletion meanwhile.
+    for (let done: AboutRow | undefined; rulesOf(record.about).hasDisks && done !== record.about; ) {
+      done = record.about;
+      await disks.end(done);
+    }
     if (!this.#stopped) await clusters.end(record);
   }
 
@@ -362,7 +393,7 @@ export class Reconciler {
     this.#timer = this.#components.clock.setTimer(TICK_MS, () => this.#tick());
     const { clusters } = this.#components;
     this.#ticks += 1;
-    if (this.#ticks % SWEEP_EVERY_TICKS === 0) this.#work('sweep', () => clusters.sweep());
+    if (this.#ticks % SWEEP_EVERY_TICKS === 0) this.#work('sweep', () => this.#sweep());
     for (const record of clusters.all()) {
       if (record.about.state === 'deleting') {
         this.#kick(record);
@@ -378,6 +409,14 @@ export class Reconciler {
         );
       }
     }
+  }
+
+  /** Also keeps the number of unknown machines up to date, for the alarm. */
+  async #sweep(): Promise<void> {
+    const { clusters, disks } = this.#components;
+    await clusters.sweep();
+    if (this.#looksAtDisks || disks.unknownCount > 0) await disks.list();
+    this.#looksAtDisks = false;
   }
 
   /** Starts the next attempt, unless this one has joined or been superseded. */
@@ -402,7 +441,7 @@ export class Reconciler {
       try {
         return await action();
       } catch (error) {
-        if (error instanceof ProblemError) return;
+        if (error instanceof ProblemError && error.refusal.code !== 'disks-unavailable') return;
         if (failures === 0) this.#options.onError(`trying again: ${messageOf(error)}`);
         await this.#components.wakeups.wait([], backoffMs(retry, failures, this.#components.random));
       }
@@ -430,13 +469,6 @@ export class Reconciler {
   #attemptBackOffMs(attempt: number): number {
     return backoffMs(relaunch, attempt, this.#components.random);
   }
-}
-
-/** Whether the rows track this machine, either as a live attempt or through a pending stop. */
-function isWanted(record: ClusterRecord, machine: MachineRef): boolean {
-  const row = record.machines.get(machineKey(machine.slot, machine.generation));
-  const present = row?.attempt === machine.attempt && !row.gone;
-  return present || record.effects.has(effectKey({ ...machine, kind: 'stop' }));
 }
 
 function causeOf(code: LaunchError['code'] | undefined) {

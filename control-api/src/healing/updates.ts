@@ -1,18 +1,18 @@
 /** Drives rolling updates: it passes the reports and the launcher's revision to the decisions in decisions/updates/. */
 
-import { isUpdating, type NewUpdate, outdatedParts, resolveGroups } from '@skep/contract';
+import { type ClusterPlan, isUpdating, type NewUpdate, outdatedParts, resolveGroups } from '@skep/contract';
 import { agentLinesOf } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
 import type { Liveness } from '../agents/liveness.ts';
 import { maxReportGapMs } from '../agents/reachability.ts';
-import { allocate } from '../clusters/allocate.ts';
+import { allocateSlot } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
+import type { Disks } from '../clusters/disks.ts';
 import { readMachineLog } from '../clusters/machine-log.ts';
 import type { Secrets } from '../clusters/secrets.ts';
-import { plannedSlot } from '../decisions/cluster-creation.ts';
 import { answerOf, type ClusterState, put } from '../decisions/decision.ts';
 import { targetGroups } from '../decisions/groups.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
@@ -30,6 +30,7 @@ import type { Healing } from './healing.ts';
 export interface UpdatesComponents {
   readonly host: Host;
   readonly clusters: Clusters;
+  readonly disks: Disks;
   readonly liveness: Liveness;
   readonly launcher: Launcher;
   readonly healing: Healing;
@@ -95,18 +96,25 @@ export class Updates {
     );
   }
 
-  /** Stores a spec, and starts the update that it needs. Rejects with ProblemError. */
-  async apply(record: ClusterRecord, request: ApplyRequest): Promise<Applied> {
+  /** Stores a spec, and starts the update that it needs. `check` can refuse the plan first. Rejects with ProblemError. */
+  async apply<Checked>(
+    record: ClusterRecord,
+    request: ApplyRequest,
+    check: (plan: ClusterPlan) => Promise<Checked>,
+  ): Promise<Applied & { readonly checked: Checked }> {
     const { clusters, secrets } = this.#components;
     await this.#refreshRevision(record);
     const apply = (asked: ApplyRequest) =>
       clusters.transact(record, (state, now) => decideApply(state, asked, this.#input(record, now), now));
+    const { plan } = await apply({ ...request, isDryRun: true });
+    const checked = await check(plan);
     // Running machines have their secrets. A check of those could block a rollback that has nothing to do.
-    const newMachines = async () => {
-      const { plan } = await apply({ ...request, isDryRun: true });
-      return [...plan.add, ...slotsOf([...plan.replace, ...plan.stayOutdated])];
+    const newMachines = () => [...plan.add, ...slotsOf([...plan.replace, ...plan.stayOutdated])];
+    const groups = resolveGroups(request.spec);
+    return {
+      ...(await secrets.check(request.spec.name, groups, newMachines, () => apply(request))),
+      checked,
     };
-    return secrets.check(request.spec.name, resolveGroups(request.spec), newMachines, () => apply(request));
   }
 
   #tick(): void {
@@ -181,14 +189,12 @@ export class Updates {
   async #grow(record: ClusterRecord, { id }: UpdateRow, addition: Addition): Promise<void> {
     const { clusters } = this.#components;
     try {
-      const slots = [plannedSlot(record, addition.group)];
-      const reserved = record.removedSlots.get(addition.slot)?.addresses;
-      const [addresses] = reserved
-        ? [reserved]
-        : await allocate(this.#components, slots, record.about, record.uid);
-      await clusters.transact(record, (state, now) => decideGrow(state, addition, addresses!, now));
+      const addresses =
+        record.removedSlots.get(addition.slot)?.addresses ??
+        (await allocateSlot(this.#components, record, addition));
+      await clusters.transact(record, (state, now) => decideGrow(state, addition, addresses, now));
     } catch (error) {
-      if (!(error instanceof ProblemError)) throw error;
+      if (!(error instanceof ProblemError) || error.refusal.code === 'disks-unavailable') throw error;
       await clusters.transact(record, (state, now) =>
         decideFailUpdate(state, { id, message: error.message }, now),
       );

@@ -8,6 +8,7 @@ import type { Liveness } from '../agents/liveness.ts';
 import type { SelfTests } from '../agents/self-tests.ts';
 import type { SwarmWatch } from '../agents/swarm-watch.ts';
 import type { Clusters } from '../clusters/clusters.ts';
+import type { Disks } from '../clusters/disks.ts';
 import type { Faults } from '../clusters/faults.ts';
 import type { Secrets } from '../clusters/secrets.ts';
 import type { MachineRow } from '../decisions/rows.ts';
@@ -61,6 +62,7 @@ export interface HandlerComponents extends FileComponents, WatchComponents {
   readonly journal: Journal;
   readonly launcher: Launcher;
   readonly clusters: Clusters;
+  readonly disks: Disks;
   readonly healing: Healing;
   readonly ringChanges: RingChanges;
   readonly updates: Updates;

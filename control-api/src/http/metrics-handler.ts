@@ -37,6 +37,7 @@ export function createMetricsHandler(components: HandlerComponents): Handlers['g
       clusters: gathered.map(({ record, ...rest }) => ({
         ...clusterView(record, liveness, nowMs),
         torrents: [...record.torrents.values()].map((row) => reportedTorrentView(record, row, liveness)),
+        diskSlots: [...record.disks.keys()],
         faults: [...record.faults.values()].map(faultView),
         redeployments: [...record.redeployments.values()].map(redeploymentView),
         ...rest,

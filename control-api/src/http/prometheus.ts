@@ -28,6 +28,8 @@ import { decodePieceMap } from '@skep/contract/cluster/piece-map';
 import type { Healing } from '@skep/contract/events/story';
 
 export interface ClusterSnapshot extends ClusterView {
+  /** The slots that have a disk, also those that were removed. */
+  readonly diskSlots?: readonly string[];
   readonly torrents: readonly TorrentView[];
   readonly faults: readonly FaultView[];
   readonly redeployments: readonly RedeploymentView[];
@@ -213,11 +215,11 @@ function addGroups(text: MetricsText, ofCluster: Labels, { nodes }: ClusterSnaps
   }
 }
 
-function addDisks(text: MetricsText, ofCluster: Labels, { nodes, disks }: ClusterSnapshot): void {
-  if (disks === undefined) return;
+function addDisks(text: MetricsText, ofCluster: Labels, { nodes, diskSlots = [] }: ClusterSnapshot): void {
+  if (diskSlots.length === 0) return;
   const nearlyFull = nodes.filter(({ program }) => isNearlyFull(program?.disk)).length;
   text.add('nearly_full_disks', 'Disks of programs that are at least 90 % full.', ofCluster, nearlyFull);
-  const unused = disks.filter(({ isUnused }) => isUnused).length;
+  const unused = new Set(diskSlots).difference(new Set(nodes.map(({ slot }) => slot))).size;
   text.add('unused_disks', 'Disks of removed nodes.', ofCluster, unused);
 }
 

@@ -4,6 +4,7 @@
  */
 import {
   type Access,
+  DataLossRefused,
   type Endpoint,
   type EndpointName,
   endpoints,
@@ -231,6 +232,8 @@ function documentsOf(
 function createErrorHandler(onError: (message: string) => void): (error: Error) => Response {
   return (error) => {
     if (error instanceof ProblemError) return problemResponse(error.refusal, error.headers);
+    if (error instanceof DataLossRefused)
+      return problemResponse({ code: 'disk-protected', detail: error.message });
     if (error instanceof StudyRefusal) return problemResponse(error.problem);
     if (error instanceof StoreError) {
       onError(error.message);

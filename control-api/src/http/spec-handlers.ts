@@ -2,10 +2,14 @@
 import {
   architectureRefusal,
   buildsRefusal,
+  type ClusterPlan,
   type ClusterSpec,
+  type Consent,
   clusterRefusal,
   describeMissingImage,
+  type Endpoints,
   groupsWithDisks,
+  hasPrograms,
   imagesOf,
   instanceTypesOf,
   missingFiles,
@@ -15,23 +19,27 @@ import {
   rulesOf,
   runnerSettingsOf,
   runSettingsRefusal,
+  withDiskPlan,
 } from '@skep/contract';
 import { toHex } from '@skep/host/bytes';
 import { allocate } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { gone } from '../clusters/clusters.ts';
+import { withoutDeleted } from '../clusters/disks.ts';
 import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { updateView } from '../decisions/updates/update-row.ts';
 import { badRequest } from '../seedbox/sources.ts';
-import type { HandlerComponents, Handlers } from './handler-types.ts';
+import type { Call, HandlerComponents, Handlers } from './handler-types.ts';
 import { requirePacks } from './pack-handlers.ts';
 import { clusterView } from './views.ts';
+
+type DiskQuery = Call<Endpoints['createCluster']>['query'];
 
 export function createSpecHandlers(
   components: HandlerComponents,
 ): Pick<Handlers, 'createCluster' | 'applySpec'> {
-  const { host, launcher, clusters, liveness, updates, packs, secrets } = components;
+  const { host, launcher, clusters, disks, liveness, updates, packs, secrets } = components;
   const viewOf = (record: ClusterRecord) => clusterView(record, liveness, clusters.now());
 
   /** Rejects with ProblemError if this control API cannot run the spec. */
@@ -59,27 +67,44 @@ export function createSpecHandlers(
     if (noDisks) throw badRequest(noDisks);
   }
 
-  async function create(spec: ClusterSpec, { owner, run }: Ownership): Promise<ClusterRecord> {
+  /** Lists the disks only for a spec with programs, because that may be a call to AWS. The clusters of runs ignore all disks. */
+  async function planDisks(spec: ClusterSpec, add: readonly string[], query: DiskQuery, isDryRun = false) {
+    const all = rulesOf(query).hasDisks && hasPrograms(spec) ? withoutDeleted(await disks.list()) : [];
+    const own = all.filter(({ cluster }) => cluster === spec.name);
+    const accepts = (parameter: Consent) => isDryRun || query[parameter] === 'true';
+    const diskPlan = disks.plan(all, { spec, add, project: query.project }, accepts);
+    const hasUnknown = own.some(({ state }) => state === 'unknown-machine');
+    return { all, own, diskPlan, hasUnknown };
+  }
+
+  async function create(spec: ClusterSpec, query: DiskQuery, run?: Ownership['run']) {
+    const { owner, project } = query;
+    const plan = planCreation(spec);
+    const { all, own, diskPlan, hasUnknown } = await planDisks(spec, plan.add, query);
     const cluster = {
       spec,
       owner,
       run,
+      project,
       ...runnerSettingsOf(spec, rulesOf({ owner, run }), launcher.abilities),
     };
     const uid = toHex(host.random.bytes(16));
-    const addresses = await allocate(components, plannedSlots(cluster), cluster, uid);
-    return clusters.create(spec.name, uid, decideCreateCluster(cluster, uid, addresses, clusters.now()));
+    const addresses = await allocate(components, plannedSlots(cluster, own), cluster, uid, all);
+    const decision = decideCreateCluster(cluster, uid, addresses, clusters.now(), own);
+    const record = await clusters.create(spec.name, uid, decision);
+    if (hasUnknown) disks.takeBack(spec.name);
+    return { plan: withDiskPlan(plan, diskPlan), cluster: viewOf(record) };
   }
 
   const withSecrets = <T>(spec: ClusterSpec, commit: () => Promise<T>) =>
     secrets.check(spec.name, resolveGroups(spec), () => planCreation(spec).add, commit);
 
   return {
-    async createCluster({ body: { run, ...spec }, query: { owner } }) {
-      await check(spec, { owner, run });
+    async createCluster({ body: { run, ...spec }, query }) {
+      await check(spec, { owner: query.owner, run });
       await requirePacks(packs, spec.packs);
       const known = clusters.byName(spec.name);
-      if (known === undefined) return viewOf(await withSecrets(spec, () => create(spec, { owner, run })));
+      if (known === undefined) return (await withSecrets(spec, () => create(spec, query, run))).cluster;
       const deleting = known.about.state === 'deleting' ? ' and is being deleted. Wait' : '. Delete it';
       throw new ProblemError({
         code: 'cluster-exists',
@@ -98,10 +123,13 @@ export function createSpecHandlers(
       // A plan needs only the ids of the packs, so a client can upload them afterwards.
       if (!isDryRun) await requirePacks(packs, spec.packs);
       if (clusters.byName(name) === undefined && !query.ifVersion) {
-        const plan = planCreation(spec);
-        if (isDryRun) return withSecrets(spec, async () => ({ plan }));
+        if (isDryRun) {
+          const plan = planCreation(spec);
+          const { diskPlan } = await planDisks(spec, plan.add, query, isDryRun);
+          return withSecrets(spec, async () => ({ plan: withDiskPlan(plan, diskPlan) }));
+        }
         try {
-          return { plan, cluster: viewOf(await withSecrets(spec, () => create(spec, query))) };
+          return await withSecrets(spec, () => create(spec, query));
         } catch (error) {
           // If another request has just created the cluster, this one becomes a change.
           if (!(error instanceof ProblemError) || clusters.byName(name) === undefined) throw error;
@@ -110,17 +138,23 @@ export function createSpecHandlers(
       const record = clusters.byName(name);
       if (record === undefined) throw gone(name);
       const { owner, declaredAtMs, ifVersion } = query;
-      const rollingUpdate = query.rollingUpdate === 'true';
-      const { plan, update } = await updates.apply(record, {
+      const request = {
         spec,
         owner,
-        rollingUpdate,
+        rollingUpdate: query.rollingUpdate === 'true',
         isRollback: query.isRollback === 'true',
         declaredAtMs,
         ifVersion,
         isDryRun,
-      });
-      return { plan, cluster: viewOf(record), update: update && updateView(update) };
+      };
+      const checkDisks = ({ add }: ClusterPlan) => planDisks(spec, add, query, isDryRun);
+      const { plan, update, checked } = await updates.apply(record, request, checkDisks);
+      if (checked.hasUnknown && !isDryRun) disks.takeBack(name);
+      return {
+        plan: withDiskPlan(plan, checked.diskPlan),
+        cluster: viewOf(record),
+        update: update && updateView(update),
+      };
     },
   };
 }

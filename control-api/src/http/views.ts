@@ -16,7 +16,6 @@ import type { Liveness } from '../agents/liveness.ts';
 import { nodeViews } from '../agents/node-views.ts';
 import { formatActor } from '../decisions/actor.ts';
 import type { ClusterState } from '../decisions/decision.ts';
-import { diskViews } from '../decisions/disks.ts';
 import { declaredSpec } from '../decisions/groups.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
 import type { FaultRow, LeaseRow, RedeploymentRow, TestRow, TorrentRow } from '../decisions/rows.ts';
@@ -67,7 +66,6 @@ export function clusterView(
     ...(reportDelayMs > 0 && { reportDelayMs }),
     ...(state.update &&
       (isUpdating(state.update) || state.update.state === 'failed') && { update: updateView(state.update) }),
-    ...(state.disks.size > 0 && { disks: diskViews(state) }),
     nodes,
   };
 }

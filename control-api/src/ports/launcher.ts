@@ -14,13 +14,16 @@ import type {
   Address,
   AgentConfig,
   ClusterSpec,
+  Disk,
   DiskOrder,
+  DiskStore,
   MachinePlacement,
   OwnerRules,
   Revision,
   Role,
   Volume,
 } from '@skep/contract';
+import { chooseDisk } from '@skep/contract';
 import type { Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 
@@ -51,6 +54,24 @@ export interface NewSlot {
   readonly zones?: readonly string[] | undefined;
   /** Set for a slot with a disk: the IP addresses that the other slots of its group have so far. */
   readonly groupHosts?: readonly string[];
+  /** Set if the slot has an earlier disk. The slot must get that zone, and should get that address. */
+  readonly disk?: Pick<Disk, 'address' | 'zone'> | undefined;
+}
+
+export interface AllocateOptions {
+  readonly clusterUid: string;
+  /** An IP address that the cluster already has. */
+  readonly clusterHost?: string | undefined;
+  /** The IP addresses that disks record. Only the slot of such a disk should get one. */
+  readonly diskHosts?: readonly string[];
+  readonly ownHosts?: boolean;
+  readonly shapesInKernel?: boolean;
+  readonly slots: readonly NewSlot[];
+}
+
+export interface LauncherDisks extends DiskStore {
+  /** Records on the slot's disk that it may have data. A runner that formats disks must implement it. Idempotent. */
+  markUsed?(node: Pick<Disk, 'cluster' | 'slot'>): Promise<void>;
 }
 
 /** The ports of a machine that has its own IP address. */
@@ -70,9 +91,9 @@ export interface LaunchRequest {
   };
   /** The rules of the machine's cluster. */
   readonly rules: Pick<OwnerRules, 'endsWithControlApi' | 'protectsNodes'>;
-  /** Whether the machine starts with an empty disk instead of the slot's existing data. */
+  /** Whether the machine starts without the files of the slot's earlier machines. This never touches `disk`. */
   readonly emptyDisk?: boolean;
-  /** Set if the slot has a disk, which outlives its machines. If a used one is lost, the launch is `refused`. */
+  /** Set if the slot has a disk, which outlives its machines. The launcher finds it with `diskFor`, or creates it. */
   readonly disk?: DiskOrder;
   /** Instance type and zone. Runners without these concepts ignore it. */
   readonly placement?: MachinePlacement;
@@ -167,12 +188,7 @@ export interface Launcher {
   allocate?(
     count: number,
     taken: readonly SlotAddresses[],
-    options: {
-      clusterUid: string;
-      ownHosts?: boolean;
-      shapesInKernel?: boolean;
-      slots: readonly NewSlot[];
-    },
+    options: AllocateOptions,
   ): Promise<readonly SlotPlace[]>;
   /**
    * Creates the token's machine or returns the existing one. If that machine has already exited, reports its
@@ -213,12 +229,11 @@ export interface Launcher {
   apiHosts?(): readonly string[];
   /** Says why a group of this spec cannot get its disks now. */
   diskRefusal?(spec: ClusterSpec): Promise<string | undefined>;
-  /**
-   * Deletes the disk that a slot has had before `generation`. Call it after those machines have stopped. Idempotent. A launcher
-   * that runs programs must implement it.
-   */
-  deleteDisk?(disk: Pick<MachineRef, 'clusterUid' | 'slot' | 'generation'>): Promise<void>;
-  /** Deletes a cluster's remaining resources, also its disks. Call it after all its machines have stopped. Idempotent. */
+  /** The disks of programs. A launcher that runs programs must have this. */
+  readonly disks?: LauncherDisks;
+  /** The zones in which a node can have a disk. */
+  readonly zones?: readonly string[];
+  /** Deletes a cluster's remaining resources, but never its `disks`. Call it after all its machines have stopped. Idempotent. */
   forget(clusterUid: string): Promise<void>;
 }
 
@@ -231,6 +246,18 @@ export function machineRef(
   const name = JSON.stringify([clusterUid, slot, generation, attempt]);
   const token = toHex(compute.hash('sha256', new TextEncoder().encode(name)));
   return { clusterUid, slot, generation, attempt, token };
+}
+
+/** Returns the disk of a token that has no machine yet, or undefined if the launcher must create one. Throws `LaunchError`. */
+export function diskFor({ machine, disk }: LaunchRequest, found: readonly Disk[]): Disk | undefined {
+  const choice = chooseDisk(machine.slot, disk!, found);
+  if ('disk' in choice) return choice.disk;
+  throw new LaunchError(choice.isTemporary ? 'not-launched' : 'refused', choice.problem);
+}
+
+/** The name of a new folder, Docker volume or claim. Each disk of a slot gets another, so a late deletion cannot take the next one. */
+export function newDiskId({ machine, config }: LaunchRequest): string {
+  return `skep-${config.cluster}-${machine.slot}-${machine.token.slice(0, 8)}`;
 }
 
 /** The error for a launch of a machine that has already been stopped. */

@@ -2,3 +2,4 @@
 
 export { DynamoDbStore } from './dynamodb.ts';
 export { createDynamoDbClient } from './dynamodb-client.ts';
+export { MemoryStore } from './memory.ts';

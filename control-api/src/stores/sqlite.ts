@@ -5,11 +5,21 @@
  * WAL mode with full sync, so an acknowledged commit survives kill -9 and power loss.
  */
 
+import { existsSync } from 'node:fs';
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import type { ClusterEvent } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { JOURNAL_CAPACITY, type Journal, type JournalHead } from '../ports/journal.ts';
-import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
+import {
+  describeOtherFormat,
+  type Json,
+  type NewEvent,
+  type Row,
+  STORE_FORMAT,
+  type Store,
+  StoreError,
+  type Write,
+} from '../ports/store.ts';
 import { type EncodedEvent, type EncodedWrite, encodeCommit } from './encoded-commit.ts';
 import { Subscribers } from './subscribers.ts';
 
@@ -22,8 +32,6 @@ const SCHEMA = `
     PRIMARY KEY (cluster, sequence)
   ) STRICT, WITHOUT ROWID;
 `;
-/** Files with a newer format version are rejected. */
-const FORMAT_VERSION = 1;
 /** Old events are deleted once per this many appended events. */
 const TRIM_EVERY = 1_000;
 
@@ -37,14 +45,13 @@ export class SqliteStore implements Store, Journal {
    * a crash of its process, but not a power cut.
    */
   constructor(path: string, { isTemporary = false } = {}) {
+    requireOwnFormat(path);
     this.#database = attempt(`cannot open ${path}`, () => new DatabaseSync(path, { timeout: 0 }));
     try {
       attempt(`cannot use ${path}`, () => {
         this.#database.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL');
         this.#database.exec(`PRAGMA synchronous = ${isTemporary ? 'OFF' : 'FULL'}; BEGIN IMMEDIATE`);
-        const found = Number(this.#database.prepare('PRAGMA user_version').get()!.user_version);
-        if (found > FORMAT_VERSION) throw new Error(`it was written by a newer version (format ${found})`);
-        this.#database.exec(`${SCHEMA} PRAGMA user_version = ${FORMAT_VERSION}; COMMIT`);
+        this.#database.exec(`${SCHEMA} PRAGMA user_version = ${STORE_FORMAT}; COMMIT`);
       });
     } catch (error) {
       this.#database.close();
@@ -140,6 +147,23 @@ const queries = {
   trim: 'DELETE FROM events WHERE cluster = ? AND sequence <= ?',
   forget: 'DELETE FROM events WHERE cluster = ?',
 };
+
+/** Uses a connection that cannot write. Even closing a normal one would move the WAL into the file. */
+function requireOwnFormat(path: string): void {
+  if (!existsSync(path)) return;
+  const { format, tables } = attempt(`cannot use ${path}`, () => {
+    const database = new DatabaseSync(path, { timeout: 0, readOnly: true });
+    try {
+      const query =
+        'SELECT user_version AS format, (SELECT count(*) FROM sqlite_schema) AS tables FROM pragma_user_version';
+      return database.prepare(query).get()!;
+    } finally {
+      database.close();
+    }
+  });
+  if (format !== STORE_FORMAT && (format !== 0 || tables !== 0))
+    throw new StoreError(`${path} ${describeOtherFormat(format)}`);
+}
 
 function rowOf(row: Record<string, unknown>): Row {
   return {

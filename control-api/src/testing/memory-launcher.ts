@@ -1,10 +1,13 @@
 /** A launcher of fake machines that records its calls. The machines survive a restart of the control API. */
-import { describeLostDisk, type Volume } from '@skep/contract';
+
+import type { Disk, DiskFilter, Volume } from '@skep/contract';
 import { describePlacement } from '../decisions/placement.ts';
 import {
+  diskFor,
   LaunchError,
   type LaunchedMachine,
   type Launcher,
+  type LauncherDisks,
   type LaunchRequest,
   type MachineExit,
   type MachineRef,
@@ -15,12 +18,35 @@ interface FakeMachine {
   readonly request: LaunchRequest;
   alive: boolean;
   paused: boolean;
+  readonly volume?: FakeVolume | undefined;
+  /** Whether the machine formats its volume, as an instance does with one that is not marked as used. */
+  readonly formats?: boolean;
 }
+
+export interface FakeVolume extends Omit<Disk, 'state' | 'machine'> {
+  sizeGiB: number;
+}
+
+/** A later cluster's machine may get the same disk, so the name of a machine with a disk is unique among all clusters. */
+const nameOf = ({ clusterUid, slot, generation, attempt }: MachineRef, withUid = false) =>
+  `m-${slot}-${generation}.${attempt}${withUid ? `-${clusterUid.slice(0, 4)}` : ''}`;
 
 export class MemoryLauncher implements Launcher {
   readonly machines = new Map<string, FakeMachine>();
-  /** The disks of programs, by slot. */
-  readonly disks = new Map<string, Volume>();
+  /** The disks of programs, by id. */
+  readonly volumes = new Map<string, FakeVolume>();
+  readonly disks: Required<LauncherDisks> = {
+    list: async (which) => this.#listDisks(which),
+    delete: async ({ id }) => {
+      if (this.usersOf(id).length > 0) throw new Error(`${id} is attached`);
+      this.volumes.delete(id);
+    },
+    markUsed: async (node) => {
+      for (const { id } of this.#listDisks(node)) this.volumes.get(id)!.mayHaveData = true;
+    },
+  };
+  /** The creation time of a new disk. */
+  wallTime = () => 0;
   /** If set, disks keep their size for this reason. */
   growthProblem: string | undefined;
   readonly calledOff = new Set<string>();
@@ -54,7 +80,8 @@ export class MemoryLauncher implements Launcher {
     if (this.full.has(place)) throw new LaunchError('no-capacity', `no room for ${place}`);
     const others = [...this.machines].filter(([token, { alive }]) => alive && token !== machine.token);
     if (others.length >= this.quota) throw new LaunchError('refused', 'The quota is full.');
-    const volume = this.#volumeFor(request);
+    const volume = this.machines.get(machine.token)?.volume ?? this.#volumeFor(request);
+    const formats = volume !== undefined && !volume.mayHaveData && !request.disk!.isUsed;
     const fails = this.failures > 0;
     if (fails) {
       this.failures -= 1;
@@ -62,7 +89,7 @@ export class MemoryLauncher implements Launcher {
     }
     if (!fails || this.#failed % 2 === 0) {
       if (!this.machines.has(machine.token))
-        this.machines.set(machine.token, { request, alive: true, paused: false });
+        this.machines.set(machine.token, { request, alive: true, paused: false, volume, formats });
       const alive = [...this.machines.values()].filter(
         (other) => other.alive && other.request.config.slot === machine.slot,
       );
@@ -70,27 +97,57 @@ export class MemoryLauncher implements Launcher {
     }
     if (fails) throw new LaunchError('not-launched', 'the answer was lost');
     if (!this.machines.get(machine.token)!.alive) this.#notifyExit(machine, 'found exited');
-    const name = `m-${machine.slot}-${machine.generation}.${machine.attempt}`;
-    return { machine, name, ...((this as Launcher).abilities?.hasVolumes && volume && { volume }) };
+    const hasVolume = (this as Launcher).abilities?.hasVolumes && volume !== undefined;
+    const name = nameOf(machine, volume !== undefined);
+    return { machine, name, ...(hasVolume && { volume: this.#grow(volume, request.disk!.minGiB) }) };
   }
 
-  #volumeFor({ machine: { slot }, disk }: LaunchRequest): Volume | undefined {
+  #volumeFor(request: LaunchRequest): FakeVolume | undefined {
+    const { machine, config, disk } = request;
     if (disk === undefined) return undefined;
-    if (!this.disks.has(slot)) {
-      if (disk.isUsed) throw new LaunchError('refused', describeLostDisk(slot, 'It was deleted.'));
-      this.#diskCount += 1;
-      this.disks.set(slot, { id: `vol-${this.#diskCount}`, sizeGiB: disk.minGiB });
-    }
-    const volume = this.disks.get(slot)!;
-    if (volume.sizeGiB >= disk.minGiB) return { ...volume };
-    if (this.growthProblem !== undefined) return { ...volume, problem: this.growthProblem };
-    volume.sizeGiB = disk.minGiB;
-    return { ...volume };
+    const { cluster, slot } = config;
+    const found = diskFor(request, this.#listDisks({ cluster, slot }));
+    if (found !== undefined) return this.volumes.get(found.id);
+    this.#diskCount += 1;
+    const id = `vol-${this.#diskCount}`;
+    this.volumes.set(id, {
+      id,
+      deployment: 'memory',
+      cluster,
+      slot,
+      createdAtMs: this.wallTime(),
+      createdBy: machine.clusterUid,
+      mayHaveData: false,
+      project: disk.project,
+      sizeGiB: disk.minGiB,
+    });
+    return this.volumes.get(id);
   }
 
-  async deleteDisk({ slot }: { slot: string }): Promise<void> {
-    if (this.living(slot)) throw new Error(`${slot} still runs`);
-    this.disks.delete(slot);
+  #grow(volume: FakeVolume, minGiB: number): Volume {
+    const problem = volume.sizeGiB < minGiB ? this.growthProblem : undefined;
+    if (problem === undefined) volume.sizeGiB = Math.max(volume.sizeGiB, minGiB);
+    return { id: volume.id, sizeGiB: volume.sizeGiB, ...(problem && { problem }) };
+  }
+
+  /** The living machines that have this disk. */
+  usersOf(id: string): MachineRef[] {
+    return [...this.machines.values()]
+      .filter(({ alive, volume }) => alive && volume?.id === id)
+      .map(({ request }) => request.machine);
+  }
+
+  #listDisks({ cluster, slot }: DiskFilter = {}): Disk[] {
+    return [...this.volumes.values()]
+      .filter(
+        (volume) => volume.cluster === (cluster ?? volume.cluster) && volume.slot === (slot ?? volume.slot),
+      )
+      .map((volume) => {
+        const [user] = this.usersOf(volume.id);
+        return user
+          ? { ...volume, state: 'in-use', machine: nameOf(user, true) }
+          : { ...volume, state: 'unused' };
+      });
   }
 
   async stop(machine: MachineRef): Promise<void> {
@@ -126,10 +183,7 @@ export class MemoryLauncher implements Launcher {
         ({ alive, request }) =>
           alive && (clusterUid ?? request.machine.clusterUid) === request.machine.clusterUid,
       )
-      .map(({ request: { machine } }) => ({
-        machine,
-        name: `m-${machine.slot}-${machine.generation}.${machine.attempt}`,
-      }));
+      .map(({ request: { machine }, volume }) => ({ machine, name: nameOf(machine, volume !== undefined) }));
   }
 
   watch(onExit: (exit: MachineExit) => void): () => void {

@@ -27,6 +27,7 @@ export async function createWorld(
   const virtual = createVirtualHost(seed);
   const store = new MemoryStore();
   const launcher = new MemoryLauncher();
+  launcher.wallTime = () => virtual.host.clock.wallTime();
   const errors: string[] = [];
   const start = async (): Promise<ControlApi> => {
     const api = await createControlApi(

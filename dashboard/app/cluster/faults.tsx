@@ -2,6 +2,7 @@
 
 import type { Fault } from '@skep/contract';
 import { ApiError } from '@skep/contract/api/api-error';
+import { describeDisks } from '@skep/contract/cluster/disk-names';
 import { traitsOf } from '@skep/contract/cluster/roles';
 import { roleOf } from '@skep/contract/cluster/slot-names';
 import { isPathFault, isProcessFault } from '@skep/contract/faults/kinds';
@@ -176,8 +177,16 @@ function FaultDialog({
   async function confirm(values: Values) {
     const fault = form.build([slot], values);
     if ('forMs' in fault && fault.forMs === 0) throw new Error('Enter a duration above zero, such as 4s.');
-    await inject(fault);
-    amend({ t: undefined, node: undefined });
+    const losesDisk = 'disk' in fault && fault.disk === 'lose' && traitsOf(slot).faultTarget === 'program';
+    const disks = losesDisk ? await api.listDisks({ query: { cluster: player.recording.name } }) : [];
+    const own = disks.filter((disk) => disk.slot === slot);
+    const act = () => inject(fault, own.length > 0).then(() => amend({ t: undefined, node: undefined }));
+    if (own.length === 0) return act();
+    show(
+      <Dialog title={`Empty the disk of ${slot}?`} confirm="Empty it" onConfirm={act} isHarmful>
+        <p>This deletes all data on the disk of {describeDisks(own)}. You cannot undo this.</p>
+      </Dialog>,
+    );
   }
 
   return (
@@ -230,7 +239,7 @@ function consequences(
 }
 
 /** A fault request is not idempotent. After a lost answer, this looks for the fault before it sends it again. */
-function injector(cluster: string): (fault: Fault) => Promise<void> {
+function injector(cluster: string): (fault: Fault, emptyDisk: boolean) => Promise<void> {
   const params = { cluster };
   let knownIds: Set<string> | undefined;
   const hasArrived = async ({ kind, nodes }: Fault) => {
@@ -240,10 +249,10 @@ function injector(cluster: string): (fault: Fault) => Promise<void> {
       ({ id, fault }) => !knownIds!.has(id) && fault.kind === kind && fault.nodes[0] === nodes[0],
     );
   };
-  return async (body) => {
+  return async (body, emptyDisk) => {
     if (await hasArrived(body)) return;
     try {
-      await api.injectFault({ params, body });
+      await api.injectFault({ params, body, ...(emptyDisk && { query: { emptyDisk: 'true' } }) });
     } catch (error) {
       if ((error instanceof ApiError && error.problem) || !(await hasArrived(body))) throw error;
     }

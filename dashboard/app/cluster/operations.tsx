@@ -1,8 +1,9 @@
 /** The actions that change a cluster's size, and that create and delete clusters. */
 
 import type { NewNode } from '@skep/contract';
+import { describeDisks } from '@skep/contract/cluster/disk-names';
 import { OTHERS } from '@skep/contract/cluster/members';
-import { attempt, Dialog, Field, show, type Values } from '../shell/dialog.tsx';
+import { attempt, Choice, Dialog, Field, show, type Values } from '../shell/dialog.tsx';
 import { amend, visitCluster } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
 import type { Player } from './player.ts';
@@ -53,7 +54,7 @@ export const removeNode = (player: Player, slot: string) =>
   confirmThen(
     player,
     { title: `Remove ${slot}?`, confirm: 'Remove it' },
-    'It stops, and nothing replaces it. Data that only this node has is lost to the cluster.',
+    'It stops, and nothing replaces it. Data that only this node has is lost to the cluster, but the disk of a program stays.',
     () => api.removeNode({ params: { cluster: player.recording.name, slot } }),
   );
 
@@ -76,18 +77,34 @@ export const cancelRedeployment = (player: Player, slot: string, generation: num
       }),
   );
 
-export function deleteCluster(cluster: string): void {
-  async function confirm({ text }: Values) {
-    if (text('name') !== cluster) throw new Error(`Type ${cluster} to confirm.`);
-    await api.deleteCluster({ params: { cluster } });
-  }
-  show(
-    <Dialog title={`Delete the cluster ${cluster}?`} confirm="Delete it" onConfirm={confirm} isHarmful>
-      <p>All its nodes stop. Their downloads and the events are deleted. You cannot undo this.</p>
-      <Field label="Name of the cluster" name="name" />
-    </Dialog>,
-  );
-}
+export const deleteCluster = (cluster: string) =>
+  attempt(async () => {
+    const disks = await api.listDisks({ query: { cluster } });
+    async function confirm({ text }: Values) {
+      if (text('name') !== cluster) throw new Error(`Type ${cluster} to confirm.`);
+      await api.deleteCluster({
+        params: { cluster },
+        query: { deleteDisks: `${text('disks') === 'delete'}` },
+      });
+    }
+    show(
+      <Dialog title={`Delete the cluster ${cluster}?`} confirm="Delete it" onConfirm={confirm} isHarmful>
+        <p>All its nodes stop. Their downloads and the events are deleted. You cannot undo this.</p>
+        {disks.length > 0 && (
+          <>
+            <p>It has the disks of {describeDisks(disks)}. A node of the same name gets a kept disk again.</p>
+            <Choice
+              label="Its disks"
+              name="disks"
+              options={{ keep: 'Keep them', delete: 'Delete them with their data' }}
+            />
+          </>
+        )}
+        <Field label="Name of the cluster" name="name" />
+      </Dialog>,
+    );
+    return '';
+  });
 
 export function createCluster(onCreated: () => void): void {
   async function confirm({ text, number, rate }: Values) {

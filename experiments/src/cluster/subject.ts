@@ -84,11 +84,14 @@ export class Subject {
   async create(spec: Omit<ClusterSpec, 'name'>, run: RunSettings): Promise<void> {
     for (const { slot, group } of membersOf(spec)) this.#numbering.add(slot, group);
     this.#layout = spec;
-    await this.#retry('create the cluster', async () => {
-      await this.#parts.api
+    const { owner } = await this.#retry('create the cluster', async () => {
+      const created = await this.#parts.api
         .createCluster({ query: { owner: 'run' }, body: { name: this.#cluster, ...spec, run } })
         .catch(ignoreCodes('cluster-exists'));
+      return created ?? this.#parts.api.getCluster({ params: this.#params });
     });
+    if (owner !== 'run')
+      throw new InconclusiveRun(`The run needs the name ${this.#cluster}, but a lasting cluster has it.`);
   }
 
   /** Returns the cluster's state, and waits for the control API if necessary. */
@@ -260,7 +263,14 @@ export class Subject {
       else if (isPermanent(error) || clock.now() - startedAtMs >= TIMEOUT_MS)
         throw new InconclusiveRun(`The control API did not delete the cluster: ${messageOf(error)}`);
     };
-    await deleteAndWait(api, this.#cluster, { clock, signal, everyMs: RETRY_MS, onWait, onError });
+    await deleteAndWait(api, this.#cluster, {
+      clock,
+      signal,
+      everyMs: RETRY_MS,
+      query: { owner: 'run' },
+      onWait,
+      onError,
+    });
   }
 
   get #params(): { cluster: string } {

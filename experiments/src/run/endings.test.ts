@@ -106,7 +106,7 @@ async function run(
   };
   const api = {
     createCluster: async () => operate('add 1', 'read 1'),
-    getCluster: async () => ({ spec: plan.cluster, lease: {}, nodes: [node()] }),
+    getCluster: async () => ({ owner: 'run', spec: plan.cluster, lease: {}, nodes: [node()] }),
     listEvents: async ({ query }: { query: { after: number } }) => journal.slice(query.after),
     listNodes: async () => [node()],
     listImages: async () => ({}),

@@ -4,6 +4,7 @@ import {
   ConsoleAnswer,
   type DeployRequest,
   DescribeAnswer,
+  DisksAnswer,
   isUpdating,
   LaunchAnswer,
   ListAnswer,
@@ -16,11 +17,13 @@ import { sleep } from '@skep/host/timing';
 import type * as z from 'zod';
 import type { Instances } from '../ec2/instances.ts';
 import { keyProblemOf } from '../ec2/run-errors.ts';
+import type { Volumes } from '../ec2/volumes.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import type { LogRequest } from '../machine-log.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
 import { readOwner, readRunningCluster, readUpdate } from './cluster-rows.ts';
 import { createCluster } from './create-cluster.ts';
+import { markUsed } from './disks.ts';
 import type { Launches } from './launch.ts';
 import { applyStackRequest } from './stack-request.ts';
 
@@ -28,6 +31,7 @@ export interface DeployComponents extends OrderComponents {
   readonly agreements: LaunchAgreements;
   readonly launches: Launches;
   readonly instances: Instances;
+  readonly volumes: Volumes;
   readonly baseRevision: Revision;
   readonly spotGroups: string[];
   readonly readLog: (request: LogRequest) => Promise<z.infer<typeof ConsoleAnswer>>;
@@ -47,6 +51,8 @@ export const deployResponses = {
   clusters: ClustersAnswer,
   launch: LaunchAnswer,
   list: ListAnswer,
+  disks: DisksAnswer,
+  'mark-used': DisksAnswer,
   console: ConsoleAnswer,
 } as const;
 
@@ -54,7 +60,7 @@ export async function deploy(
   components: DeployComponents,
   request: DeployRequest,
 ): Promise<z.infer<(typeof deployResponses)[DeployRequest['action']]>> {
-  const { launches, instances } = components;
+  const { launches, instances, volumes } = components;
   switch (request.action) {
     case 'stand-up': {
       const { action, waitMs, requestId, ...declaration } = request;
@@ -97,6 +103,10 @@ export async function deploy(
         }),
       };
     }
+    case 'disks':
+      return { disks: [...(await volumes.list(request))] };
+    case 'mark-used':
+      return { disks: await markUsed(volumes, request.nodes) };
     case 'console': {
       const log = await components.readLog(request);
       if (log.text !== '' || request.before) return { ...log, text: tail(log.text, request.tailBytes) };

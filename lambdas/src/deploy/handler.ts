@@ -44,7 +44,18 @@ const components = once((): DeployComponents => {
     },
   );
   const { spotGroups } = environment.SKEP_FLEET;
-  return { clock, random, store, agreements, launches, instances, readLog, baseRevision, spotGroups };
+  return {
+    clock,
+    random,
+    store,
+    agreements,
+    launches,
+    instances,
+    volumes,
+    readLog,
+    baseRevision,
+    spotGroups,
+  };
 });
 
 export async function handler(event: unknown, context: LambdaContext) {

@@ -178,7 +178,7 @@ export class Launches {
     const { instanceId, state, host, placement } = instance;
     if (outcome.volume !== undefined) {
       if (state !== 'running') return 'it does not run yet, and so cannot take its volume';
-      const problem = await this.#disks.attach(machine, outcome.volume.id, instanceId);
+      const problem = await this.#disks.attach(machine.slot, outcome.volume.id, instanceId);
       if (problem !== undefined) return problem;
     }
     return { ...outcome, instanceId, host, placement };
@@ -197,12 +197,10 @@ export class Launches {
     }
     if (order.disk === undefined) return this.#launchInstance(order, place);
     const { zone } = subnetOf(order.config.listen.host!, subnets)!;
-    const volume = await this.#disks.provide(order.machine, order.disk, zone);
-    if ('outcome' in volume) return volume;
-    const outcome = await this.#launchInstance(order, place, {
-      volumeId: volume.id,
-      isUsed: order.disk.isUsed,
-    });
+    const provided = await this.#disks.provide(order, zone);
+    if ('outcome' in provided) return provided;
+    const { volume, isUsed } = provided;
+    const outcome = await this.#launchInstance(order, place, { volumeId: volume.id, isUsed });
     return outcome.outcome === 'launched' ? { ...outcome, volume } : outcome;
   }
 

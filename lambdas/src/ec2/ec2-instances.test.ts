@@ -5,7 +5,7 @@ import { Ec2Instances } from './ec2-instances.ts';
 
 const { machine } = machineOrder();
 const tags = {
-  'skep:cluster': 'bees',
+  'skep:deployment': 'bees',
   'skep:uid': machine.clusterUid,
   'skep:slot': machine.slot,
   'skep:generation': '1',
@@ -48,7 +48,7 @@ describe('listing instances', () => {
       { instanceId: 'i-2', state: 'running' },
     ]);
     expect(requests[0]).toMatchObject({
-      'Filter.1.Name': 'tag:skep:cluster',
+      'Filter.1.Name': 'tag:skep:deployment',
       'Filter.1.Value.1': 'bees',
       'Filter.3.Name': 'tag-key',
       'Filter.3.Value.1': 'skep:token',

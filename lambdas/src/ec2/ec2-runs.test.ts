@@ -64,7 +64,7 @@ describe('Ec2Runs', () => {
     );
     expect(tags).toEqual({
       Name: 'bees bootstrap-2@3',
-      'skep:cluster': 'bees',
+      'skep:deployment': 'bees',
       'skep:uid': machine.clusterUid,
       'skep:slot': 'bootstrap-2',
       'skep:group': 'bootstrap',

@@ -1,35 +1,34 @@
 /** Implements `Volumes` on EBS. */
 import {
   AttachVolumeCommand,
+  CreateTagsCommand,
   CreateVolumeCommand,
-  DeleteVolumeCommand,
   DescribeLaunchTemplateVersionsCommand,
   DescribeVolumesModificationsCommand,
   type EC2Client,
   ModifyVolumeCommand,
-  paginateDescribeVolumes,
-  type Volume,
 } from '@aws-sdk/client-ec2';
 import { tagKeys } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
+import { EbsDisks } from '@skep/control-api/disks/aws';
 import type { Clock } from '@skep/host';
 import { classifyRunError } from './run-errors.ts';
-import { type CreateOutcome, DEVICE_NAME, type EbsVolume, type NewVolume, type Volumes } from './volumes.ts';
+import { type CreateOutcome, DEVICE_NAME, type NewVolume, type Volumes } from './volumes.ts';
 
 export interface Ec2VolumesOptions {
   readonly deployment: string;
-  /** Another stack may have had a deployment of the same name, and its disks may have outlasted it. */
   readonly stack?: string | undefined;
   /** Only `create` needs it. A new volume gets the key, the speed and the tags of this template's root volume. */
   readonly template?: { readonly id: string; readonly version: string } | undefined;
 }
 
-export class Ec2Volumes implements Volumes {
+export class Ec2Volumes extends EbsDisks implements Volumes {
   readonly #ec2: EC2Client;
   readonly #clock: Clock;
   readonly #options: Ec2VolumesOptions;
 
   constructor(components: { ec2: EC2Client; clock: Clock }, options: Ec2VolumesOptions) {
+    super(components, options);
     this.#ec2 = components.ec2;
     this.#clock = components.clock;
     this.#options = options;
@@ -52,7 +51,10 @@ export class Ec2Volumes implements Volumes {
     }
   }
 
-  async #create({ clusterUid, slot, generation, token, zone, sizeGiB }: NewVolume, abortSignal: AbortSignal) {
+  async #create(
+    { clusterUid, cluster, slot, host, token, zone, sizeGiB }: NewVolume,
+    abortSignal: AbortSignal,
+  ) {
     const { deployment, stack, template } = this.#options;
     const { LaunchTemplateVersions = [] } = await this.#ec2.send(
       new DescribeLaunchTemplateVersionsCommand({
@@ -67,12 +69,14 @@ export class Ec2Volumes implements Volumes {
     const ofTemplate = TagSpecifications.find(({ ResourceType }) => ResourceType === 'volume')?.Tags ?? [];
     const tags = defined({
       ...Object.fromEntries(ofTemplate.map(({ Key, Value }) => [Key, Value])),
-      Name: `${deployment} ${slot}`,
+      Name: `${deployment} ${cluster} ${slot}`,
       [tagKeys.deployment]: deployment,
       [tagKeys.stack]: stack,
       [tagKeys.uid]: clusterUid,
       [tagKeys.slot]: slot,
-      [tagKeys.generation]: String(generation),
+      [tagKeys.cluster]: cluster,
+      [tagKeys.address]: host,
+      [tagKeys.used]: 'false',
       [tagKeys.disk]: token,
     });
     const command = new CreateVolumeCommand({
@@ -92,25 +96,6 @@ export class Ec2Volumes implements Volumes {
       ],
     });
     await this.#ec2.send(command, { abortSignal });
-  }
-
-  async list({ clusterUid, slot }: Parameters<Volumes['list']>[0]): Promise<readonly EbsVolume[]> {
-    const { deployment, stack } = this.#options;
-    const tags = defined({
-      [tagKeys.deployment]: deployment,
-      [tagKeys.stack]: stack,
-      [tagKeys.uid]: clusterUid,
-      [tagKeys.slot]: slot,
-    });
-    const Filters = [
-      ...Object.entries(tags).map(([key, value]) => ({ Name: `tag:${key}`, Values: [value] })),
-      { Name: 'tag-key', Values: [tagKeys.disk] },
-      { Name: 'status', Values: ['creating', 'available', 'in-use', 'error'] },
-    ];
-    const found: EbsVolume[] = [];
-    for await (const page of paginateDescribeVolumes({ client: this.#ec2 }, { Filters }))
-      found.push(...(page.Volumes ?? []).map(volumeOf));
-    return found;
   }
 
   /** https://docs.aws.amazon.com/ebs/latest/userguide/monitoring-volume-modifications.html */
@@ -134,29 +119,8 @@ export class Ec2Volumes implements Volumes {
     await this.#ec2.send(new AttachVolumeCommand({ VolumeId, InstanceId, Device: DEVICE_NAME }));
   }
 
-  async delete(VolumeId: string): Promise<string | undefined> {
-    try {
-      await this.#ec2.send(new DeleteVolumeCommand({ VolumeId }));
-      return undefined;
-    } catch (error) {
-      const { name, message } = error as Error;
-      return name === 'InvalidVolume.NotFound'
-        ? undefined
-        : `${VolumeId} could not be deleted: ${name}: ${message}`;
-    }
+  async markUsed(volumeId: string): Promise<void> {
+    const Tags = [{ Key: tagKeys.used, Value: 'true' }];
+    await this.#ec2.send(new CreateTagsCommand({ Resources: [volumeId], Tags }));
   }
-}
-
-function volumeOf({ VolumeId, State, Size, Tags = [], Attachments = [] }: Volume): EbsVolume {
-  const tag = (key: string) => Tags.find(({ Key }) => Key === key)?.Value ?? '';
-  return {
-    volumeId: VolumeId!,
-    state: State as EbsVolume['state'],
-    sizeGiB: Size!,
-    token: tag(tagKeys.disk),
-    clusterUid: tag(tagKeys.uid),
-    slot: tag(tagKeys.slot),
-    generation: Number(tag(tagKeys.generation)),
-    instanceId: Attachments.find((attachment) => attachment.State !== 'detached')?.InstanceId,
-  };
 }

@@ -1,22 +1,11 @@
 /** The interface between the functions' logic and EBS. `Ec2Volumes` implements it. The race tests use `ModelEbs` instead. */
-import type { MachineToken } from '@skep/contract';
+import type { DiskFilter, DiskStore, MachineToken } from '@skep/contract';
+import type { EbsDisk } from '@skep/control-api/disks/aws';
 
-/** A volume that is the disk of a slot. */
-export interface EbsVolume {
-  readonly volumeId: string;
-  readonly state: 'creating' | 'available' | 'in-use' | 'error';
-  readonly sizeGiB: number;
-  /** The ClientToken of its creation. */
-  readonly token: string;
-  readonly clusterUid: string;
-  readonly slot: string;
-  /** The generation whose launch has created it. */
-  readonly generation: number;
-  /** The instance to which it is attached, or is being attached. */
-  readonly instanceId?: string | undefined;
-}
-
-export interface NewVolume extends Pick<MachineToken, 'clusterUid' | 'slot' | 'generation' | 'token'> {
+export interface NewVolume extends Pick<MachineToken, 'clusterUid' | 'slot' | 'token'> {
+  readonly cluster: string;
+  /** The IP address of its node. */
+  readonly host: string;
   readonly zone: string;
   readonly sizeGiB: number;
 }
@@ -32,17 +21,17 @@ export type CreateOutcome =
   | { readonly kind: 'refused' | 'unknown'; readonly message: string };
 
 /** The volumes that have the deployment's tag. Listings are eventually consistent. */
-export interface Volumes {
+export interface Volumes extends DiskStore {
   /** A token never creates a second volume. Never retries or rejects, and returns within `timeoutMs`. */
   create(volume: NewVolume, timeoutMs: number): Promise<CreateOutcome>;
   /** Leaves out the volumes that are being deleted. */
-  list(which: { clusterUid?: string | undefined; slot?: string | undefined }): Promise<readonly EbsVolume[]>;
+  list(which?: DiskFilter): Promise<readonly EbsDisk[]>;
   /** Resolves with true when an instance can use the new size. Call it again until then. Rejects if EBS refuses. */
   grow(volumeId: string, sizeGiB: number): Promise<boolean>;
   /** Starts to attach the volume. Rejects if EC2 refuses. */
   attach(volumeId: string, instanceId: string): Promise<void>;
-  /** Returns an error message, or undefined if the volume no longer exists. */
-  delete(volumeId: string): Promise<string | undefined>;
+  /** Records that the volume may have data. */
+  markUsed(volumeId: string): Promise<void>;
 }
 
 /** The name under which a volume is attached. On Nitro instances, it appears as an NVMe device instead. */

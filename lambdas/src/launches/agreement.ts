@@ -13,6 +13,7 @@
  * Deploy writes `refused` instead of `not-made` if a person must act. Like `called-off`, that state is final.
  *
  * The volume of a slot has a row with the same rule. Deploy asks for it only after writing `creating`, and teardown waits for such calls.
+ * That row only prevents a second volume while EBS does not list the first. The volume's tags say whose disk it is.
  */
 import { type MachineToken, Revision, tableKeys } from '@skep/contract';
 import type { Json, Store, Write } from '@skep/control-api';
@@ -55,14 +56,11 @@ export type LaunchRow = z.infer<typeof LaunchRow>;
 export const DiskRow = z.discriminatedUnion('state', [
   /** All calls use this token, so they create at most one volume. */
   z.object({ state: z.literal('creating'), generation: z.int(), token: z.string(), untilMs }),
-  /** EBS has listed the volume as available. */
-  z.object({ state: z.literal('created'), generation: z.int(), volumeId: z.string(), untilMs }),
-  /** The row stays, so that its version never repeats. A late write of an old volume's ID could otherwise succeed. */
+  /** The row stays, so that its version never repeats. */
   z.object({ state: z.literal('none') }),
 ]);
 export type DiskRow = z.infer<typeof DiskRow>;
 
-const ClosedRow = z.object({ keepsDisks: z.boolean().optional() });
 const NameRow = z.object({ uid: z.string() });
 
 /** A launch row and its version, for compare-and-set. */
@@ -144,20 +142,10 @@ export class LaunchAgreements {
     return closed.some((row) => row !== undefined);
   }
 
-  /**
-   * Blocks new launches for good, in one cluster, or in the whole deployment. The first call decides about the disks. The control API
-   * deletes a closed cluster with a teardown of its own, which must not delete disks that the first call wanted to keep.
-   */
-  async close(clusterUid?: string, keepsDisks = false): Promise<void> {
-    const key = tableKeys.closed(clusterUid);
+  /** Blocks new launches for good, in one cluster, or in the whole deployment. */
+  async close(clusterUid?: string): Promise<void> {
     // A conflict means that it is already closed.
-    await this.#store.commit([{ key, expectedVersion: 0, put: { keepsDisks } }]);
-  }
-
-  /** Whether the disks of a closed cluster, or of the closed deployment, must stay. */
-  async keepsDisks(clusterUid?: string): Promise<boolean> {
-    const row = await this.#store.get(tableKeys.closed(clusterUid));
-    return ClosedRow.parse(row?.value ?? {}).keepsDisks ?? false;
+    await this.#store.commit([{ key: tableKeys.closed(clusterUid), expectedVersion: 0, put: {} }]);
   }
 
   /** The control API's clusters. A closed one stays in the list until the control API has deleted it. */
@@ -184,6 +172,16 @@ export class LaunchAgreements {
       await this.#store.commit([{ key, expectedVersion: version, remove: true }]);
     }
   }
+}
+
+/** Whether a call of this row may create a volume that EBS does not list yet. Read the time before the listing. */
+export function mayStillAppear(
+  row: DiskRow,
+  listed: readonly { readonly token: string }[],
+  nowMs: number,
+): boolean {
+  if (row.state === 'none' || listed.some(({ token }) => token === row.token)) return false;
+  return nowMs < row.untilMs + MARGIN_MS;
 }
 
 /** The conditions of a commit that the machine's cluster and the deployment are not closed. */

@@ -1,14 +1,16 @@
 /**
  * Runs the life of one slot with a disk in random interleavings. Beside each call of the control API runs a second one, as after its
- * crash, and nobody waits for that. No volume may be lost, leak, or be formatted after it was used.
+ * crash, and nobody waits for that. Between two machines, the cluster may end, and a new one of
+ * the same name begins. No volume may be lost, leak, or be formatted after it was used.
  */
 import type { MachineOrder } from '@skep/contract';
 import { sleep } from '@skep/host/timing';
 import { describe, expect, it } from 'vitest';
+import { markUsed } from '../deploy/disks.ts';
 import { Launches } from '../deploy/launch.ts';
 import type { NewVolume } from '../ec2/volumes.ts';
 import { ClusterTeardown } from '../teardown/cluster.ts';
-import { deleteDisk } from '../teardown/disks.ts';
+import { deleteByIds } from '../teardown/disks.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
 import { GatedStore } from '../testing/gated-store.ts';
 import { InterleavedWorld, randomSchedule } from '../testing/interleaving.ts';
@@ -24,7 +26,7 @@ const SEEDS = 1_000;
 interface Bugs {
   readonly agreements?: typeof LaunchAgreements;
   readonly spoil?: (volume: NewVolume) => NewVolume;
-  readonly deletesAnyGeneration?: boolean;
+  readonly marksNothing?: boolean;
 }
 
 function openAccount(seed: number, bugs: Bugs) {
@@ -85,42 +87,48 @@ async function liveOneSlot(seed: number, bugs: Bugs = {}): Promise<void> {
         expect.objectContaining({ volumeId, instanceId: outcome.instanceId }),
       );
       if (used) expect([volumeId, isUsed], 'a used volume is not formatted').toEqual([used, true]);
+      if (!bugs.marksNothing) await markUsed(ebs, [order.config]);
       used = volumeId;
       return;
     }
   }
 
   async function live(): Promise<void> {
+    const teardown = new ClusterTeardown(components);
+    let clusterUid = testUid;
+    /** Whether the store of the current cluster knows of `used`. */
+    let isKnown = false;
     for (const generation of [1, 2, 3]) {
-      const order = {
-        ...machineOrder({ slot: 'db-1', generation }),
-        disk: { minGiB: 1, isUsed: used !== undefined },
-      };
+      const { machine, ...rest } = machineOrder({ slot: 'db-1', generation });
+      const order = { ...rest, machine: { ...machine, clusterUid }, disk: { minGiB: 1, isUsed: isKnown } };
+      const before = used;
       await runMachine(order, world.choose(4));
+      isKnown ||= used !== before;
       if (generation === 3) break;
-      await new MachineTeardown(components).end([order.machine], LONG_MS);
+      if (world.choose(2) === 0) await new MachineTeardown(components).end([order.machine], LONG_MS);
+      else {
+        await teardown.end(clusterUid, LONG_MS);
+        clusterUid = String(generation).repeat(32);
+        isKnown = false;
+      }
       if (used) expect(existing(), 'a used volume is not lost, and is the only one').toEqual([used]);
-      if (world.choose(2) === 0) continue;
-      const slot = {
-        clusterUid: testUid,
-        slot: 'db-1',
-        before: bugs.deletesAnyGeneration ? 9 : generation + 1,
-      };
-      const remove = () => deleteDisk(components, slot, LONG_MS);
+      if (used === undefined || world.choose(2) === 0) continue;
+      const ids = [used];
+      const remove = () => deleteByIds(components, ids, LONG_MS);
       // The second call may arrive so late that the slot has its next disk.
       strays.push(sleep(world.clock, world.choose(4) * 30_000).then(remove));
       await remove();
       expect(existing(), 'no volume leaks').toEqual([]);
       used = undefined;
+      isKnown = false;
     }
-    const keepsDisks = world.choose(2) === 0;
-    await new ClusterTeardown(components).end(testUid, LONG_MS, keepsDisks);
-    // The control API deletes a closed cluster with a call of its own.
-    await new ClusterTeardown(components).end(testUid, LONG_MS);
+    const deleteDisks = world.choose(2) === 0;
+    await teardown.endDeployment({ waitMs: LONG_MS, deleteDisks });
     await Promise.all(strays);
     await sleep(world.clock, LONG_MS);
-    if (!keepsDisks) expect(existing(), 'no volume leaks').toEqual([]);
+    if (deleteDisks) expect(existing(), 'no volume leaks').toEqual([]);
     else if (used) expect(existing(), 'a used volume is not lost').toEqual([used]);
+    else expect(existing().length, 'a slot has only one volume').toBeLessThan(2);
   }
   await world.run([live()]);
 }
@@ -141,16 +149,18 @@ describe('the search fails', () => {
         return super.allowDisk(machine, versions, { ...row, untilMs: 0 } satisfies DiskRow);
       }
     }
-    await expect(search({ agreements: WithoutDeadline })).rejects.toThrow('no volume leaks');
+    await expect(search({ agreements: WithoutDeadline })).rejects.toThrow(
+      /no volume leaks|only one|is not lost/,
+    );
   });
 
   it('if each call has its own client token', async () => {
     let calls = 0;
     const spoil = (volume: NewVolume) => ({ ...volume, token: ++calls % 2 ? volume.token : `call-${calls}` });
-    await expect(search({ spoil })).rejects.toThrow(/the only one|no volume leaks/);
+    await expect(search({ spoil })).rejects.toThrow(/only one|no volume leaks/);
   });
 
-  it('if a late deletion also takes the next disk', async () => {
-    await expect(search({ deletesAnyGeneration: true })).rejects.toThrow(/not lost|has its volume/);
+  it('if only the store knows that a volume is used', async () => {
+    await expect(search({ marksNothing: true })).rejects.toThrow('a used volume is not formatted');
   });
 });

@@ -10,6 +10,7 @@ import { ElasticLoadBalancingV2Client } from '@aws-sdk/client-elastic-load-balan
 import { IAMClient } from '@aws-sdk/client-iam';
 import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { Route53Client } from '@aws-sdk/client-route-53';
+import { S3Client } from '@aws-sdk/client-s3';
 import { AwsFunctions } from '@skep/control-api/launchers/aws-functions';
 import { createNodeHost } from '@skep/host/node';
 import { type LambdaContext, readRequest } from '../lambda.ts';
@@ -33,6 +34,7 @@ export async function handler(event: unknown, context: LambdaContext): Promise<v
     cloudFormation: new CloudFormationClient(),
     iam: new IAMClient(),
     logs,
+    s3: new S3Client(),
   });
   async function writeLog(logStreamName: string, message: string): Promise<void> {
     const stream = { logGroupName: process.env.SKEP_LOG_GROUP, logStreamName };

@@ -15,6 +15,8 @@ const properties = {
   RollingUpdate: 'true',
   BaseRevision: { image: 'v1' },
   Deployment: 'Bees',
+  DiskPolicy: 'Retain',
+  Bucket: 'bucket',
   Deploy: 'deploy-function',
   Teardown: 'teardown-function',
 };
@@ -55,6 +57,7 @@ async function serve(
         const others = [{ name: 'wasps', uid: 'd'.repeat(32) }];
         return { clusters: found ? [...others, { name: 'bees', uid: found }] : others } as never;
       }
+      if (call.request.action === 'disks') return { disks: [] } as never;
       calls.push(call);
       if (callsTakeTime) await sleep(host.clock, Number(call.request.waitMs ?? 0));
       return answer(call, calls.length) as never;
@@ -92,7 +95,13 @@ async function serve(
     http,
     functions,
     names,
-    parts: { hasFinishedUpdate: async () => false, isInUpdate: async () => false, ...parts } as StackParts,
+    parts: {
+      hasFinishedUpdate: async () => false,
+      isInUpdate: async () => false,
+      status: async () => 'DELETE_IN_PROGRESS',
+      saveDeclaration: async () => {},
+      ...parts,
+    } as StackParts,
     writeLog,
     invokeAgain,
   };
@@ -206,7 +215,6 @@ describe('the cluster resource', () => {
     expect(calls.map(({ name }) => name)).toEqual(Array(3).fill('teardown-function'));
     expect(calls[0]!.request).toEqual({
       scope: 'cluster',
-      keepDisks: false,
       clusterUid: uid,
       waitMs: 60_000,
     });

@@ -24,6 +24,7 @@ import { cluster } from './resources/cluster.ts';
 import {
   balancerName,
   controlApi,
+  disks,
   image,
   logs,
   privateName,
@@ -46,6 +47,7 @@ const resources: { readonly [K in Kind]: Resource<K> } = {
   name: privateName,
   'control-api': controlApi,
   cluster,
+  disks,
 };
 
 /** Failure reasons are cut to this length, because CloudFormation limits the size of a response. */

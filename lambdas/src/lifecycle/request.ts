@@ -1,5 +1,11 @@
 /** What the handler of a resource gets from lifecycle.ts, and its calls to AWS within the deadline. */
-import { type LifecycleProperties, TeardownAnswer } from '@skep/contract';
+import {
+  type Disk,
+  describeDisks,
+  type LifecycleProperties,
+  TeardownAnswer,
+  type TeardownRequest,
+} from '@skep/contract';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
 import type { Clock, Compute, Random } from '@skep/host';
 import { backoffMs, sleep } from '@skep/host/timing';
@@ -113,17 +119,25 @@ async function retrying<T>(
 export async function tearDown(
   request: ResourceRequest,
   teardownFunction: string,
-  target: { keepDisks: boolean } & ({ scope: 'deployment' } | { scope: 'cluster'; clusterUid: string }),
+  target: z.input<typeof TeardownRequest>,
 ): Promise<void> {
   for (;;) {
     const payload = { ...target, waitMs: nextWaitMs(request) };
     const { state, left, kept = [] } = await call(request, teardownFunction, payload, TeardownAnswer);
     if (kept.length > 0) {
-      const line = `The stack no longer manages these EBS volumes. They stay and cost money until you delete them: ${kept.join(', ')}`;
+      const line = describeKept(request, kept);
       // A repeated event finds that the stream exists.
       await request.writeLog(`kept-disks/${request.event.RequestId}`, line).catch(() => undefined);
     }
     if (state === 'gone') return;
     if (isLate(request)) throw new Error(`teardown timed out: ${left.join(', ')}; destroy again to continue`);
   }
+}
+
+/** Names the disks that stay, and the command that deletes them. */
+export function describeKept({ event }: ResourceRequest, kept: readonly Disk[]): string {
+  const region = event.StackId.split(':')[3];
+  const command = `skep disks delete --all --runner aws --stack ${kept[0]!.deployment} --region ${region}`;
+  const commands = [...new Set(kept.map(({ cluster }) => `\`${command} --cluster ${cluster}\``))];
+  return `These disks stay, and cost money: ${describeDisks(kept)}. To delete them with their data, run ${commands.join(' and ')}.`;
 }

@@ -12,7 +12,8 @@ import {
   type ElasticLoadBalancingV2Client,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { CreateServiceLinkedRoleCommand, type IAMClient } from '@aws-sdk/client-iam';
-import { tagKeys } from '@skep/contract';
+import { PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import { type Declaration, declarationKey, tagKeys } from '@skep/contract';
 
 export interface StackClients {
   readonly autoScaling: AutoScalingClient;
@@ -20,11 +21,12 @@ export interface StackClients {
   readonly cloudFormation: CloudFormationClient;
   readonly iam: IAMClient;
   readonly logs: CloudWatchLogsClient;
+  readonly s3: S3Client;
 }
 
 const LOG_RETENTION_DAYS = 14;
 
-export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs }: StackClients) {
+export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs, s3 }: StackClients) {
   async function describeStack(stackId: string) {
     const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stackId }));
     return Stacks[0];
@@ -42,6 +44,17 @@ export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs }
   return {
     isRollingBack,
     isInUpdate,
+
+    /** For example `DELETE_IN_PROGRESS`. */
+    async status(stackId: string): Promise<string> {
+      return (await describeStack(stackId))?.StackStatus ?? '';
+    },
+
+    /** CloudFormation never repeats an unchanged declaration, so `skep aws up` needs this copy. */
+    async saveDeclaration(Bucket: string, declaration: Declaration): Promise<void> {
+      const Key = declarationKey(declaration.spec.name);
+      await s3.send(new PutObjectCommand({ Bucket, Key, Body: JSON.stringify(declaration) }));
+    },
 
     /** Whether an update has succeeded, so that CloudFormation only deletes what is left over. */
     async hasFinishedUpdate(stackId: string): Promise<boolean> {

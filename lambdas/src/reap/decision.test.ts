@@ -39,13 +39,6 @@ it.each([
     { own: { deployment: 'bees', expiresAt: PAST } },
     true,
   ],
-  ['that is a disk and has expired', found({ kind: 'volume', expiresAt: PAST }), {}, false],
-  [
-    'that is a disk of a deleted stack',
-    found({ kind: 'volume', stack: STACK }),
-    { goneStacks: new Set([STACK]) },
-    true,
-  ],
   ['of a different deployment', found({ expiresAt: PAST }), { own: { deployment: 'wasps' } }, true],
 ])('decides whether to reap a resource %s', (_, each, known, isReaped) => {
   expect(decideReap([each], { goneStacks: new Set<string>(), nowMs, ...known })).toEqual(

@@ -4,7 +4,7 @@
  */
 
 export interface Found {
-  readonly kind: 'group' | 'balancer' | 'instance' | 'interface' | 'volume';
+  readonly kind: 'group' | 'balancer' | 'instance' | 'interface';
   readonly id: string;
   readonly deployment: string;
   /** Value of the expiry tag: an ISO 8601 time or `never`. */
@@ -31,7 +31,7 @@ export function decideReap(
   found: readonly Found[],
   { own, goneStacks, nowMs }: { own?: OwnDeployment; goneStacks: ReadonlySet<string>; nowMs: number },
 ): Found[] {
-  const order: Found['kind'][] = ['group', 'balancer', 'instance', 'interface', 'volume'];
+  const order: Found['kind'][] = ['group', 'balancer', 'instance', 'interface'];
   return found
     .filter((each) => isExpired(each, own, nowMs) || (each.stack !== undefined && goneStacks.has(each.stack)))
     .sort((one, other) => order.indexOf(one.kind) - order.indexOf(other.kind));
@@ -48,8 +48,6 @@ export function stacksToCheck(
 }
 
 function isExpired(found: Found, own: OwnDeployment | undefined, nowMs: number): boolean {
-  // A deployment after the expiry uses the disks again.
-  if (found.kind === 'volume') return false;
   const expiresAt = found.deployment === own?.deployment ? own.expiresAt : found.expiresAt;
   // `never` and invalid times parse as NaN, so they never expire.
   return expiresAt !== undefined && Date.parse(expiresAt) <= nowMs;

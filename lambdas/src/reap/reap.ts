@@ -1,6 +1,7 @@
 /**
  * Removes resources that have expired or whose stack was deleted. It finds them by tag, so it works without
- * the table, the control API and the other functions.
+ * the table, the control API and the other functions. It never deletes a disk, because a later stack may want one that an
+ * earlier stack has kept.
  */
 import {
   type AutoScalingClient,
@@ -10,11 +11,9 @@ import {
 import { type CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
 import {
   DeleteNetworkInterfaceCommand,
-  DeleteVolumeCommand,
   type EC2Client,
   paginateDescribeInstances,
   paginateDescribeNetworkInterfaces,
-  paginateDescribeVolumes,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import {
@@ -67,7 +66,6 @@ export async function reap(
   const answer: z.infer<typeof ReapAnswer> = {
     terminated: [],
     interfaces: [],
-    volumes: [],
     groups: [],
     balancers: [],
     left: [],
@@ -80,7 +78,6 @@ export async function reap(
         balancer: answer.balancers,
         instance: answer.terminated,
         interface: answer.interfaces,
-        volume: answer.volumes,
       };
       ended[each.kind].push(each.id);
     } catch (error) {
@@ -132,10 +129,6 @@ async function scan(
       add('interface', NetworkInterfaceId, TagSet);
     }
   }
-  const disks = [byDeployment, { Name: 'tag-key', Values: [tagKeys.disk] }, free];
-  for await (const page of paginateDescribeVolumes({ client: ec2 }, { Filters: disks })) {
-    for (const { VolumeId, Tags } of page.Volumes ?? []) add('volume', VolumeId, Tags);
-  }
   for await (const page of paginateDescribeAutoScalingGroups(
     { client: autoScaling },
     { Filters: [byDeployment] },
@@ -167,7 +160,6 @@ async function end({ ec2, autoScaling, balancing }: ReapComponents, { kind, id }
   if (kind === 'instance') await ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
   else if (kind === 'interface')
     await ec2.send(new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: id }));
-  else if (kind === 'volume') await ec2.send(new DeleteVolumeCommand({ VolumeId: id }));
   else if (kind === 'balancer') await balancing.send(new DeleteLoadBalancerCommand({ LoadBalancerArn: id }));
   else {
     await autoScaling.send(

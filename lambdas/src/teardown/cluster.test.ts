@@ -7,6 +7,8 @@ import { ClusterTeardown, type ClusterTeardownComponents } from './cluster.ts';
 
 const uids = { bees: 'b'.repeat(32), beetles: 'c'.repeat(32) };
 
+const keeping = { waitMs: 0, deleteDisks: false };
+
 async function world() {
   const store = new MemoryStore();
   for (const [name, uid] of Object.entries(uids))
@@ -28,20 +30,22 @@ async function world() {
 
 it('deletes only the named cluster, and accepts a repeated call', async () => {
   const { teardown, open } = await world();
-  expect(await teardown.endNamed('bees', 0)).toMatchObject({ state: 'gone' });
-  expect(await teardown.endNamed('bees', 0)).toMatchObject({ state: 'gone' });
+  expect(await teardown.endNamed('bees', keeping)).toMatchObject({ state: 'gone' });
+  expect(await teardown.endNamed('bees', keeping)).toMatchObject({ state: 'gone' });
   expect(await open()).toEqual(['beetles']);
 });
 
 it('deletes nothing for an unknown name', async () => {
   const { teardown, open } = await world();
-  await expect(teardown.endNamed('bee', 0)).rejects.toThrow(/no cluster bee\b.*bees, beetles/);
+  await expect(teardown.endNamed('bee', keeping)).rejects.toThrow(/no cluster bee\b.*bees, beetles/);
   expect(await open()).toEqual(['bees', 'beetles']);
 });
 
 it.each([
   [{ cluster: 'bees' }, true],
   [{ cluster: '' }, false],
+  [{ clusterUid: uids.bees, deleteDisks: true }, false],
+  [{ cluster: 'bees', deleteDisks: '' }, false],
   [{ cluster: null }, false],
   [{ cluster: 'bees', clusterUid: uids.beetles }, false],
 ])('the request %j is valid: %s', (target, isValid) => {

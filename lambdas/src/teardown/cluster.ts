@@ -1,17 +1,25 @@
 /**
  * Tears down clusters or the whole deployment, including instances that the table does not know. Blocks
- * new launches, terminates the instances, then polls until nothing is left.
+ * new launches, terminates the instances, then polls until nothing is left. The disks of programs stay, unless the call asks
+ * for their deletion.
  */
-import type { TeardownAnswer } from '@skep/contract';
+import type { DiskFilter, TeardownAnswer } from '@skep/contract';
 import { mapLimit, sleep } from '@skep/host/timing';
 import { isEnding, type NetworkInterfaces } from '../ec2/instances.ts';
-import type { VersionedRow } from '../launches/agreement.ts';
-import { type DiskTeardownComponents, deleteDisks } from './disks.ts';
+import type { Volumes } from '../ec2/volumes.ts';
+import { mayStillAppear, type VersionedRow } from '../launches/agreement.ts';
+import { deleteOnce } from './disks.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';
 import { POLL_MS, type TeardownComponents } from './machines.ts';
 
-export interface ClusterTeardownComponents extends TeardownComponents, DiskTeardownComponents {
+export interface ClusterTeardownComponents extends TeardownComponents {
+  readonly volumes: Volumes;
   readonly interfaces: NetworkInterfaces;
+}
+
+export interface EndOptions {
+  readonly waitMs: number;
+  readonly deleteDisks: boolean;
 }
 
 const MAX_CONCURRENCY = 16;
@@ -23,28 +31,43 @@ export class ClusterTeardown {
     this.#components = components;
   }
 
-  /**
-   * Ends one cluster, or without `clusterUid` all that exist now. Later clusters can still launch their machines.
-   * Waits up to `waitMs` for completion. Idempotent.
-   */
-  async end(clusterUid: string | undefined, waitMs: number, keepDisks = false): Promise<TeardownAnswer> {
-    return this.#endAll(clusterUid === undefined ? await this.#allUids() : [clusterUid], waitMs, keepDisks);
+  /** Ends one cluster, and keeps its disks. Waits up to `waitMs` for completion. Idempotent, like the other methods. */
+  end(clusterUid: string, waitMs: number): Promise<TeardownAnswer> {
+    return this.#endAll([clusterUid], undefined, { waitMs, deleteDisks: false });
   }
 
-  /** Like `end` for the cluster with this name. Rejects if there is none. */
-  async endNamed(name: string, waitMs: number, keepDisks = false): Promise<TeardownAnswer> {
-    const clusters = await this.#components.agreements.clusters();
-    const found = clusters.find((each) => each.name === name);
-    if (found !== undefined) return this.end(found.uid, waitMs, keepDisks);
+  /** Ends all clusters that exist now. Later clusters can still launch their machines. */
+  async endEvery(options: EndOptions): Promise<TeardownAnswer> {
+    return this.#endAll(await this.#allUids(), {}, options);
+  }
+
+  /** Ends the cluster with this name, and any unknown machines on its disks. Rejects if nothing has the name. */
+  async endNamed(
+    name: string,
+    options: EndOptions & { ignoreMissing?: boolean | undefined },
+  ): Promise<TeardownAnswer> {
+    const { agreements, instances, volumes } = this.#components;
+    const clusters = await agreements.clusters();
+    const disks = await volumes.list({ cluster: name });
+    const instanceIds = disks.flatMap(({ machine }) => machine ?? []);
+    const users = instanceIds.length === 0 ? [] : await instances.list({});
+    const uids = [
+      ...clusters.filter((each) => each.name === name).map(({ uid }) => uid),
+      ...users
+        .filter(({ instanceId }) => instanceIds.includes(instanceId))
+        .flatMap(({ machine }) => machine?.clusterUid ?? []),
+    ];
+    if (uids.length + disks.length > 0 || options.ignoreMissing)
+      return this.#endAll([...new Set(uids)], { cluster: name }, options);
     const names = clusters.map((each) => each.name).join(', ') || 'none';
     throw new Error(
       `There is no cluster ${name}, so this call deleted nothing. Existing clusters: ${names}.`,
     );
   }
 
-  /** Like `end` for all clusters, but no machine can ever be launched again. */
-  endDeployment(waitMs: number, keepDisks = false): Promise<TeardownAnswer> {
-    return this.#endAll([undefined], waitMs, keepDisks);
+  /** Like `endEvery`, but no machine can ever be launched again. */
+  endDeployment(options: EndOptions): Promise<TeardownAnswer> {
+    return this.#endAll([undefined], {}, options);
   }
 
   /** Includes the clusters that an earlier call has closed, if they still have launches, disks or instances. */
@@ -57,21 +80,27 @@ export class ClusterTeardown {
     return [...new Set([...open, ...withRows, ...withInstances])];
   }
 
-  /** Here and below, an undefined uid stands for the whole deployment. */
+  /** Here and below, an undefined uid stands for the whole deployment. `disks` selects the disks that the call concerns. */
   async #endAll(
     uids: readonly (string | undefined)[],
-    waitMs: number,
-    keepDisks: boolean,
+    disks: DiskFilter | undefined,
+    { waitMs, deleteDisks }: EndOptions,
   ): Promise<TeardownAnswer> {
-    const { clock, agreements } = this.#components;
+    const { clock, agreements, volumes } = this.#components;
     const deadlineMs = clock.now() + waitMs;
-    for (const uid of uids) await agreements.close(uid, keepDisks);
+    for (const uid of uids) await agreements.close(uid);
     for (;;) {
       const left: string[] = [];
       for (const uid of uids) left.push(...(await this.#endOnce(uid)));
+      // Terminating an instance detaches its volume, so the disks come last.
+      const listed = left.length === 0 && disks ? await volumes.list(disks) : [];
+      if (deleteDisks) left.push(...(await deleteOnce(volumes, listed, { isRequested: deleteDisks })));
       if (left.length === 0) {
-        for (const uid of uids) await agreements.remove(await agreements.list(uid));
-        return { state: 'gone', left, gone: [], ...(keepDisks && { kept: await this.#describeDisks(uids) }) };
+        for (const uid of uids) {
+          await agreements.remove(await agreements.list(uid));
+          await agreements.remove(await agreements.listDisks(uid));
+        }
+        return { state: 'gone', left, gone: [], ...(disks && { kept: deleteDisks ? [] : [...listed] }) };
       }
       if (clock.now() + POLL_MS > deadlineMs) return { state: 'ending', left, gone: [] };
       await sleep(clock, POLL_MS);
@@ -95,15 +124,18 @@ export class ClusterTeardown {
       ...open.map((token) => `the launch with token ${token.slice(0, 8)} may still succeed`),
     ];
     if (left.length > 0) return left;
-    // Terminating an instance deletes its interface and detaches its volume, so these come last.
-    const keepsDisks = await this.#components.agreements.keepsDisks(clusterUid);
-    const disks = keepsDisks ? [] : await deleteDisks(this.#components, clusterUid);
-    return [...disks, ...(await this.#endInterfaces(clusterUid))];
+    return [...(await this.#openCreations(clusterUid)), ...(await this.#endInterfaces(clusterUid))];
   }
 
-  async #describeDisks(uids: readonly (string | undefined)[]): Promise<string[]> {
-    const found = await Promise.all(uids.map((clusterUid) => this.#components.volumes.list({ clusterUid })));
-    return found.flat().map(({ volumeId, slot }) => `${volumeId} (${slot})`);
+  /** A volume that appears later would escape a deletion, or become the second disk of the next cluster's node. */
+  async #openCreations(clusterUid: string | undefined): Promise<string[]> {
+    const { agreements, clock, volumes } = this.#components;
+    const rows = [...(await agreements.listDisks(clusterUid)).values()];
+    const nowMs = clock.wallTime();
+    const listed = rows.length === 0 ? [] : await volumes.list();
+    return rows.some(({ row }) => mayStillAppear(row, listed, nowMs))
+      ? ['a new volume may still appear']
+      : [];
   }
 
   async #endLaunches(clusterUid: string | undefined): Promise<ReadonlyMap<string, VersionedRow>> {

@@ -1,5 +1,7 @@
 /** A model of EBS with delayed listings, beside `ModelEc2`. The schedule decides how each of the first creations goes. */
-import type { CreateOutcome, EbsVolume, NewVolume, Volumes } from '../ec2/volumes.ts';
+import type { Disk } from '@skep/contract';
+import type { EbsDisk } from '@skep/control-api/disks/aws';
+import type { CreateOutcome, NewVolume, Volumes } from '../ec2/volumes.ts';
 import type { Gates } from './interleaving.ts';
 import { LAG_MS, LATE_MS } from './model-ec2.ts';
 
@@ -7,6 +9,7 @@ interface ModelVolume extends NewVolume {
   readonly volumeId: string;
   readonly madeAtMs: number;
   isDeleted: boolean;
+  mayHaveData: boolean;
   instanceId?: string;
 }
 
@@ -44,13 +47,24 @@ export class ModelEbs implements Volumes {
     );
   }
 
-  async list(): Promise<readonly EbsVolume[]> {
+  async list(): Promise<readonly EbsDisk[]> {
     await this.#gates.pass('list volumes');
     return this.existing()
       .filter(({ madeAtMs }) => this.#gates.clock.now() >= madeAtMs + LAG_MS)
       .map((volume) => {
-        const instanceId = this.#userOf(volume);
-        return { ...volume, instanceId, state: instanceId ? 'in-use' : 'available' };
+        const machine = this.#userOf(volume);
+        const { volumeId: id, madeAtMs: createdAtMs, clusterUid: createdBy } = volume;
+        const state = machine ? 'in-use' : 'unused';
+        return {
+          ...volume,
+          id,
+          deployment: 'Model',
+          createdAtMs,
+          createdBy,
+          state,
+          machine,
+          isCreating: false,
+        };
       });
   }
 
@@ -66,12 +80,16 @@ export class ModelEbs implements Volumes {
     volume.instanceId = instanceId;
   }
 
-  async delete(volumeId: string): Promise<string | undefined> {
+  async markUsed(volumeId: string): Promise<void> {
+    await this.#gates.pass('tag volume');
+    this.made.find((each) => each.volumeId === volumeId)!.mayHaveData = true;
+  }
+
+  async delete({ id }: Disk): Promise<void> {
     await this.#gates.pass('delete volume');
-    const volume = this.made.find((each) => each.volumeId === volumeId)!;
-    if (this.#userOf(volume)) return `${volumeId} is in use`;
+    const volume = this.made.find((each) => each.volumeId === id)!;
+    if (this.#userOf(volume)) throw new Error(`${id} is in use`);
     volume.isDeleted = true;
-    return undefined;
   }
 
   #userOf({ instanceId }: ModelVolume): string | undefined {
@@ -85,6 +103,7 @@ export class ModelEbs implements Volumes {
       volumeId: `vol-${this.made.length + 1}`,
       madeAtMs: this.#gates.clock.now(),
       isDeleted,
+      mayHaveData: false,
     });
   }
 }

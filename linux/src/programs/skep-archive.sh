@@ -58,6 +58,10 @@ commit)
   flush
   if [ -d "$target" ]; then
     [ -d "$copy" ] || fail "$target is a folder, so a file cannot replace it."
+    # An empty source is more likely a failed backup than a wish to lose the files.
+    if [ -n "$(entries "$target" -print -quit)" ] && [ -z "$(find "$copy/" ! -type d -print -quit)" ]; then
+      fail "The copy has no files, so it does not replace those in $target."
+    fi
     # The target itself stays, because it may be a mount point.
     mkdir "$staging/old" || exit 2
     if ! move_content "$target" "$staging/old" 2>/dev/null; then

@@ -151,6 +151,7 @@ class Machine implements Agent {
         tokenDirectory: `${config.dataDirectory}/agent/${generation}.${attempt}`,
         reportIntervalMs: config.reportIntervalMs,
         orphanMs: config.orphanMs,
+        outlastsStore: config.diskDirectory !== undefined,
         onEnd: (end, why) => this.#end(end, why),
         onError: (what, error) => log.warn(`${what}; retrying`, { error }),
       },

@@ -1,7 +1,7 @@
 /**
  * The agent's connection to the control API. It joins, sends periodic reports, passes on the commands in the
  * responses, and retries during outages. It stops if the machine was replaced, its cluster was deleted,
- * access is denied, or the API does not respond for `orphanMs`.
+ * access is denied, or the API does not respond for `orphanMs`. With `outlastsStore`, only the first and the last apply.
  */
 import type { Command, Fetch, MachineId, Report, ReportAnswer } from '@skep/contract';
 import { type AgentClient, agentEndpoints } from '@skep/contract/api/agent-endpoints';
@@ -46,6 +46,8 @@ export interface ControlLinkOptions {
   readonly tokenDirectory: string;
   readonly reportIntervalMs: number;
   readonly orphanMs: number;
+  /** Keeps the link trying if the control API does not know the machine, because its store may be lost or outdated. */
+  readonly outlastsStore?: boolean;
   readonly onEnd: (end: LinkEnd, why: string) => void;
   /** Called for the first failure in a series of retries. `what` is a summary and `message` is the cause. */
   readonly onError: (what: string, message: string) => void;
@@ -259,6 +261,7 @@ export class ControlLink {
   #stopIfFatal(error: unknown): boolean {
     if (!(error instanceof ApiError)) return false;
     const code = error.problem?.code;
+    if (this.#options.outlastsStore && code !== 'generation-over') return false;
     if (code === 'generation-over' || (error.status === 404 && code === 'not-found')) {
       this.#options.onEnd('over', error.message);
       return true;

@@ -58,7 +58,8 @@ function isPaused(pid: string): boolean {
 const { data } = ProcessDirectories.prototype;
 ProcessDirectories.prototype.data = function (machine: Parameters<typeof data>[0] & { generation?: number }) {
   const { generation = 1 } = machine;
-  return generation === 1 ? data.call(this, machine) : join(this.slot(machine), `data-${generation}`);
+  const places = data.call(this, machine);
+  return generation === 1 ? places : { ...places, own: join(this.slot(machine), `data-${generation}`) };
 };
 
 const { transact } = Clusters.prototype;

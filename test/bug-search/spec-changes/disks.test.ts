@@ -8,9 +8,15 @@ const specWith = (fields: object = {}) => ({
   groups: { db: { count: 2, image: 'one', command: 'serve', ready: { command: 'check' }, ...fields } },
 });
 const first = { params: { ...params, slot: 'db-1' } };
+const firstDisk = { params: { disk: 'vol-1' } };
+const secondDisk = { params: { disk: 'vol-2' } };
 const second = { params: { ...params, slot: 'db-2' } };
 
-async function start(fields: object = {}, runner: 'docker' | 'kubernetes' = 'kubernetes', query = {}) {
+async function start(
+  fields: object = {},
+  runner: 'docker' | 'kubernetes' | 'aws' = 'kubernetes',
+  query = {},
+) {
   const lab = await Lab.open(runner);
   onTestFinished(() => lab.close());
   const { api } = lab;
@@ -25,7 +31,8 @@ async function start(fields: object = {}, runner: 'docker' | 'kubernetes' = 'kub
     put,
     apply: (changed: object, more = {}) => put(changed, more).then(() => lab.finish()),
     machines: async () => (await api.listNodes({ params })).map(formatMachineId).join(' '),
-    disks: () => [...launcher.disks].map(([slot, { id, sizeGiB }]) => `${slot} ${id} ${sizeGiB}`).sort(),
+    disks: () =>
+      [...launcher.volumes.values()].map(({ slot, id, sizeGiB }) => `${slot} ${id} ${sizeGiB}`).sort(),
   };
 }
 
@@ -56,8 +63,8 @@ describe('disk: none', () => {
     const { lab, api, put } = await start({ count: 1 });
     await api.applySpec({ params, body: { groups: { other: { command: 'serve' } } } });
     await lab.finish();
-    await expect(put({ disk: 'none' })).rejects.toThrow('skep nodes delete-disk db-1');
-    await api.deleteDisk(first);
+    await expect(put({ disk: 'none' })).rejects.toThrow('skep disks delete db-1 --cluster lab');
+    await api.deleteDisk(firstDisk);
     await put({ disk: 'none' });
     expect(await lab.finish()).toMatchObject({ state: 'complete' });
   });
@@ -104,8 +111,12 @@ describe('a removed node', () => {
     const { lab, api, put, disks } = await start();
     expect((await put({ count: 1 })).plan.notes.join()).toMatch(/keep their disks .*: db-2/);
     await lab.finish();
-    expect((await api.getCluster({ params })).disks).toMatchObject([{}, { slot: 'db-2', isUnused: true }]);
-    expect((await put({})).plan.notes).toEqual(['Removed nodes return with their old data: db-2.']);
+    expect(await api.listDisks({})).toMatchObject([{ state: 'in-use' }, { slot: 'db-2', state: 'unused' }]);
+    expect((await put({})).plan.notes).toEqual([
+      expect.stringMatching(
+        /earlier disks.*db-2 \(\d+ seconds old\).*`skep disks delete db-2 --cluster lab`/,
+      ),
+    ]);
     await lab.finish();
     expect([lab.world.launcher.living('db-2')!.disk!.isUsed, disks()]).toEqual([true, firstDisks]);
   });
@@ -113,22 +124,22 @@ describe('a removed node', () => {
   it('gets a new disk and a new address after the deletion of its disk', async () => {
     const { api, apply, disks } = await start();
     const [, { address } = {}] = await api.listNodes({ params });
-    await expect(api.deleteDisk(second)).rejects.toThrow('still uses its disk');
+    await expect(api.deleteDisk(secondDisk)).rejects.toThrow('still uses its disk');
     await apply({ count: 1 });
-    await api.deleteDisk(second);
+    await api.deleteDisk(secondDisk);
     await apply({});
     expect(disks()).toEqual(['db-1 vol-1 10', 'db-2 vol-3 10']);
     expect((await api.listNodes({ params }))[1]!.address).not.toEqual(address);
   });
 
-  it('leaves no disk if it has never joined', async () => {
+  it('keeps its disk even if it has never joined', async () => {
     const { lab, api, put, apply, disks } = await start();
     lab.isCutOff = (slot) => slot === 'db-3';
     await put({ count: 3 });
     await lab.pass(5);
     expect(disks()).toHaveLength(3);
     await apply({});
-    expect([disks(), (await api.getCluster({ params })).disks!.length]).toEqual([firstDisks, 2]);
+    expect((await api.listDisks({}))[2]).toMatchObject({ slot: 'db-3', state: 'unused', mayHaveData: false });
   });
 
   it('cannot return while its old machine may still write', async () => {
@@ -149,7 +160,7 @@ describe('a removed node', () => {
 describe('an empty disk', () => {
   it('replaces a lost one only on request', async () => {
     const { lab, api, launcher, disks } = await start();
-    launcher.disks.delete('db-1');
+    launcher.volumes.delete('vol-1');
     await api.killNode(first);
     await lab.pass(600);
     const reason = expect.stringMatching(/is lost.*skep nodes redeploy db-1 --empty-disk/);
@@ -169,6 +180,136 @@ describe('an empty disk', () => {
     await lab.pass(60);
     expect([disks(), lab.world.errors]).toEqual([['db-1 vol-3 10', 'db-2 vol-2 10'], []]);
   });
+});
+
+describe('a new cluster', () => {
+  async function stopped(fields: object = {}, query = {}) {
+    const started = await start(fields, 'aws', query);
+    await started.api.deleteCluster({ params });
+    await started.lab.pass(10);
+    return started;
+  }
+
+  it('finds the disks of an earlier one, and formats none', async () => {
+    const { lab, launcher, put, disks } = await stopped();
+    const { plan } = await put({});
+    expect(plan.notes).toEqual([expect.stringContaining('`skep disks delete --all --cluster lab`')]);
+    await lab.pass(10);
+    expect([disks(), launcher.living('db-1')!.disk!.isUsed]).toEqual([firstDisks, true]);
+  });
+
+  it.each([
+    ['allowEmptyMembers', { count: 3 }, {}, 'start empty, although others of their group have data: db-3'],
+    ['allowOtherProject', {}, { project: '/toy' }, 'come from another project, in /lab'],
+  ])('needs %s', async (parameter, fields, query, text) => {
+    const { api, put } = await stopped({}, { project: '/lab' });
+    const { plan } = await put(fields, { ...query, dryRun: 'true' });
+    expect(plan.risks).toEqual([{ parameter, text: expect.stringContaining(text) }]);
+    await expect(put(fields, query)).rejects.toThrow(parameter);
+    expect(await api.listClusters({})).toEqual([]);
+    await put(fields, { ...query, [parameter]: 'true' });
+  });
+
+  it('refuses two candidates, until one is deleted', async () => {
+    const { api, launcher, put } = await stopped();
+    launcher.volumes.set('vol-9', { ...launcher.volumes.get('vol-1')!, id: 'vol-9' });
+    await expect(put({})).rejects.toThrow('db-1 has 2 disks, vol-1 and vol-9');
+    await api.deleteDisk({ params: { disk: 'vol-9' } });
+    await put({});
+  });
+
+  it('refuses a disk in a zone that the deployment lacks', async () => {
+    const { launcher, put } = await stopped();
+    Object.assign(launcher, { zones: ['north-a', 'north-b'] });
+    Object.assign(launcher.volumes.get('vol-2')!, { zone: 'north-c' });
+    await expect(put({})).rejects.toThrow(
+      /db-2 \(vol-2\) is in north-c, but this deployment lacks that zone/,
+    );
+  });
+
+  it('refuses a disk that a machine of somebody else has', async () => {
+    const { launcher, put } = await stopped();
+    const { list } = launcher.disks;
+    launcher.disks.list = async () =>
+      (await list()).map((disk) => ({ ...disk, state: 'in-use', machine: 'i-7' }));
+    await expect(put({})).rejects.toThrow('in use by i-7');
+  });
+
+  it('of a run leaves the disks alone, and a run never deletes a lasting cluster', async () => {
+    const { lab, api, launcher, put, disks } = await stopped();
+    const byRun = { params, query: { owner: 'run' } } as const;
+    await put({}, byRun.query);
+    await lab.pass(10);
+    expect(launcher.living('db-1')!.disk).toBeUndefined();
+    await expect(api.deleteCluster({ params, query: { deleteDisks: 'true' } })).rejects.toThrow(
+      'not its own',
+    );
+    await api.deleteCluster(byRun);
+    await lab.pass(10);
+    await put({});
+    await expect(api.deleteCluster(byRun)).rejects.toThrow('does not belong to a run');
+    expect(disks()).toEqual(firstDisks);
+  });
+});
+
+describe('after the loss of the store', () => {
+  async function lost() {
+    const started = await start();
+    await started.lab.restoreStore([]);
+    await started.lab.pass(60);
+    return started;
+  }
+
+  it('the machines keep running, and count for the alarm', async () => {
+    const { lab, api } = await lost();
+    expect([...lab.living().keys()]).toEqual(['db-1', 'db-2']);
+    expect(await api.listDisks({})).toMatchObject(Array(2).fill({ state: 'unknown-machine' }));
+    expect(lab.world.api.countHealth().UnreadyPrograms).toBe(2);
+    await expect(api.deleteDisk(firstDisk)).rejects.toThrow('still runs on the disk of db-1');
+  });
+
+  it('the spec takes them back', async () => {
+    const { lab, api, put, disks } = await lost();
+    expect((await put({})).plan.notes.join()).toContain('machines that the store does not list: db-1, db-2');
+    await lab.pass(20);
+    expect(await api.listNodes({ params })).toMatchObject(Array(2).fill({ health: 'healthy' }));
+    expect([disks(), lab.world.launcher.maxAlive, lab.world.api.countHealth().UnreadyPrograms]).toEqual([
+      firstDisks,
+      1,
+      0,
+    ]);
+  });
+
+  it.each([
+    ['false', firstDisks],
+    ['true', []],
+  ] as const)('a deletion with deleteDisks=%s ends them', async (deleteDisks, left) => {
+    const { lab, api, disks } = await lost();
+    await api.deleteCluster({ params, query: { deleteDisks } });
+    await lab.pass(5);
+    expect([lab.living().size, disks()]).toEqual([0, left]);
+  });
+});
+
+it('refuses a store of another format, and leaves it as it is', async () => {
+  const { lab } = await start();
+  const rows = await lab.world.store.list('');
+  const older = rows.map((row) =>
+    row.key === 'name/lab' ? { ...row, value: { ...Object(row.value), format: 1 } } : row,
+  );
+  await expect(lab.restoreStore(older)).rejects.toThrow(/name\/lab has the format 1.*has not changed it/);
+  expect([(await lab.world.store.list('')).map(({ value }) => value), lab.living().size]).toEqual([
+    older.map(({ value }) => value),
+    2,
+  ]);
+});
+
+it('empties a disk in a fault only on request', async () => {
+  const { api } = await start();
+  const request = { params, body: { kind: 'restart' as const, nodes: ['db-1'], disk: 'lose' as const } };
+  await expect(api.injectFault(request)).rejects.toThrow(/data of db-1.*emptyDisk=true/);
+  expect(await api.listFaults({ params })).toEqual([]);
+  await api.injectFault({ ...request, query: { emptyDisk: 'true' } });
 });
 
 describe('a program with data in a VOLUME', () => {

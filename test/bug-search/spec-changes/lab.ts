@@ -9,6 +9,7 @@ import {
   runnerAbilities,
   type UpdateView,
 } from '@skep/contract';
+import type { Row } from '@skep/control-api';
 import { ADMIN_TOKEN, createWorld, FakeAgent, type World } from '@skep/control-api/testing';
 import { Machine } from './machine.ts';
 
@@ -51,6 +52,16 @@ export class Lab {
     await Promise.all([this.world.api.stop(), this.world.advance(2_000)]);
   }
 
+  /** Stops the control API, puts these rows in the place of all others, and starts it again. */
+  async restoreStore(rows: readonly Row[]): Promise<void> {
+    const { store } = this.world;
+    await this.close();
+    for (const { key, version } of await store.list(''))
+      await store.commit([{ key, expectedVersion: version, remove: true }]);
+    for (const { key, value } of rows) await store.commit([{ key, expectedVersion: 0, put: value }]);
+    await this.world.restart();
+  }
+
   /** The living machines, by slot. */
   living(): Map<string, Machine> {
     const alive = [...this.#machines].filter(([token]) => this.world.launcher.machines.get(token)!.alive);
@@ -82,6 +93,11 @@ export class Lab {
       await this.pass(1);
     }
     throw new Error('The update does not end.');
+  }
+
+  /** The slot's disk, as the runner records it. */
+  diskOf(slot: string) {
+    return [...this.world.launcher.volumes.values()].find((volume) => volume.slot === slot);
   }
 
   membersOf(group: string): Machine[] {

@@ -45,6 +45,10 @@ export class Machine {
     return this.#isProgram ? this.#life.state === 'ready' : this.#hasJoined;
   }
 
+  get hasJoined(): boolean {
+    return this.#hasJoined;
+  }
+
   get #isProgram(): boolean {
     return this.agent.launched.config.role === 'program';
   }

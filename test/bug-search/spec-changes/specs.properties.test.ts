@@ -176,10 +176,10 @@ class Operator {
   }
 
   #expectSameDisks(): void {
-    const { disks } = this.#lab.world.launcher;
     for (const [slot, { started }] of this.#lab.living())
-      if (started && !this.#disks.has(slot)) this.#disks.set(slot, disks.get(slot)!.id);
-    for (const [slot, id] of this.#disks) expect(disks.get(slot)?.id, `${slot} keeps its disk`).toBe(id);
+      if (started && !this.#disks.has(slot)) this.#disks.set(slot, this.#lab.diskOf(slot)!.id);
+    for (const [slot, id] of this.#disks)
+      expect(this.#lab.diskOf(slot)?.id, `${slot} keeps its disk`).toBe(id);
   }
 
   #expectAvailability(slot: string): void {
@@ -250,7 +250,7 @@ class Operator {
       const { started } = living.get(slot)!;
       const { launcher } = this.#lab.world;
       if ((launcher as Launcher).abilities!.hasVolumes)
-        expect(launcher.disks.get(slot)!.sizeGiB, `the disk of ${slot} has grown`).toBeGreaterThanOrEqual(
+        expect(this.#lab.diskOf(slot)!.sizeGiB, `the disk of ${slot} has grown`).toBeGreaterThanOrEqual(
           diskGiBOf(groups[prefixOf(slot)]!),
         );
       // A bad version that no update has touched can keep a group with `after` waiting.

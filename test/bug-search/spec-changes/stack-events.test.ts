@@ -1,5 +1,5 @@
 /** Sends CloudFormation's events to the real lifecycle and deploy functions and the real control API, on a virtual clock. */
-import { DeployRequest, replaceOutputDescription, TeardownRequest } from '@skep/contract';
+import { DeployRequest, type DiskPolicy, replaceOutputDescription, TeardownRequest } from '@skep/contract';
 import { Orders } from '@skep/control-api';
 import type { Http, HttpInit } from '@skep/host';
 import { sleep } from '@skep/host/timing';
@@ -24,12 +24,20 @@ const kinds: Record<Kind, readonly [object, string, string, string]> = {
   'balancer-name': [{}, '', '', ''],
   name: [{ HostedZone: 'Z1', Name: 'control' }, '', '', 'name removed'],
   'control-api': [{ Revision: 'one', ControlGroup: 'group' }, '', '', 'torn down'],
+  disks: [{}, '', '', ''],
   cluster: [
-    { Deployment: 'Shop', RollingUpdate: 'true', BaseRevision: baseRevision },
+    { Deployment: 'Shop', Bucket: 'bucket', RollingUpdate: 'true', BaseRevision: baseRevision },
     'v1, v1',
     'v2, v2',
     '',
   ],
+};
+
+const statuses = {
+  deploying: 'DELETE_IN_PROGRESS',
+  'rolling back a creation': 'ROLLBACK_IN_PROGRESS',
+  'rolling back': 'UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS',
+  'cleaning up': 'UPDATE_COMPLETE_CLEANUP_IN_PROGRESS',
 };
 
 type Answer = { Status: string; Reason?: string; PhysicalResourceId: string };
@@ -43,19 +51,31 @@ async function openStack(Kind: Kind) {
   let requests = 0;
 
   async function tearDown(request: TeardownRequest) {
+    const done = { state: 'gone', left: [], gone: [] };
+    if (request.scope === 'disks') {
+      for (const id of request.ids) launcher.volumes.delete(id);
+      return done;
+    }
+    if (request.scope === 'machines') throw new Error('The lifecycle function ends no single machines.');
+    const uid = request.scope === 'cluster' ? request.clusterUid : undefined;
     if (request.scope === 'deployment') account.add('torn down');
-    await agreements.close(request.scope === 'cluster' ? request.clusterUid : undefined);
-    for (const { agent } of lab.living().values()) launcher.crash(agent.launched.machine, 'terminated');
-    return {
-      state: 'gone',
-      left: [],
-      gone: [],
-      kept: 'keepDisks' in request && request.keepDisks ? ['vol-1 (db-1)'] : [],
-    };
+    if (request.scope === 'deployment' || uid) await agreements.close(uid);
+    else for (const open of await agreements.openClusters()) await agreements.close(open.uid);
+    for (const { agent } of lab.living().values())
+      if (agent.launched.machine.clusterUid === (uid ?? agent.launched.machine.clusterUid))
+        launcher.crash(agent.launched.machine, 'terminated');
+    if (request.deleteDisks) launcher.volumes.clear();
+    return uid ? done : { ...done, kept: await launcher.disks.list() };
   }
   async function call(name: string, request: object): Promise<unknown> {
     await sleep(host.clock, 40);
-    const parts = { ...host, store, agreements, baseRevision } as unknown as DeployComponents;
+    const parts = {
+      ...host,
+      store,
+      agreements,
+      baseRevision,
+      volumes: launcher.disks,
+    } as unknown as DeployComponents;
     if (name === 'deploy') return deploy(parts, DeployRequest.parse(request));
     if (name === 'teardown') return tearDown(TeardownRequest.parse(request));
     account['action' in request ? 'delete' : 'add']('build');
@@ -70,7 +90,8 @@ async function openStack(Kind: Kind) {
 
   const stack = {
     lab,
-    phase: 'deploying' as 'deploying' | 'updating' | 'rolling back' | 'cleaning up',
+    phase: 'deploying' as keyof typeof statuses,
+    policy: 'Retain' as DiskPolicy,
     log: [] as string[],
     outputs: new Map<string, string>(),
     startControlApi() {
@@ -97,12 +118,13 @@ async function openStack(Kind: Kind) {
       const ResourceProperties = {
         Kind,
         ...functionNames,
+        DiskPolicy: stack.policy,
         ...kinds[Kind][0],
         Spec: JSON.stringify(specOf(command)),
       };
       const place = {
         ResponseURL: 'https://cloudformation.invalid',
-        StackId: 'Shop',
+        StackId: 'arn:aws:cloudformation:eu-north-1:123456789012:stack/Shop/1',
         LogicalResourceId: 'Resource',
       };
       requests += 1;
@@ -141,9 +163,11 @@ async function openStack(Kind: Kind) {
       functions: { call } as LifecycleComponents['functions'],
       names: { remove: async () => void account.add('name removed') },
       parts: {
-        isRollingBack: async () => stack.phase === 'rolling back',
+        isRollingBack: async () => stack.phase.startsWith('rolling back'),
         hasFinishedUpdate: async () => stack.phase === 'cleaning up',
-        isInUpdate: async () => stack.phase !== 'deploying',
+        isInUpdate: async () => statuses[stack.phase].startsWith('UPDATE'),
+        status: async () => statuses[stack.phase],
+        saveDeclaration: async () => undefined,
         outputs: async () => stack.outputs,
         createLogGroup: async () => void account.add('logs'),
         deleteLogGroup: async () => void account.delete('logs'),
@@ -263,26 +287,73 @@ describe('the cluster', () => {
   });
 
   it.each([
-    ['cluster', 'deploying', undefined, false],
-    ['cluster', 'updating', undefined, true],
-    ['cluster', 'rolling back', undefined, false],
-    ['cluster', 'cleaning up', params.cluster, false],
-    ['cluster', 'cleaning up', 'another', true],
-    ['cluster', 'cleaning up', undefined, true],
-    ['control-api', 'deploying', undefined, false],
-    ['control-api', 'rolling back', undefined, true],
-    ['control-api', 'cleaning up', undefined, true],
+    ['disks', 'deploying', undefined, ['Delete']],
+    ['disks', 'rolling back a creation', undefined, []],
+    ['disks', 'rolling back', undefined, []],
+    ['disks', 'cleaning up', undefined, []],
+    ['cluster', 'deploying', undefined, []],
+    ['cluster', 'rolling back', undefined, []],
+    ['cluster', 'rolling back a creation', undefined, ['RetainExceptOnCreate', 'Delete']],
+    ['cluster', 'cleaning up', params.cluster, ['Delete']],
+    ['cluster', 'cleaning up', 'another', []],
+    ['cluster', 'cleaning up', undefined, []],
+    ['control-api', 'deploying', undefined, []],
+    ['control-api', 'rolling back a creation', undefined, []],
   ] as const)(
-    'in the Delete of %s while %s with `replace: %s` keeps its disks: %s',
-    async (kind, phase, replace, keeps) => {
-      const stack = await openStack(kind);
-      const id = await stack.create();
-      stack.phase = phase;
-      if (replace) stack.outputs.set(replaceOutputDescription('Shop'), replace);
-      await stack.send(stack.event('Delete', id));
-      expect(stack.log.join().includes('vol-1 (db-1)')).toBe(keeps);
+    'in the Delete of %s while %s with `replace: %s` loses its disks only with the policies %j',
+    async (kind, phase, replace, losing) => {
+      const lostWith = [];
+      for (const policy of ['Retain', 'RetainExceptOnCreate', 'Delete'] as const) {
+        const stack = await openStack(kind);
+        stack.policy = policy;
+        if (kind !== 'cluster') await stack.lab.api.applySpec({ params, body: specOf('v1') });
+        const id = await stack.create();
+        stack.phase = phase;
+        if (replace) stack.outputs.set(replaceOutputDescription('Shop'), replace);
+        expect(await stack.send(stack.event('Delete', id))).toMatchObject([{ Status: 'SUCCESS' }]);
+        if (stack.lab.world.launcher.volumes.size < 2) lostWith.push(policy);
+      }
+      expect(lostWith).toEqual(losing);
     },
   );
+
+  it.each(['Retain', 'Delete'] as const)(
+    'keeps the disks that a failed first deployment has found, and names them (%s)',
+    async (policy) => {
+      const stack = await openStack('cluster');
+      const { api } = stack.lab;
+      stack.policy = policy;
+      await api.applySpec({ params, body: specOf('v1') });
+      await stack.lab.pass(10);
+      await api.deleteCluster({ params });
+      await stack.lab.pass(10);
+      const [answer] = await stack.send(stack.event('Create', undefined, 'crash'));
+      expect(answer!.Reason).toMatch(
+        /db-1 \(vol-1\), db-2 \(vol-2\).*`skep disks delete --all --runner aws --stack memory --region eu-north-1 --cluster lab`.*keeps failing/,
+      );
+      stack.phase = 'rolling back a creation';
+      await stack.send(stack.event('Delete', answer!.PhysicalResourceId));
+      expect([stack.contents(), [...stack.lab.world.launcher.volumes.keys()]]).toEqual([
+        '',
+        ['vol-1', 'vol-2'],
+      ]);
+    },
+  );
+
+  it('keeps its id after `skep aws up`, so that a rollback does not delete it', async () => {
+    const stack = await openStack('cluster');
+    const { api } = stack.lab;
+    const id = await stack.create();
+    await api.deleteCluster({ params });
+    await stack.lab.pass(10);
+    await api.applySpec({ params, query: { owner: 'stack' }, body: specOf('v1') });
+    await stack.lab.pass(10);
+    expect(await stack.send(stack.event('Update', id))).toMatchObject([{ PhysicalResourceId: id }]);
+    stack.phase = 'cleaning up';
+    stack.outputs.set(replaceOutputDescription('Shop'), params.cluster);
+    await stack.send(stack.event('Delete', id));
+    expect(stack.contents()).toBe('');
+  });
 
   it('names the lack of capacity in a first deployment', async () => {
     const stack = await openStack('cluster');

@@ -21,7 +21,7 @@ export async function openLab(flags: readonly string[], nats = NatKind.options, 
   const spec = { name: 'lab', bootstrap: 1, peers: 1 + nats.length, grace: '2m', shaping: 'kernel' };
   writeFileSync(join(directory, 'lab.yaml'), JSON.stringify({ ...spec, ...(nats.length > 0 && { groups }) }));
   const close = async () => {
-    await skep('down');
+    await skep('down', '--delete-disks', '--yes');
     rmSync(directory, { recursive: true, force: true });
   };
   const up = await skep('up', join(directory, 'lab.yaml'), ...flags);

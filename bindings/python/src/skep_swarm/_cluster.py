@@ -37,9 +37,11 @@ class Cluster:
         """Starts a cluster of local processes, and waits until all nodes are serving.
 
         The keywords are the fields of a cluster file, such as `peers=3` or `grace="9s"`. The cluster has its
-        own control API, so it does not affect the clusters of `skep up`.
+        own control API, so it does not affect the clusters of `skep up`. It is temporary, like the cluster of a
+        run: `close` deletes it with the disks of its programs. For data that must stay, use `skep up`.
         """
-        daemon = Daemon(["up", *options(json=True, timeout=timeout)], ["down"], spec=spec)
+        down = ["down", "--delete-disks", "--yes"]
+        daemon = Daemon(["up", *options(json=True, timeout=timeout)], down, spec=spec)
         return cls(daemon.api, daemon.result["cluster"]["name"], daemon)
 
     @classmethod
@@ -82,6 +84,23 @@ class Cluster:
     def status(self) -> models.Cluster:
         """Returns the spec, the lease and the nodes."""
         return cast(models.Cluster, self._request("GET", ""))
+
+    def delete(self, *, delete_disks: bool = False, timeout: float | None = 300) -> None:
+        """Stops all nodes, and waits until the cluster is gone. Its disks stay, unless you set `delete_disks`."""
+        if not isinstance(delete_disks, bool):
+            raise SkepError("delete_disks must be True or False.", "usage")
+        self._request("DELETE", "", deleteDisks=to_json(delete_disks))
+        for _ in poll(timeout, f"the end of {self.name}"):
+            if all(cluster["name"] != self.name for cluster in self.api.request("GET", "/v1/clusters")):
+                return
+
+    def disks(self) -> list[models.Disk]:
+        """Lists the disks with this cluster's name, also those of removed nodes and after `delete`."""
+        return cast("list[models.Disk]", self.api.request("GET", "/v1/disks", cluster=self.name))
+
+    def delete_disk(self, disk: models.Disk) -> None:
+        """Deletes an unused disk from `disks`, with its data."""
+        self.api.request("DELETE", f"/v1/disks/{disk['id']}")
 
     def apply(
         self, *, dry_run: bool = False, timeout: float | None = None, **spec: Unpack[models.ClusterFile]
@@ -163,14 +182,18 @@ class Cluster:
         flags = options(json=True, api=self.api.url, cluster=self.name)
         return cast("list[models.Node]", run("kill", *flags, to_json(nodes), token=self.api.token))
 
-    def inject(self, fault: Mapping[str, object], *, timeout: float | None = 30) -> models.FaultView:
+    def inject(
+        self, fault: Mapping[str, object], *, empty_disk: bool = False, timeout: float | None = 30
+    ) -> models.FaultView:
         """Injects a fault, written as in a scenario: `{"kind": "partition", "nodes": "leader", "for": "3s"}`.
 
         Returns it with the chosen nodes. Waits while no node has the selected role, as during an election.
+        A fault with `"disk": "lose"` deletes the data of a program, so that also needs `empty_disk`.
         """
+        query = {"emptyDisk": to_json(empty_disk)}
         for _ in poll(timeout, f"a node that the fault {to_json(dict(fault))} selects"):
             try:
-                return cast(models.FaultView, self._request("POST", "/faults", dict(fault)))
+                return cast(models.FaultView, self._request("POST", "/faults", dict(fault), **query))
             except SkepError as error:
                 if error.code != "role-vacant":
                     raise

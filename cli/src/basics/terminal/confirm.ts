@@ -1,8 +1,12 @@
 /** Asks for confirmation before an action that costs money or destroys data. */
+
 import { createInterface } from 'node:readline/promises';
+import { describeDisk } from '@skep/contract';
+import type { Disk } from '@skep/contract/cluster/disks';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, usageError } from '../failure.ts';
+import { printable } from './format.ts';
 
 export interface Question {
   readonly text: string;
@@ -26,4 +30,17 @@ export async function confirm({ interrupts }: Context, { text, yes }: Question):
     dialogue.close();
   }
   throw new CliError('declined', exitCodes.refused, 'Cancelled. Nothing was changed.');
+}
+
+/** Names the disks, and asks. `action` completes "This …", as in `deletes the disks of`. */
+export async function confirmDataLoss(
+  context: Context,
+  {
+    action,
+    disks,
+    yes,
+  }: { action: string; disks: readonly Pick<Disk, 'slot' | 'id'>[]; yes: boolean | undefined },
+): Promise<void> {
+  context.output.note(printable(`This ${action} ${disks.map(describeDisk).join(', ')}.`));
+  await confirm(context, { text: 'You cannot undo that. Go on?', yes: yes ?? false });
 }

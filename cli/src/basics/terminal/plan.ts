@@ -27,5 +27,8 @@ export function describePlan(plan: ClusterPlan, more: readonly PlanRow[] = []): 
   ];
   const lines = rows.filter(([, text]) => text !== '').map(([label, text]) => `${label.padEnd(14)}${text}`);
   if (!hasWork(plan)) lines.push('No node needs a change.');
-  return ['Plan:', ...[...lines, ...plan.notes].map((line) => `  ${line}`)];
+  return [
+    'Plan:',
+    ...[...lines, ...plan.notes, ...plan.risks.map(({ text }) => text)].map((line) => `  ${line}`),
+  ];
 }

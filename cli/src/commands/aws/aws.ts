@@ -5,6 +5,7 @@ import { connectCommand } from './connect.ts';
 import { costCommand } from './cost.ts';
 import { deployCommand } from './deploy.ts';
 import { destroyCommand } from './destroy.ts';
+import { awsUpCommand } from './up.ts';
 
 export function awsCommand(perform: Perform): Command {
   return new Command('aws')
@@ -12,6 +13,7 @@ export function awsCommand(perform: Perform): Command {
     .addCommand(costCommand(perform))
     .addCommand(deployCommand(perform))
     .addCommand(connectCommand(perform))
+    .addCommand(awsUpCommand(perform))
     .addCommand(buildCommand(perform))
     .addCommand(destroyCommand(perform));
 }

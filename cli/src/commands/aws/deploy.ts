@@ -1,4 +1,11 @@
-import { CODEBUILD_REFUSES, clusterRefusal, deploymentRefusal, runnerAbilities } from '@skep/contract';
+import {
+  CODEBUILD_REFUSES,
+  clusterRefusal,
+  type Disk,
+  deploymentRefusal,
+  describeDisk,
+  runnerAbilities,
+} from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import { version } from '@skep/host/version';
 import { Command, Option } from 'commander';
@@ -9,6 +16,7 @@ import { CliError, usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
 import { readSpec } from '../../operations/scenario/spec-file.ts';
+import type { Stack } from '../../runners/aws/account.ts';
 import { adviseDeployment, requireAccount } from '../../runners/aws/account-advice.ts';
 import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
 import { findCdk, STACK_ID } from '../../runners/aws/cdk.ts';
@@ -17,8 +25,9 @@ import { printCost } from '../../runners/aws/cost/cost-table.ts';
 import { deploymentDefaults, deploymentSize } from '../../runners/aws/cost/deployment-size.ts';
 import { nativeArchitecture } from '../../runners/aws/deploy-options.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
+import { describeKept, openDisks } from '../../runners/aws/disks.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
-import { describeDeployment, firstPlan, type Plan, planUpdate } from '../../runners/aws/plan.ts';
+import { describeDeployment, firstPlan, type Plan, planUpdate, withDisks } from '../../runners/aws/plan.ts';
 import { pushedDigest, pushToEcr, repositoryOf } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
 import { changeStack } from '../../runners/aws/stack-change.ts';
@@ -112,13 +121,21 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     const template = localBuild ? await synthesize(await contexts.forPlan()) : checked;
     plan = await planUpdate(template, target, declaredSpec);
   }
-  for (const line of describeDeployment(plan)) output.note(line);
-  if (replace !== undefined) {
-    const wanted = declared === undefined ? 'no cluster' : `the cluster ${declared}`;
-    output.note(
-      `The stack declares the cluster ${replace}, but you now declare ${wanted}. This deletes ${replace} and its data.`,
-    );
+  const store = await openDisks(account, stack);
+  const disks = await store.list();
+  if (declared !== undefined) {
+    const zones = appContext.network ? undefined : spec.placement?.zones;
+    const situation = {
+      disks,
+      zones,
+      deployment,
+      hasStack: existing !== undefined,
+      nowMs: host.clock.wallTime(),
+    };
+    plan = withDisks(plan, { ...situation, spec: { ...spec, name: declared } });
   }
+  for (const line of describeDeployment(plan)) output.note(line);
+  if (replace !== undefined) output.note(describeReplacement(replace, declared, existing!, disks));
   const action = replace === undefined ? 'Deploy' : `Delete the cluster ${replace}, and deploy`;
   await confirm(context, {
     text: `${action} the stack ${stack} to ${region} in account ${identity.account}?`,
@@ -126,10 +143,15 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   });
   await waitForVerification(account, host.clock, (text) => output.note(text));
   const startedMs = host.clock.now();
-  const withImage = await contexts.forDeployment();
+  // The user has confirmed the plan with its risks.
+  const accepted = Object.fromEntries(plan.risks.map(({ parameter }) => [parameter, 'true']));
+  const withImage = { ...(await contexts.forDeployment()), ...accepted };
   const expiresAt = new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
   const change = { ...target, expiresAt, context: withImage, givenContext: flags.set };
   const outputs = await deployStack(context, change).catch(async (error) => {
+    const isFirst = existing?.bucket === undefined && !context.interrupts.signal.aborted;
+    for (const line of describeKept(isFirst ? await store.list().catch(() => []) : [], deployment))
+      output.note(line);
     if (!messageOf(error).includes(CODEBUILD_REFUSES)) throw error;
     const found = await adviseDeployment(context, account, needs, true);
     const advice = found?.lines.join(' ') ?? '';
@@ -141,6 +163,25 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   });
   const tookMs = Math.round(host.clock.now() - startedMs);
   report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost, plan });
+  for (const line of describeKept(replace ? await store.list({ cluster: replace }) : [], deployment))
+    output.line(line);
+}
+
+/** CloudFormation deletes the old cluster with its old properties, so the policy of the deployed stack counts. */
+function describeReplacement(
+  old: string,
+  declared: string | undefined,
+  { diskPolicy }: Stack,
+  disks: readonly Disk[],
+): string {
+  const wanted = declared === undefined ? 'no cluster' : `the cluster ${declared}`;
+  const change = `The stack declares the cluster ${old}, but you now declare ${wanted}. This deletes ${old}`;
+  const own = disks.filter(({ cluster }) => cluster === old);
+  if (own.length === 0) return `${change}.`;
+  const names = own.map(describeDisk).join(', ');
+  return diskPolicy === 'Delete'
+    ? `${change} and the disks of ${names}.`
+    : `${change}. The disks of ${names} stay.`;
 }
 
 /** Stands for an image that is not pushed yet. No node has this digest. */

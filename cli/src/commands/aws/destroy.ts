@@ -1,14 +1,17 @@
+import { deleteDisks, describeDisk, describeDisks } from '@skep/contract';
 import { Command, Option } from 'commander';
 import { absolutePath, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, describeFailure, notFoundError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { confirm } from '../../basics/terminal/confirm.ts';
+import { confirm, confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
+import { until } from '../../basics/timing.ts';
 import { saveResults } from '../../runners/aws/bucket-results.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { forgetDeployment } from '../../runners/aws/deployments.ts';
+import { describeKept, openDisks } from '../../runners/aws/disks.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
 import { deletePushedImages } from '../../runners/aws/pushed-images.ts';
 import { destroyStack } from '../../runners/aws/stack-lifecycle.ts';
@@ -16,6 +19,7 @@ import type { StackFlags } from '../../runners/interface/flags.ts';
 
 interface DestroyFlags extends StackFlags {
   readonly yes?: boolean;
+  readonly deleteDisks?: true;
   readonly out?: string;
   readonly discardResults?: boolean;
   /** Milliseconds. */
@@ -25,8 +29,9 @@ interface DestroyFlags extends StackFlags {
 export function destroyCommand(perform: Perform): Command {
   return withStackOptions(new Command('destroy'))
     .description(
-      'Download the missing results of an AWS deployment, destroy it, and check that nothing remains',
+      'Download the missing results of an AWS deployment, destroy it, and check that only the disks of programs remain',
     )
+    .option('--delete-disks', 'also delete the disks of programs, with their data')
     .option('-y, --yes', 'do not ask for confirmation')
     .option(
       '--out <dir>',
@@ -48,17 +53,35 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
   const { account, stack, region } = deployment;
   const identity = await account.identity();
   const found = await account.stack(stack);
+  const store = await openDisks(account, stack);
+  const disks = await store.list();
   if (found === undefined) {
     forgetDeployment(stateDirectory(env), stack);
     // A deployment can end between its push and the creation of its stack, and `cdk destroy` leaves the images too.
     if (await deletePushedImages(deployment))
       output.note(`Deleted the images that Skep had pushed for ${stack}.`);
+    if (flags.deleteDisks && disks.length > 0) {
+      await confirmDataLoss(context, { action: 'deletes the disks of', disks, yes: flags.yes });
+      await deleteDisks(store, disks, { isRequested: flags.deleteDisks });
+      output.result({ stack, region, account: identity.account, deletedDisks: disks });
+      output.line(`The stack ${stack} is already gone. Deleted the disks of ${describeDisks(disks)}.`);
+      return;
+    }
+    for (const line of describeKept(disks, deployment)) output.note(line);
     throw notFoundError(
       `There is no stack ${stack} in ${region} (account ${identity.account}). Check --stack, --region and --profile.`,
     );
   }
+  const deletesDisks = flags.deleteDisks === true || found.diskPolicy === 'Delete';
+  if (disks.length > 0) {
+    const reason = flags.deleteDisks ? '' : ', as the removal policy of the stack says';
+    const names = disks.map(describeDisk).join(', ');
+    output.note(
+      deletesDisks ? `This deletes the disks of ${names}${reason}.` : `The disks of ${names} stay.`,
+    );
+  }
   await confirm(context, {
-    text: `Destroy the stack ${stack} in ${region} (account ${identity.account}), including all machines and data?`,
+    text: `Destroy the stack ${stack} in ${region} (account ${identity.account}), including all machines and ${deletesDisks ? 'all data' : 'results'}?`,
     yes: flags.yes === true,
   });
   const saved =
@@ -70,6 +93,20 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
     stackArn: found.id,
     timeoutMs: flags.timeout,
   });
+  let keptDisks = await store.list();
+  if (flags.deleteDisks) {
+    // For a moment after the end of its instance, EBS may still list a volume as attached.
+    const timing = {
+      clock: host.clock,
+      signal: context.interrupts.signal,
+      timeoutMs: flags.timeout,
+      everyMs: 2_000,
+    };
+    const isFree = async () => (await store.list()).every(({ state }) => state !== 'in-use') || undefined;
+    await until({ ...timing, awaited: () => 'the instances to release their disks' }, isFree);
+    await deleteDisks(store, await store.list(), { isRequested: flags.deleteDisks });
+    keptDisks = [];
+  }
   const left = [...machines, ...others];
   const tookMs = Math.round(host.clock.now() - startedMs);
   if (left.length > 0) {
@@ -79,10 +116,11 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
       `The stack ${stack} was destroyed, but AWS still lists ${left.join(', ')}. Delete these resources manually if they still exist.`,
     );
   }
-  output.result({ stack, region, account: identity.account, tookMs, left, saved });
+  output.result({ stack, region, account: identity.account, tookMs, left, saved, keptDisks });
   output.line(
-    `Destroyed ${stack} in ${formatDuration(tookMs)}. No resources with its tag remain in ${region}.`,
+    `Destroyed ${stack} in ${formatDuration(tookMs)}. No ${keptDisks.length > 0 ? 'other ' : ''}resources with its tag remain in ${region}.`,
   );
+  for (const line of describeKept(keptDisks, deployment)) output.line(line);
 }
 
 async function save(

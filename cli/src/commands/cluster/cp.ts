@@ -1,11 +1,13 @@
 /** `skep cp` copies a file or a folder from or to the node of a program. */
-import { hasProcesses, runsProgram } from '@skep/contract';
+import { hasProcesses, rulesOf, runsProgram } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import type { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
+import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatBytes, formatDuration, printable } from '../../basics/terminal/format.ts';
 import { awaitNode, copyFromNode, copyToNode } from '../../operations/cluster/copy.ts';
+import { disksOfNodes } from '../../operations/cluster/disks.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { instanceOf, notAProgram } from './program-node.ts';
@@ -29,6 +31,7 @@ On AWS, the data passes through the tunnel of \`skep aws connect\`. That carries
 
 interface CopyFlags extends ClusterFlags {
   readonly replace?: true;
+  readonly yes?: true;
 }
 
 export function cpCommand(perform: Perform): Command {
@@ -37,6 +40,7 @@ export function cpCommand(perform: Perform): Command {
     .argument('<source>', 'NODE:PATH, or a path on this computer')
     .argument('<dest>', 'a path on this computer, or NODE:PATH')
     .option('--replace', 'on the node, delete the files of a folder that the copy takes the place of')
+    .option('-y, --yes', 'do not ask before --replace deletes files')
     .action((source: string, dest: string, flags: CopyFlags) =>
       perform(flags, (context) => copy(context, source, dest, flags)),
     );
@@ -45,7 +49,7 @@ export function cpCommand(perform: Perform): Command {
 /** As in scp, a colon after a slash belongs to a local path. */
 function parseNodePath(text: string): { slot: string; path: string } | undefined {
   const [, slot, path] = /^([^/:]+):(.*)$/s.exec(text) ?? [];
-  return slot === undefined ? undefined : { slot, path: path || '.' };
+  return slot === undefined ? undefined : { slot, path: path! };
 }
 
 async function copy(context: Context, source: string, dest: string, flags: CopyFlags): Promise<void> {
@@ -57,7 +61,14 @@ async function copy(context: Context, source: string, dest: string, flags: CopyF
     );
   if (from && flags.replace)
     throw usageError('--replace deletes only on a node. Remove it, and name a new folder.');
-  const { slot, path } = (from ?? to)!;
+  if (flags.yes && !flags.replace) throw usageError('Only --replace asks for confirmation. Remove --yes.');
+  // A variable that is not set leaves an empty path, or one that starts at the root.
+  if (flags.replace && (to!.path === '' || /^\/+\.?$/.test(source)))
+    throw usageError(
+      '--replace needs both paths, as in `skep cp --replace backup/. db-1:.`. Check your variables.',
+    );
+  const { slot } = (from ?? to)!;
+  const path = (from ?? to)!.path || '.';
   const { api, cluster } = await findCluster(context, flags);
   const isOnAws = instanceOf(cluster, slot) !== undefined;
   if (!runsProgram(slot)) throw notAProgram(slot);
@@ -67,6 +78,14 @@ async function copy(context: Context, source: string, dest: string, flags: CopyF
   // A running program would go on with its old files, and could write them over the backup.
   if (isRunning && flags.replace)
     throw usageError(`The program of ${slot} is running. Stop it first, with \`${stop}\`.`);
+  const disks =
+    flags.replace && rulesOf(cluster).hasDisks ? await disksOfNodes(api, cluster.name, [slot]) : [];
+  if (disks.length > 0)
+    await confirmDataLoss(context, {
+      action: `replaces the files in ${path} on the disk of`,
+      disks,
+      yes: flags.yes,
+    });
 
   const node = { api, cluster: cluster.name, slot, path, mayUseTunnel: isOnAws && flags.api === undefined };
   const startMs = host.clock.now();

@@ -4,12 +4,15 @@ import { type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
 import type { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
+import { usageError } from '../../basics/failure.ts';
 import { readInputFile } from '../../basics/input-file.ts';
+import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatDuration, formatTable } from '../../basics/terminal/format.ts';
+import { disksOfNodes } from '../../operations/cluster/disks.ts';
 import { describeFault, timeLeft } from '../../operations/cluster/live-state.ts';
-import { advisedCommand } from '../../operations/cluster/update.ts';
+import { advisedCommand, type UpdateTarget } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { awaitingElection, parseInFileForm } from './selection.ts';
+import { awaitingElection, parseInFileForm, selectNodes } from './selection.ts';
 
 const MAX_FAULT_BYTES = 1_000_000;
 
@@ -38,14 +41,24 @@ export function faultCommand(perform: Perform): Command {
   return clusterCommand('fault', FAULT_HELP)
     .description('Inject a fault, such as a crash or a network partition, or list or cancel faults')
     .argument('<fault>', "for example '{kind: partition, nodes: leader, for: 3s}'")
+    .option('-y, --yes', 'do not ask before `disk: lose` empties the disk of a program')
     .enablePositionalOptions()
     .addCommand(listCommand(perform))
     .addCommand(cancelCommand(perform))
-    .action((text: string, flags: ClusterFlags) =>
+    .action((text: string, flags: ClusterFlags & { readonly yes?: true }) =>
       perform(flags, async (context) => {
-        const body = await readFault(context, text);
-        const { api, cluster } = await connectToCluster(context, flags);
-        const view = await awaitingElection(context, () => api.injectFault({ params: { cluster }, body }));
+        const fault = await readFault(context, text);
+        const losesDisk = 'disk' in fault && fault.disk === 'lose';
+        if (flags.yes && !losesDisk)
+          throw usageError('Only `disk: lose` asks for confirmation. Remove --yes.');
+        const target = await connectToCluster(context, flags);
+        const { api, cluster } = target;
+        const request = losesDisk
+          ? await confirmEmptying(context, target, fault, flags.yes)
+          : { body: fault };
+        const view = await awaitingElection(context, () =>
+          api.injectFault({ params: { cluster }, ...request }),
+        );
         context.output.result(view);
         const end =
           view.state === 'active'
@@ -54,6 +67,20 @@ export function faultCommand(perform: Perform): Command {
         context.output.line(`Injected fault ${view.id} (${describeFault(view)}). ${end}`);
       }),
     );
+}
+
+/** Chooses the nodes first, so that a random choice hits those that the question names. */
+async function confirmEmptying(
+  context: Context,
+  target: UpdateTarget,
+  fault: FaultPlan,
+  yes: boolean | undefined,
+) {
+  const { slots } = await selectNodes(context, target, fault.nodes);
+  const disks = await disksOfNodes(target.api, target.cluster, slots);
+  if (disks.length === 0) return { body: fault };
+  await confirmDataLoss(context, { action: 'empties the disks of', disks, yes });
+  return { body: { ...fault, nodes: slots }, query: { emptyDisk: 'true' as const } };
 }
 
 function listCommand(perform: Perform): Command {

@@ -1,8 +1,6 @@
-import { shortList } from '@skep/contract/words';
 import type { Command } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
-import { confirm } from '../../basics/terminal/confirm.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
 import { advisedCommand } from '../../operations/cluster/update.ts';
@@ -38,27 +36,8 @@ export function removeNodeCommand(perform: Perform): Command {
         );
         if (node.program?.disk)
           context.output.line(
-            `Its disk stays until you run \`${advisedCommand(['nodes', 'delete-disk', slot], flags)}\`.`,
+            `Its disk stays until you run \`${advisedCommand(['disks', 'delete', slot], { ...flags, cluster })}\`.`,
           );
-      }),
-    );
-}
-
-export function deleteDiskCommand(perform: Perform): Command {
-  return clusterCommand('delete-disk')
-    .description('Delete the disks of removed nodes, with their data')
-    .argument('<nodes...>', 'the names that `skep nodes` lists as unused disks')
-    .option('-y, --yes', 'do not ask for confirmation')
-    .action((slots: string[], flags: ClusterFlags & { readonly yes?: true }) =>
-      perform(flags, async (context) => {
-        const { api, cluster } = await connectToCluster(context, flags);
-        await confirm(context, { text: `Delete all data of ${shortList(slots)}?`, yes: flags.yes ?? false });
-        const disks = [];
-        for (const slot of new Set(slots)) {
-          disks.push(await api.deleteDisk({ params: { cluster, slot } }));
-          context.output.line(`Deleting the disk of ${slot}.`);
-        }
-        context.output.result(disks);
       }),
     );
 }

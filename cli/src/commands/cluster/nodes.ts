@@ -8,13 +8,12 @@ import {
   describeMetrics,
   describeOutdated,
   describeTroubles,
-  describeUnusedDisks,
   describeUsage,
   timeLeft,
 } from '../../operations/cluster/live-state.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
-import { addNodeCommand, deleteDiskCommand, removeNodeCommand } from './nodes-changes.ts';
+import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
 import { redeployCommand } from './redeploy.ts';
 import { redeploymentsCommand } from './redeployments.ts';
 import { reputationCommand } from './reputation.ts';
@@ -28,7 +27,6 @@ export function nodesCommand(perform: Perform): Command {
       .enablePositionalOptions()
       .addCommand(addNodeCommand(perform))
       .addCommand(removeNodeCommand(perform))
-      .addCommand(deleteDiskCommand(perform))
       .addCommand(redeployCommand(perform))
       .addCommand(redeploymentsCommand(perform))
       .addCommand(reputationCommand(perform))
@@ -53,8 +51,6 @@ export function nodesCommand(perform: Perform): Command {
           );
           for (const line of table) context.output.line(line);
           for (const line of describeTroubles(cluster.nodes)) context.output.note(line);
-          const unused = describeUnusedDisks(cluster);
-          if (unused !== undefined) context.output.line(unused);
           const outdated = describeOutdated(cluster, flags);
           if (outdated !== undefined) context.output.note(outdated);
         }),

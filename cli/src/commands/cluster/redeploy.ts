@@ -4,7 +4,8 @@ import { shortList } from '@skep/contract/words';
 import { type Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
-import { confirm } from '../../basics/terminal/confirm.ts';
+import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
+import { disksOfNodes } from '../../operations/cluster/disks.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
 import {
   failUpdate,
@@ -86,8 +87,13 @@ async function replaceAtOnce(
   const { api, cluster } = target;
   if (selector === 'all') throw usageError('This would stop the whole cluster at once. Name the nodes.');
   const { slots } = await selectNodes(context, target, selector);
-  if (emptyDisk)
-    await confirm(context, { text: `Delete all data of ${shortList(slots)}?`, yes: yes ?? false });
+  if (emptyDisk) {
+    const found = await disksOfNodes(api, cluster, slots);
+    const disks = slots.map(
+      (slot) => found.find((disk) => disk.slot === slot) ?? { slot, id: 'no disk found' },
+    );
+    await confirmDataLoss(context, { action: 'deletes the disks of', disks, yes });
+  }
   const query = { emptyDisk: emptyDisk ? 'true' : 'false' } as const;
   const views = await Promise.all(
     slots.map((slot) => api.redeployNode({ params: { cluster, slot }, query })),

@@ -12,6 +12,8 @@ import {
   describeMetrics,
   describeOutdated,
   describeTroubles,
+  describeUnknownMachines,
+  describeUnusedDisks,
   timeLeft,
 } from '../../operations/cluster/live-state.ts';
 import {
@@ -46,15 +48,23 @@ export function statusCommand(perform: Perform): Command {
           clusters.map((cluster) => api.listRedeployments({ params: { cluster: cluster.name } })),
         );
         const faults = await Promise.all(clusters.map((cluster) => activeFaults(api, cluster.name)));
+        const disks = await api.listDisks({ query: { cluster: name } }).catch((error) => {
+          if (error.problem?.code !== 'disks-unavailable') throw error;
+          context.output.note(`skep: ${error.message}`);
+          return [];
+        });
         const page = await pageAddress(connection, clusters[0]?.name);
         context.output.result({
           api: url,
           page: readOnlyAddress(page),
           clusters: clusters.map((each, index) => ({ ...each, faults: faults[index] })),
+          disks,
         });
         context.output.line(`control API  ${url}`);
         context.output.line(`dashboard    ${page}`);
-        if (clusters.length === 0) context.output.line('No clusters. Create one with `skep up`.');
+        const unknown = describeUnknownMachines(disks);
+        if (clusters.length + unknown.length === 0)
+          context.output.line('No clusters. Create one with `skep up`.');
         for (const [index, cluster] of clusters.entries()) {
           for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);
           const outdated = describeOutdated(cluster, flags);
@@ -64,6 +74,7 @@ export function statusCommand(perform: Perform): Command {
               `  fault   ${describeFault(fault)}, ${timeLeft(fault, context.host.clock.wallTime())}`,
             );
         }
+        for (const line of [...unknown, describeUnusedDisks(disks) ?? []].flat()) context.output.line(line);
       }),
     );
 }

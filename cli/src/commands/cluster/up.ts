@@ -8,6 +8,7 @@ import { withRunnerOptions } from '../../runners/registry.ts';
 
 const UP_HELP = `
 If the cluster exists, Skep shows a plan and performs a rolling update. To go back, apply the earlier file.
+A node gets the disk that an earlier node of its name has left. See \`skep disks\`.
 Options override the values in the spec file. Without a file, an option changes only its own field.
 `;
 
@@ -34,7 +35,7 @@ export function upCommand(perform: Perform): Command {
     .option('--upload-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
     .option('--download-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
     .option('--dry-run', 'show the plan, and change no cluster')
-    .option('-y, --yes', 'remove nodes without asking')
+    .option('-y, --yes', 'remove nodes and accept the risks of the plan without asking')
     .addOption(
       timeOption(
         '--timeout',

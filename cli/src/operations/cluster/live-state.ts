@@ -3,15 +3,14 @@
 import {
   type ApiClient,
   type ClusterView,
+  type Disk,
   type DiskUsage,
-  type DiskView,
   describeMisplacedData,
   describeParts,
   describeProgress,
   type FaultView,
   faultWords,
   formatMetric,
-  GIB,
   isNearlyFull,
   isOutage,
   type NodeView,
@@ -19,7 +18,7 @@ import {
   runsProgram,
   unitOf,
 } from '@skep/contract';
-import { countOf } from '@skep/contract/words';
+import { countOf, shortList } from '@skep/contract/words';
 import { formatBytes, formatDuration, formatPercent, printable } from '../../basics/terminal/format.ts';
 import type { ApiFlags } from '../daemon/connect.ts';
 import { advisedCommand } from './update.ts';
@@ -68,16 +67,27 @@ export function describeUsage(disk: DiskUsage | undefined): string {
   return disk ? `${formatPercent(disk.usedBytes / disk.totalBytes)} of ${formatBytes(disk.totalBytes)}` : '-';
 }
 
-/** For example `db-3 (vol-0123, 10 GiB)`. */
-export function describeDisk({ slot, volume }: DiskView): string {
-  return volume ? `${slot} (${volume.id}, ${formatBytes(volume.sizeGiB * GIB)})` : slot;
+/** One sentence for each cluster whose machines the store has lost. */
+export function describeUnknownMachines(disks: readonly Disk[]): string[] {
+  const unknown = disks.filter(({ state }) => state === 'unknown-machine');
+  return [...Map.groupBy(unknown, ({ cluster }) => cluster)].map(([cluster, own]) => {
+    const apply = own[0]!.zone
+      ? '`skep aws up` for the cluster of a stack, or else `skep up FILE`'
+      : '`skep up FILE`';
+    return (
+      `Cluster ${cluster} has machines that the store does not list, on the disks of ${shortList(own.map(({ slot }) => slot))}. ` +
+      `They keep running, but nothing heals them. To take them back, run ${apply}. To stop them, run \`skep down -c ${cluster}\`.`
+    );
+  });
 }
 
-/** Undefined if the cluster has no disks of removed nodes. */
-export function describeUnusedDisks({ disks = [] }: ClusterView): string | undefined {
-  const unused = disks.filter(({ isUnused }) => isUnused);
+/** Undefined if every disk has a node. */
+export function describeUnusedDisks(disks: readonly Disk[]): string | undefined {
+  const unused = disks
+    .filter(({ state }) => state === 'unused')
+    .map(({ cluster, slot }) => `${slot} of ${cluster}`);
   if (unused.length === 0) return undefined;
-  return `Unused disks: ${unused.map(describeDisk).join(', ')}. A node of the same name gets its disk again. \`skep nodes delete-disk NODE\` deletes one.`;
+  return `Unused disks: ${shortList(unused)}. A node of the same name gets its disk again. See \`skep disks\`.`;
 }
 
 function describeDiskTroubles({ slot, program }: NodeView): string[] {

@@ -7,6 +7,7 @@ import {
   type ClusterView,
   declaredGroup,
   emptyPlan,
+  groupsWithDisks,
   hasPrograms,
   type NodeView,
   prefixOf,
@@ -46,8 +47,9 @@ import { connectOrStart, type Target } from '../daemon/start.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
+import { refuseOtherRunner } from './disks.ts';
 import { describeTroubles } from './live-state.ts';
-import { failUpdate, followUpdate } from './update.ts';
+import { advisedCommand, failUpdate, followUpdate } from './update.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;
@@ -77,6 +79,13 @@ export async function up(context: Context, specPath: string | undefined, flags: 
   const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
   // A wrong option must show before a long build.
   if (given === undefined) chosenRunner('up', flags);
+  if (
+    given === undefined &&
+    flags.runner === undefined &&
+    groupsWithDisks(spec).length > 0 &&
+    running === undefined
+  )
+    await refuseOtherRunner(context, spec.name, runner);
   if (specPath === undefined && flags.rebuild) throw usageError('--rebuild needs a file with `build`.');
   if (specPath !== undefined) {
     const { context: kubeContext, namespace } = running?.kubernetes ?? {};
@@ -104,10 +113,19 @@ export async function up(context: Context, specPath: string | undefined, flags: 
     if (!runnerAbilities[runner]?.isLocal && spec.directory === dirname(specPath)) delete spec.directory;
   }
   const target = given ?? (await connectOrStart(context, flags));
+  const project = specPath !== undefined && runnerAbilities[runner]?.isLocal ? dirname(specPath) : undefined;
+  await applyAndReport(context, target, {
+    spec,
+    flags,
+    runner,
+    hasFile: specPath !== undefined,
+    query: defined({ project }),
+  });
+}
+
+/** Makes the cluster meet the spec, waits until all its nodes serve, and prints its addresses. */
+export async function applyAndReport(context: Context, target: Target, request: UpRequest): Promise<void> {
   const { connection } = target;
-  const { startMs = START_MS } = runnerAbilities[runner] ?? {};
-  const timeoutFor = (wanted: ClusterSpec) => flags.timeout ?? startMs + programTimesOf(wanted).readyMs;
-  const request = { spec, flags, hasFile: specPath !== undefined, timeoutFor };
   const { plan, cluster } = await bringUp(context, target, request).catch(async (error) => {
     await target.abandon();
     throw error;
@@ -125,6 +143,7 @@ export async function up(context: Context, specPath: string | undefined, flags: 
   context.output.line(
     `Cluster ${name} is up: ${countOf(cluster.nodes.filter(isServing).length, 'node')} serving`,
   );
+  if (request.isTunnel) return;
   context.output.line(`control API  ${connection.url}`);
   context.output.line(`dashboard    ${page}`);
 }
@@ -147,8 +166,17 @@ interface UpRequest {
   readonly spec: ClusterSpec;
   readonly flags: UpFlags;
   readonly hasFile: boolean;
-  /** The time for the nodes to start. */
-  readonly timeoutFor: (spec: ClusterSpec) => number;
+  readonly runner: string;
+  /** Goes with each request that applies the spec. */
+  readonly query: NonNullable<Parameters<ApiClient['applySpec']>[0]['query']>;
+  /** Whether the address of the control API ends with this command. */
+  readonly isTunnel?: true;
+}
+
+/** The time for the nodes to start. */
+function timeoutFor({ flags, runner, spec }: UpRequest): number {
+  const { startMs = START_MS } = runnerAbilities[runner] ?? {};
+  return flags.timeout ?? startMs + programTimesOf(spec).readyMs;
 }
 
 /** `cluster` is missing after a dry run. */
@@ -156,7 +184,7 @@ type UpResult = Pick<AppliedSpec, 'plan' | 'cluster'>;
 
 /** Creates, starts or changes the cluster, and waits until all nodes are serving. */
 async function bringUp(context: Context, target: Target, request: UpRequest): Promise<UpResult> {
-  const { spec, flags, hasFile, timeoutFor } = request;
+  const { spec, flags, hasFile } = request;
   const { api } = target.connection;
   const clusters = await api.listClusters({});
   const { name, ...options } = defined(overridesOf(flags));
@@ -164,10 +192,10 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
   const isUnnamed = !hasFile && name === undefined && clusters.length === 1;
   const known = isUnnamed ? clusters[0] : clusters.find((cluster) => cluster.name === spec.name);
   if (known?.state !== 'active') {
-    if (flags.dryRun) return { plan: await showPlan(context, api, spec) };
+    if (flags.dryRun) return { plan: await showPlan(context, api, request) };
     return create(context, target, request);
   }
-  const wanted = hasFile ? spec : { ...known.spec, ...options };
+  const wanted = { ...request, spec: hasFile ? spec : { ...known.spec, ...options } };
   const hasSpec = hasFile || Object.keys(options).length > 0;
   let plan = hasSpec ? await showPlan(context, api, wanted) : emptyPlan;
   if (flags.dryRun) return { plan };
@@ -176,16 +204,21 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
       text: `Remove ${shortList(plan.remove)} from ${known.name}?`,
       yes: flags.yes ?? false,
     });
-  if (hasFile) await sendPacks(context, api, wanted.packs);
+  const accepted = await acceptRisks(context, plan, flags);
+  if (hasFile) await sendPacks(context, api, spec.packs);
   await restartDeadNodes(context, api, known.name, plan);
-  if (hasSpec) plan = await change(context, api, { spec: wanted, flags }, known.specVersion);
+  if (hasSpec) plan = await change(context, api, wanted, { ...accepted, ifVersion: known.specVersion });
   return { plan, cluster: await awaitServing(context, target.connection, known.name, timeoutFor(wanted)) };
 }
 
-async function showPlan({ output }: Context, api: ApiClient, spec: ClusterSpec): Promise<ClusterPlan> {
+async function showPlan(
+  { output }: Context,
+  api: ApiClient,
+  { spec, query }: UpRequest,
+): Promise<ClusterPlan> {
   const { plan, cluster } = await api.applySpec({
     params: { cluster: spec.name },
-    query: { dryRun: 'true' },
+    query: { ...query, dryRun: 'true' },
     body: spec,
   });
   output.note(`Cluster ${spec.name} ${cluster ? 'already exists' : 'does not exist yet'}.`);
@@ -193,15 +226,29 @@ async function showPlan({ output }: Context, api: ApiClient, spec: ClusterSpec):
   return plan;
 }
 
-/** Applies the spec, and follows its update. `ifVersion` is the version for which the user has seen the plan. */
+/** Asks about the risks of a plan that the user has seen. Returns the parameters that accept them. */
+async function acceptRisks(
+  context: Context,
+  { risks }: ClusterPlan,
+  flags: UpFlags,
+): Promise<UpRequest['query']> {
+  if (risks.length > 0) await confirm(context, { text: 'Go on with this plan?', yes: flags.yes ?? false });
+  return Object.fromEntries(risks.map(({ parameter }) => [parameter, 'true']));
+}
+
+/** Applies the spec, and follows its update. `agreed` has the version for which the user has seen the plan. */
 async function change(
   context: Context,
   api: ApiClient,
-  { spec, flags }: Pick<UpRequest, 'spec' | 'flags'>,
-  ifVersion: number,
+  { spec, flags, query }: UpRequest,
+  agreed: UpRequest['query'],
 ): Promise<ClusterPlan> {
   const cluster = spec.name;
-  const { plan, update } = await api.applySpec({ params: { cluster }, query: { ifVersion }, body: spec });
+  const { plan, update } = await api.applySpec({
+    params: { cluster },
+    query: { ...query, ...agreed },
+    body: spec,
+  });
   if (update === undefined) return plan;
   const ended = await followUpdate(context, { api, cluster }, update, { ...flags, cluster });
   if (ended.state === 'complete') return plan;
@@ -214,25 +261,34 @@ async function change(
   );
 }
 
-/** After Ctrl-C, tries to delete the new cluster. */
+/** After Ctrl-C, tries to delete the new cluster. One with disks goes on, because its programs may already serve. */
 async function create(
   context: Context,
   { connection, cleanupApi }: Target,
-  { spec, timeoutFor }: UpRequest,
+  request: UpRequest,
 ): Promise<UpResult> {
+  const { spec, flags, query } = request;
   const { host, interrupts, output } = context;
   const { api } = connection;
+  const hasDisks = groupsWithDisks(spec).length > 0;
+  const apply = (more: UpRequest['query']) =>
+    api.applySpec({ params: { cluster: spec.name }, query: { ...query, ...more, ifVersion: 0 }, body: spec });
+  const preview = hasDisks ? (await apply({ dryRun: 'true' })).plan : emptyPlan;
+  const isShown = preview.risks.length > 0;
+  if (isShown) for (const line of describePlan(preview)) output.note(line);
+  const accepted = await acceptRisks(context, preview, flags);
   await sendPacks(context, api, spec.packs);
   try {
-    const { plan } = await api.applySpec({
-      params: { cluster: spec.name },
-      query: { ifVersion: 0 },
-      body: spec,
-    });
-    for (const note of plan.notes) output.note(note);
-    return { plan, cluster: await awaitServing(context, connection, spec.name, timeoutFor(spec)) };
+    const { plan } = await apply(accepted);
+    if (!isShown) for (const note of plan.notes) output.note(note);
+    return { plan, cluster: await awaitServing(context, connection, spec.name, timeoutFor(request)) };
   } catch (error) {
-    if (interrupts.signal.aborted) {
+    if (interrupts.signal.aborted && hasDisks) {
+      const down = advisedCommand(['down'], { ...flags, cluster: spec.name });
+      output.note(
+        `skep: Only the waiting has ended. Check ${spec.name} with \`skep status\`, or stop it with \`${down}\`.`,
+      );
+    } else if (interrupts.signal.aborted) {
       output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to exit without waiting.`);
       const { clock } = host;
       const limits = { clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
@@ -291,7 +347,7 @@ async function awaitServing(
     api,
     name,
     (text) => board.print(text),
-    ` Correct the cause and run this command again, or delete the cluster and its data with \`skep down -c ${name}\`.`,
+    ` Correct the cause and run this command again, or stop the cluster with \`skep down -c ${name}\`.`,
   );
   try {
     return await until(
@@ -301,7 +357,7 @@ async function awaitServing(
         timeoutMs,
         everyMs: 200,
         awaited: () =>
-          `${waiting.join(', ')} to start. Check \`skep logs NODE\`, or delete the cluster and its data with \`skep down -c ${name}\``,
+          `${waiting.join(', ')} to start. Check \`skep logs NODE\`, or stop the cluster with \`skep down -c ${name}\``,
       },
       async () => {
         const cluster = await api.getCluster({ params: { cluster: name } });
@@ -316,7 +372,7 @@ async function awaitServing(
           if (event.kind !== 'program-failed' || event.atMs < startedAtMs) continue;
           board.settle();
           for (const line of event.data.message.split('\n')) output.note(printable(line));
-          const message = `A program failed. Correct it and run this command again, or delete the cluster and its data with \`skep down -c ${name}\`.`;
+          const message = `A program failed. Correct it and run this command again, or stop the cluster with \`skep down -c ${name}\`.`;
           throw new CliError('program-failed', exitCodes.failed, message);
         }
         for (const node of cluster.nodes) requireReadyInTime(cluster.spec, node);

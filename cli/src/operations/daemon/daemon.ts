@@ -24,6 +24,7 @@ import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import { listUnfinishedStudies } from '../../api/client.ts';
 import { startControlApi, stopControlApi } from '../../api/control-api-process.ts';
+import { recordDiskPlace } from '../../api/disk-places.ts';
 import { Address, addressFile, type DaemonRecord, readDaemonRecord, tokenFile } from '../../api/records.ts';
 import { RunnerChoice, runnerEnvironment } from '../../api/runner-choice.ts';
 import { supervise } from '../../api/supervise.ts';
@@ -101,7 +102,10 @@ async function startTunnel(directory: string, runner: RunnerChoice, clock: Clock
   const options = { url, logFile: logFile(directory), exitWithParent: false };
   const tunnel = await openTunnel(runner.kubernetes!, options, clock, signal).catch((error) => {
     // After `helm uninstall`, the saved settings would only block other runners.
-    if (error.code === 'not-installed') forgetDaemon(directory);
+    if (error.code === 'not-installed') {
+      recordDiskPlace(directory, runner, true);
+      forgetDaemon(directory);
+    }
     throw error;
   });
   writePrivately(runnerFile(directory), JSON.stringify(runner));
@@ -219,10 +223,18 @@ function isClaimed(directory: string): boolean {
   return false;
 }
 
-/** Unfinished studies on Kubernetes keep their control API. Local ones continue after the next start. */
+/**
+ * Unfinished studies on Kubernetes keep their control API. Local ones continue after the next start. Also records whether disks
+ * stay, because nobody could ask for that later.
+ */
 async function isIdle(api: ApiClient, directory: string): Promise<boolean> {
   if ((await api.listClusters({})).length > 0) return false;
-  return readRunner(directory)?.kubernetes === undefined || (await listUnfinishedStudies(api)).length === 0;
+  const runner = readRunner(directory);
+  const disks = await api.listDisks({});
+  if (runner !== undefined) recordDiskPlace(directory, runner, disks.length > 0);
+  // Without the control API, an unknown machine would end itself, and `helm uninstall` would end it at once.
+  if (disks.some(({ state }) => state === 'unknown-machine')) return false;
+  return runner?.kubernetes === undefined || (await listUnfinishedStudies(api)).length === 0;
 }
 
 function forgetDaemon(directory: string): void {
@@ -245,7 +257,7 @@ function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerC
   const place = kubernetes ? `in ${describeTarget(kubernetes)}` : `on the ${name} runner`;
   const how = image === undefined ? place : `as containers of ${image}${paths}`;
   return usageError(
-    `Your existing clusters run ${how}. Omit --runner and its options, delete the clusters with \`skep down\`, or set SKEP_STATE to another folder.`,
+    `Your existing clusters run ${how}. Omit --runner and its options, stop the clusters with \`skep down\`, or set SKEP_STATE to another folder.`,
   );
 }
 

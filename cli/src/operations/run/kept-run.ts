@@ -79,7 +79,7 @@ export async function runKeeping(
     rmSync(scratch, { recursive: true, force: true });
     if (!isKept) {
       const limits = { clock: host.clock, signal: interrupts.hurry, timeoutMs: REMOVAL_MS };
-      await deleteCluster(api, cluster, limits);
+      await deleteCluster(api, cluster, { ...limits, query: { owner: 'run' } });
       await abandon();
     }
   }

@@ -29,6 +29,10 @@ export interface Stack {
   readonly bucket: string | undefined;
   /** The name of the cluster that the stack declares. */
   readonly cluster: string | undefined;
+  /** The name of its deployment, which is usually that of the stack. */
+  readonly deployment: string | undefined;
+  /** The removal policy of its disks. */
+  readonly diskPolicy: string | undefined;
 }
 
 export interface InvokeOptions<T> {
@@ -84,6 +88,8 @@ export class AwsAccount {
       status: found.StackStatus ?? '',
       bucket: output('BundlesBucket'),
       cluster: output('ClusterName'),
+      deployment: output('Deployment'),
+      diskPolicy: output('DiskPolicy'),
     };
   }
 

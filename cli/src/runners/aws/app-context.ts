@@ -7,6 +7,7 @@ import type { SizeOptions } from './cost/deployment-size.ts';
 
 /** Keys that have their own flag or spec field. The CLI needs them to estimate costs and find the stack. */
 export const reservedKeys: Readonly<Record<string, string>> = {
+  allowEmptyMembers: 'the answer to the plan, or --yes',
   spec: 'the argument SPEC',
   stack: '--stack',
   expiresAt: '--ttl',
@@ -21,7 +22,7 @@ export const reservedKeys: Readonly<Record<string, string>> = {
 /** The app's other keys. The app would reject a typo only after the user has agreed to a wrong price. */
 export const contextKeys = (
   'alertEmail amiParameter architecture baseImage budgetUsd cidr cluster domain image network onDemandFallback ' +
-  'readableSecrets replace rollingUpdate spot unset volumeGiB volumeKeyArn volumeThroughput'
+  'readableSecrets removalPolicy replace rollingUpdate spot unset volumeGiB volumeKeyArn volumeThroughput'
 ).split(' ');
 
 /** Parses one `KEY=VALUE` and adds it to the previous values. */

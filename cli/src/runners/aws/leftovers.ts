@@ -47,7 +47,9 @@ async function machinesOf(account: AwsAccount, stackId: string): Promise<string[
       }
     }
     for await (const { Volumes = [] } of paginateDescribeVolumes(options, { Filters })) {
-      left.push(...Volumes.flatMap(({ VolumeId }) => VolumeId ?? []));
+      // The disks of programs stay on purpose.
+      const others = Volumes.filter(({ Tags = [] }) => !Tags.some(({ Key }) => Key === tagKeys.disk));
+      left.push(...others.flatMap(({ VolumeId }) => VolumeId ?? []));
     }
     for await (const { NetworkInterfaces = [] } of paginateDescribeNetworkInterfaces(options, { Filters })) {
       left.push(...NetworkInterfaces.flatMap(({ NetworkInterfaceId }) => NetworkInterfaceId ?? []));

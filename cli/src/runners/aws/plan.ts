@@ -4,9 +4,14 @@ import {
   type ClusterSpec,
   DeclaredCluster,
   DescribeAnswer,
+  type Disk,
+  type DiskSituation,
   emptyPlan,
+  membersOf,
   planCreation,
+  planDisks,
   planStackUpdate,
+  withDiskPlan,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -14,6 +19,8 @@ import { CliError } from '../../basics/failure.ts';
 import { describePlan } from '../../basics/terminal/plan.ts';
 import type { AwsAccount } from './account.ts';
 import type { Template } from './cdk.ts';
+import type { TargetDeployment } from './deployment.ts';
+import { diskOptions } from './disks.ts';
 import type { StackChange } from './stack-change.ts';
 
 export interface Plan extends ClusterPlan {
@@ -59,7 +66,7 @@ export async function planUpdate(
 
   if (cluster === undefined || ClusterName?.Value !== outputs.ClusterName) {
     const remove = cluster?.nodes.map(({ slot }) => slot) ?? [];
-    const notes = cluster ? [`Cluster ${cluster.spec.name} is deleted, with the disks of its nodes.`] : [];
+    const notes = cluster ? [`Cluster ${cluster.spec.name} is deleted.`] : [];
     return { ...firstPlan(spec), controlApi, remove, notes };
   }
   const declared = declaredIn(template, { image, ami }, change);
@@ -67,6 +74,38 @@ export async function planUpdate(
   if ('refusal' in plan)
     throw new CliError('update-not-possible', exitCodes.refused, `${plan.refusal} Nothing was changed.`);
   return { ...plan, controlApi };
+}
+
+/**
+ * Adds which nodes get earlier disks. Rejects with `CliError` if one cannot. `zones` are those of a new VPC, if they are known. Otherwise the
+ * control API checks them, late in the deployment.
+ */
+export function withDisks(
+  plan: Plan,
+  situation: Pick<DiskSituation, 'spec' | 'disks' | 'zones' | 'nowMs'> & {
+    deployment: TargetDeployment;
+    hasStack: boolean;
+  },
+): Plan {
+  const { spec, deployment, hasStack } = situation;
+  const isNewCluster = plan.add.length === membersOf(spec).length;
+  // The running machines of a stack that has no cluster are unknown to its table.
+  const disks = situation.disks
+    .filter(({ cluster }) => cluster === spec.name)
+    .map(
+      (disk): Disk =>
+        disk.state === 'in-use' && hasStack && isNewCluster ? { ...disk, state: 'unknown-machine' } : disk,
+    );
+  const planned = planDisks({
+    ...situation,
+    disks,
+    add: plan.add,
+    isNewCluster,
+    placeOptions: ` ${diskOptions(deployment)}`,
+  });
+  if ('refusal' in planned)
+    throw new CliError('disk-conflict', exitCodes.refused, `${planned.refusal} Nothing was changed.`);
+  return withDiskPlan(plan, planned);
 }
 
 /** `resolved` has the values that the template only refers to. */

@@ -92,6 +92,10 @@ export const awsRunner: Runner = {
   platform: platformOf,
   runs: remoteRuns(AWS_OVERHEAD_MS, launchMs, sessionOf),
   connect: sessionOf,
+  async disks(context, flags) {
+    const { account } = await resolveDeployment(context, { ...flags, stack: flags.stack ?? DEFAULT_STACK });
+    return (await import('./disks.ts')).openDisks(account, flags.stack);
+  },
   reservation: async (size) => ({ cpus: (await import('./cost/run-price.ts')).vcpusOfRun(size) }),
   billing: {
     price: async (...run) => (await import('./cost/run-price.ts')).priceOfRun(...run),

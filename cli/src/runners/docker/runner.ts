@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
 import { runnerAbilities } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { containerName } from '@skep/control-api/container-names';
@@ -8,6 +9,8 @@ import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { version } from '@skep/host/version';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { readOrEmpty } from '../../basics/private-files.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 import { localPlatform } from '../interface/platform.ts';
 import { localRunner } from '../shared/local/local-runner.ts';
 import type { OwnMachines } from '../shared/local/own-machines.ts';
@@ -34,6 +37,18 @@ export const dockerRunner = localRunner({
     dockerHost: usableEngine(),
     content: [...content],
   }),
+  async disks({ env }, _, { dockerHost = usableEngine() } = { name: 'docker' }) {
+    const { DockerDisks } = await import('@skep/control-api/disks/docker');
+    const { DockerEngine } = await import('@skep/control-api/launchers/docker-engine');
+    const socketPath = socketOf(dockerHost);
+    const engine = new DockerEngine(socketPath === undefined ? {} : { socketPath });
+    const owner = readOrEmpty(join(stateDirectory(env), 'control-api', 'docker-owner')).trim() || 'none';
+    const store = new DockerDisks({ engine }, { owner });
+    return {
+      list: (which) => store.list(which).catch(rethrow),
+      delete: (disk) => store.delete(disk).catch(rethrow),
+    };
+  },
   software: {
     clientPlace: ({ image = DEFAULT_IMAGE }) => ({
       shell: [
@@ -109,12 +124,15 @@ class OwnContainers implements OwnMachines {
 /** Imports the Docker client on demand, so that other runners do not load it. */
 async function removeRemains(matches: (owner: string) => boolean): Promise<void> {
   const remains = await import('@skep/control-api/docker-remains');
-  try {
-    await remains.removeRemains(matches, /^unix:\/\/(.+)/.exec(usableEngine())?.[1]);
-  } catch (error) {
-    const why = messageOf(error);
-    throw new CliError('engine', exitCodes.machine, `${why.slice(0, 1).toUpperCase()}${why.slice(1)}.`, {
-      cause: error,
-    });
-  }
+  await remains.removeRemains(matches, socketOf(usableEngine())).catch(rethrow);
+}
+
+const socketOf = (dockerHost: string) => /^unix:\/\/(.+)/.exec(dockerHost)?.[1];
+
+/** Turns an error of the engine into a `CliError`. */
+function rethrow(error: unknown): never {
+  const why = messageOf(error);
+  throw new CliError('engine', exitCodes.machine, `${why.slice(0, 1).toUpperCase()}${why.slice(1)}.`, {
+    cause: error,
+  });
 }

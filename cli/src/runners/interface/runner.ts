@@ -1,4 +1,4 @@
-import type { Abilities, NodeView, ScenarioPlan } from '@skep/contract';
+import type { Abilities, DiskStore, NodeView, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun, RunSize } from '@skep/experiments';
 import type { SimRequest, StudyFolder } from '@skep/experiments/study';
 import type { RunnerChoice } from '../../api/runner-choice.ts';
@@ -28,6 +28,12 @@ export interface Runner {
   readonly clusters?: LastingClusters;
   /** Opens a connection to the control API of a deployment that `skep up` has not started. */
   connect?(context: Context, options: RunnerOptions): Promise<RemoteSession>;
+  /** Reaches the disks of programs without a control API. Saved settings in `choice` take the place of `flags`. */
+  disks?(
+    context: Context,
+    flags: RunnerFlags & Partial<StackFlags>,
+    choice?: RunnerChoice,
+  ): Promise<DiskStore>;
   readonly software?: NodeSoftware;
   readonly billing?: Billing;
   /** Predicts how much a run's nodes reserve on other computers. */

@@ -62,6 +62,12 @@ export const kubernetesRunner: Runner = {
       return { tunnel: (localPort) => ({ line: [...line, `${localPort}:${RELAY_PORT}`], env }) };
     },
   },
+  async disks({ env, host, interrupts: { signal } }, flags, choice) {
+    const { ClaimStore } = await import('@skep/control-api/disks/kubernetes');
+    const { RELEASE, rawApi, resolveTarget } = await import('./target.ts');
+    const target = choice?.kubernetes ?? (await resolveTarget(env, flags, signal));
+    return new ClaimStore({ api: rawApi(target, signal), clock: host.clock }, RELEASE);
+  },
   runs: remoteRuns(
     KUBERNETES_OVERHEAD_MS,
     ({ nodes }) => (nodes * POD_LAUNCH_MS) / launchLimits.podsAtOnce,

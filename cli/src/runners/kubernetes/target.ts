@@ -62,6 +62,16 @@ export function call(
   });
 }
 
+/** The REST API of the namespace, through `kubectl`. Paths are as in `pods/NAME`, and a missing object is no error. */
+export function rawApi(target: KubernetesTarget, signal: AbortSignal) {
+  const send = (verb: string, path: string) =>
+    call(target, 'kubectl', [verb, `--raw=/api/v1/namespaces/${target.namespace}/${path}`], { signal }).then(
+      JSON.parse,
+      (error) => (/\(NotFound\)/.test(error.message) ? undefined : Promise.reject(error)),
+    );
+  return { get: (path: string) => send('get', path), delete: (path: string) => send('delete', path) };
+}
+
 function failureOf(target: KubernetesTarget, program: Program, code: unknown, stderr: string): CliError {
   const advice = `Run \`${commandIn(target, 'skep doctor kubernetes')}\`.`;
   if (code === 'ENOENT')

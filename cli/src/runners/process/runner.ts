@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { chooseShaping, type NodeView, plannedCluster, runnerAbilities } from '@skep/contract';
 import { execInProcess, networkOfProcess } from '@skep/control-api/process-access';
 import type { Clock } from '@skep/host';
@@ -51,6 +52,10 @@ export const processRunner = localRunner({
   requirements: () => [stateFolder, ...systemRequirements()],
   platform: () => localPlatform,
   choice: () => ({ name: 'process' }),
+  async disks({ env }) {
+    const { ProcessDisks } = await import('@skep/control-api/disks/process');
+    return new ProcessDisks(join(stateDirectory(env), 'control-api', 'machines'));
+  },
   abilities,
   countSharedAgents: ({ plan, programs }) =>
     chooseShaping(plannedCluster(plan), abilities) === 'kernel' ? programs : 0,

@@ -1,4 +1,5 @@
 /** Decisions for operator requests: cancel a redeployment, or replace a slot's machine. */
+import type { Approved, Disk } from '@skep/contract';
 import {
   type Change,
   type ClusterState,
@@ -62,8 +63,8 @@ function holdEmpty(state: ClusterState, slot: SlotRow, machine: MachineRow, now:
 }
 
 export type RedeployNodeInput = Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'> & {
-  /** Deletes the slot's disk after its machine has ended. */
-  readonly deletesDisk?: boolean;
+  /** Set to give the node an empty disk. It lists the disk to delete after the machine has ended, unless that is lost. */
+  readonly oldDisks?: readonly Approved<Pick<Disk, 'id'>>[] | undefined;
 };
 
 /** A living node gets the current spec, and a dead one keeps its settings, as in healing. */
@@ -85,12 +86,12 @@ export function decideRedeployNode(
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${input.slot}`);
   if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
   const machine = currentMachine(state, slot);
-  if (input.deletesDisk && !state.disks.has(slot.slot))
+  if (input.oldDisks && !state.disks.has(slot.slot))
     return refuse(
       'bad-request',
       `${slot.slot} has no disk that Skep could empty. Only programs of lasting clusters have one.`,
     );
-  if (machine.tokenSha256 === undefined && !slot.held && !input.deletesDisk) {
+  if (machine.tokenSha256 === undefined && !slot.held && !input.oldDisks) {
     const inProgress = state.redeployments.get(machineKey(slot.slot, slot.generation));
     if (inProgress !== undefined) return { answer: inProgress, changes: forceStops(state, slot.slot) };
     return refuse(
@@ -108,7 +109,11 @@ export function decideRedeployNode(
   } as const;
   const replaced = replace(state, slotForRedeployment(state, slot), machine, { ...input, ...by }, now);
   const changes = [...replaced.changes];
-  if (input.deletesDisk) changes.push(diskDeletion(slot, now), put.disk({ slot: slot.slot }));
+  if (input.oldDisks)
+    changes.push(
+      ...input.oldDisks.map((disk) => diskDeletion(slot, disk, now)),
+      put.disk({ slot: slot.slot }),
+    );
   const record = state.update && recordOf(state.update, slot.slot);
   // This is how an operator says that the program may exit from now on.
   if (machine.state !== 'dead' && record?.isServer)

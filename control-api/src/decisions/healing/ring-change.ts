@@ -30,7 +30,6 @@ import {
   Numbering,
   type Report,
   type RingConfiguration,
-  type Role,
   roleOf,
   roleOfGroup,
   runsProgram,
@@ -52,7 +51,7 @@ import {
   refuse,
   remove,
 } from '../decision.ts';
-import { diskDeletion, getsDisk } from '../disks.ts';
+import { getsDisk } from '../disks.ts';
 import { stopGraceOf } from '../groups.ts';
 import { machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
 import { rewire } from '../topology.ts';
@@ -101,7 +100,7 @@ export function decideAddNode(
     );
   const upgrade = about.upgrades?.find((each) => each.group === group);
   const fields = {
-    slot: unusedName(state, role, group),
+    slot: unusedName(state, group),
     group,
     addresses,
     batch: companion?.batch ?? about.lastBatch + 1,
@@ -112,12 +111,12 @@ export function decideAddNode(
   return decideAddSlot(state, fields, now);
 }
 
-/** Also avoids the names that a running update will add. */
-function unusedName({ about, update }: ClusterState, role: Role, group: string): string {
+/** The name of the next node that an operator adds. It avoids the names that a running update will add. */
+export function unusedName({ about, update }: ClusterState, group: string): string {
   const numbering = new Numbering(about.lastNumbers);
   for (const planned of isUpdating(update) ? inPhase(recordsOf(update), 'to-add') : [])
     numbering.add(planned.slot, planned.group);
-  return numbering.next(role, group).slot;
+  return numbering.next(roleOfGroup(about.spec, group), group).slot;
 }
 
 type NewSlotFields = Omit<SlotRow, 'role' | 'numberInGroup' | 'generation' | 'specVersion'>;
@@ -142,6 +141,7 @@ export function decideAddSlot(state: ClusterState, fields: NewSlotFields, now: n
     ...firstMachine(about, slot, now),
   ];
   if (getsDisk(about, group)) changes.push(put.disk(state.disks.get(name) ?? { slot: name }));
+  else if (state.disks.has(name)) changes.push(remove('disks', name));
   const events: DecidedEvent[] = [
     { kind: 'node-added', slot: name, generation, data: {} },
     ...(rewired?.events ?? []),
@@ -237,7 +237,7 @@ export function decideRingStep(
   const { about, ring, slots } = state;
   if (about.state === 'deleting') return nothing;
   const gone = [...slots.values()].find((slot) => slot.leaving && isEmptied(state, slot));
-  if (gone !== undefined) return deleteSlot(state, gone, now);
+  if (gone !== undefined) return deleteSlot(state, gone);
   const member = ring.members.find((candidate) => !candidate.voter);
   if (member === undefined) return nothing;
   const slot = slots.get(member.slot)!;
@@ -323,22 +323,15 @@ function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow)
   return true;
 }
 
-function deleteSlot(
-  state: ClusterState,
-  { slot, generation, addresses }: SlotRow,
-  now: number,
-): Decided<undefined> {
+function deleteSlot(state: ClusterState, { slot, generation, addresses }: SlotRow): Decided<undefined> {
   const machines = [...state.machines].filter(([, machine]) => machine.slot === slot);
   if (machines.length + 4 > MAX_CHANGES) {
     const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, MAX_CHANGES);
     return { answer: undefined, changes: old.map(([key]) => remove('machines', key)) };
   }
   const changes = [remove('slots', slot), ...machines.map(([key]) => remove('machines', key))];
-  const disk = state.disks.get(slot);
-  const keepsDisk = disk?.usedSince !== undefined;
+  const keepsDisk = state.disks.has(slot);
   if (runsProgram(slot)) changes.push(put.removedSlot({ slot, generation, ...(keepsDisk && { addresses }) }));
-  // A disk that no machine has joined with has no data, and would only cost money.
-  if (disk && !keepsDisk) changes.push(remove('disks', slot), diskDeletion({ slot, generation }, now));
   return { answer: undefined, changes, events: [{ kind: 'node-removed', slot, generation, data: {} }] };
 }
 

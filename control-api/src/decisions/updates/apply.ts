@@ -83,7 +83,8 @@ export function decideApply(
 
 const ownerAdvice: Record<Owner, string> = {
   run: 'a run, which needs it unchanged. Choose another name.',
-  stack: 'a stack. Change the spec there, and deploy the stack again.',
+  stack:
+    'a stack. Change the spec there, and deploy the stack again. `skep aws up` applies its last spec once more.',
   compose: 'Docker Compose. Change its size with `docker compose up --scale`.',
 };
 

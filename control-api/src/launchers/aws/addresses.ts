@@ -11,7 +11,8 @@ import { OwnAddresses } from '../own-addresses.ts';
 type Wish = Omit<NewSlot, 'role'>;
 
 /**
- * Returns a free address for each slot, or undefined if there are too few. A slot gets one of its `zones` if that has room. Among
+ * Returns a free address for each slot, or undefined if there are too few. A slot gets the zone of its disk, or
+ * else one of its `zones` if that has room. Among
  * those, it gets the zone with the fewest slots of its group, and then the subnet with the fewest addresses in use.
  */
 export function freeAddresses(
@@ -36,8 +37,10 @@ export function freeAddresses(
       );
   const found: string[] = [];
   while (found.length < slots.length) {
-    const { zones, group } = slots[found.length]!;
-    const open = places.filter(({ next, range }) => next < range.count);
+    const { zones, group, disk } = slots[found.length]!;
+    const open = places.filter(
+      ({ next, range, zone }) => next < range.count && zone === (disk?.zone ?? zone),
+    );
     if (open.length === 0) return undefined;
     const preferred = open.filter(({ zone }) => zones?.includes(zone));
     const zonesOfGroup = zonesOfGroups.get(group) ?? [];
@@ -65,9 +68,22 @@ export class AwsAddresses {
   }
 
   /** See `Launcher.allocate`. */
-  allocate(slots: readonly Wish[], taken: readonly SlotAddresses[]): readonly SlotAddresses[] {
-    return this.#own.reserve(taken, (unavailable) => {
-      const found = freeAddresses(this.#subnets, slots, unavailable);
+  allocate(
+    slots: readonly Wish[],
+    taken: readonly SlotAddresses[],
+    diskHosts?: readonly string[],
+  ): readonly SlotAddresses[] {
+    // In a new VPC, the earlier address of a disk may lie in another zone.
+    const earlier = slots.map(({ disk }) => {
+      const host = disk?.address?.host;
+      return host && subnetOf(host, this.#subnets)?.zone === disk.zone ? host : undefined;
+    });
+    return this.#own.reserve({ taken, earlier, diskHosts }, (open, unavailable) => {
+      const found = freeAddresses(
+        this.#subnets,
+        open.map((index) => slots[index]!),
+        unavailable,
+      );
       if (found !== undefined) return found;
       const cidrs = this.#subnets.map(({ cidr }) => cidr).join(', ');
       throw new LaunchError(

@@ -10,11 +10,14 @@
 import type { LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
 import {
+  type Approved,
   type ClusterSpec,
   ClusterUid,
   ConsoleAnswer,
   type DeployRequest,
   DescribeAnswer,
+  type Disk,
+  DisksAnswer,
   hostRange,
   ipv4Text,
   isPeerOrProgram,
@@ -35,9 +38,11 @@ import type { Clock, Timer } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type * as z from 'zod';
 import {
+  type AllocateOptions,
   LaunchError,
   type LaunchedMachine,
   type Launcher,
+  type LauncherDisks,
   type LaunchRequest,
   type MachineExit,
   type MachineRef,
@@ -105,6 +110,8 @@ export class AwsLauncher implements Launcher {
   readonly abilities = runnerAbilities.aws;
   readonly recordsRevisions = true;
   readonly nodeRanges: readonly string[];
+  readonly zones: readonly string[];
+  readonly disks: LauncherDisks;
   readonly #clock: Clock;
   readonly #options: AwsLauncherOptions;
   readonly #functions: AwsFunctions;
@@ -143,6 +150,21 @@ export class AwsLauncher implements Launcher {
       { clock, keyOf: ({ token }) => token, runBatch: (machines) => this.#stopAll(machines) },
       { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_STOP_BATCH },
     );
+    this.zones = options.subnets.map(({ zone }) => zone);
+    const marks = new Batcher<Pick<Disk, 'cluster' | 'slot'>, undefined>(
+      {
+        clock,
+        keyOf: ({ cluster, slot }) => `${cluster}/${slot}`,
+        runBatch: (nodes) =>
+          this.#deploy({ action: 'mark-used', nodes: [...nodes] }, DisksAnswer).then(() => []),
+      },
+      { batchDelayMs: BATCH_DELAY_MS, maxBatchSize: MAX_STOP_BATCH },
+    );
+    this.disks = {
+      list: async (which) => (await this.#deploy({ action: 'disks', ...which }, DisksAnswer)).disks,
+      delete: (disk) => this.#deleteDisk(disk),
+      markUsed: (node) => marks.add(node),
+    };
     this.#events = new InstanceEvents(
       {
         clock,
@@ -166,11 +188,11 @@ export class AwsLauncher implements Launcher {
   async allocate(
     _count: number,
     taken: readonly SlotAddresses[],
-    { slots }: { slots: readonly NewSlot[] },
+    { slots, diskHosts }: Pick<AllocateOptions, 'slots' | 'diskHosts'>,
   ): Promise<readonly SlotPlace[]> {
     const keepsAddress = ({ role, groupHosts }: NewSlot) =>
       !isPeerOrProgram(role) || groupHosts !== undefined;
-    const kept = [...this.#addresses.allocate(slots.filter(keepsAddress), taken)];
+    const kept = [...this.#addresses.allocate(slots.filter(keepsAddress), taken, diskHosts)];
     return slots.map((slot) => (keepsAddress(slot) ? kept.shift()! : slotPorts));
   }
 
@@ -282,16 +304,8 @@ export class AwsLauncher implements Launcher {
     }
   }
 
-  async deleteDisk({
-    generation,
-    ...slot
-  }: Pick<MachineRef, 'clusterUid' | 'slot' | 'generation'>): Promise<void> {
-    const { state, left } = await this.#tearDown({
-      scope: 'disk',
-      ...slot,
-      before: generation,
-      waitMs: FORGET_WAIT_MS,
-    });
+  async #deleteDisk({ id }: Approved<Disk>): Promise<void> {
+    const { state, left } = await this.#tearDown({ scope: 'disks', ids: [id], waitMs: STOP_WAIT_MS });
     if (state !== 'gone') throw new Error(`${left.join(', ')}.`);
   }
 

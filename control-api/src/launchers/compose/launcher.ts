@@ -86,7 +86,7 @@ export class ComposeLauncher implements Launcher {
     this.#records = new ComposeRecords(host, options);
     this.#addresses = new DockerAddresses(host, {
       inUse: async () => [],
-      subnetOfCluster: async () => (await this.#network()).subnets[0],
+      ownSubnets: async () => [],
     });
     this.#deaths = new DeathWatch(
       { clock: host.clock, engine },
@@ -118,12 +118,13 @@ export class ComposeLauncher implements Launcher {
     );
   }
 
-  allocate(
+  async allocate(
     count: number,
     taken: readonly SlotAddresses[],
     { clusterUid }: { clusterUid: string },
   ): Promise<readonly SlotAddresses[]> {
-    return this.#addresses.allocate(count, taken, clusterUid);
+    const clusterSubnet = (await this.#network()).subnets[0];
+    return this.#addresses.allocate(count, taken, { clusterUid, clusterSubnet });
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {

@@ -5,8 +5,8 @@
  */
 import { ipv4Number, ipv4Range, ipv4Text } from '@skep/contract';
 import { type Clock, type Random, randomInt } from '@skep/host';
-import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
-import { OwnAddresses } from '../own-addresses.ts';
+import { type AllocateOptions, LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
+import { earlierHosts, OwnAddresses } from '../own-addresses.ts';
 
 /** A /22 has 1,024 addresses, which is the max number of ports on a Linux bridge. */
 const PREFIX_LENGTH = 22;
@@ -45,9 +45,15 @@ export function overlap(one: string, other: string): boolean {
 export interface DockerAddressOptions {
   /** Returns all IPv4 ranges that are currently in use. */
   readonly inUse: () => Promise<readonly string[]>;
-  /** Returns the cluster's subnet if its network already exists. */
-  readonly subnetOfCluster: (clusterUid: string) => Promise<string | undefined>;
+  /** Returns the subnets of the networks that this control API has created. */
+  readonly ownSubnets: () => Promise<readonly string[]>;
 }
+
+type Wish = Pick<AllocateOptions, 'clusterUid'> &
+  Partial<AllocateOptions> & {
+    /** Set if somebody else has created the cluster's network. */
+    readonly clusterSubnet?: string | undefined;
+  };
 
 export class DockerAddresses {
   readonly #own: OwnAddresses;
@@ -66,17 +72,27 @@ export class DockerAddresses {
   async allocate(
     count: number,
     taken: readonly SlotAddresses[],
-    clusterUid: string,
+    options: Wish,
   ): Promise<readonly SlotAddresses[]> {
-    const takenHosts = new Set(taken.map(({ listen }) => listen.host));
-    const { first } = ipv4Range(await this.#subnet(clusterUid, takenHosts));
-    return this.#own.reserve(taken, (unavailable) => {
+    const subnet =
+      options.clusterSubnet ??
+      (await this.#subnet(
+        options,
+        taken.map(({ listen }) => listen.host),
+      ));
+    const { first } = ipv4Range(subnet);
+    const earlier = earlierHosts(count, options.slots, (host) => subnetOf(host).cidr === subnet);
+    return this.#own.reserve({ taken, earlier, diskHosts: options.diskHosts }, (open, unavailable) => {
       const hosts: string[] = [];
-      for (let index = FIRST_SLOT; index < FIRST_SLOT + SLOTS_PER_SUBNET && hosts.length < count; index++) {
+      for (
+        let index = FIRST_SLOT;
+        index < FIRST_SLOT + SLOTS_PER_SUBNET && hosts.length < open.length;
+        index++
+      ) {
         const host = ipv4Text(first + index);
         if (!unavailable.has(host)) hosts.push(host);
       }
-      if (hosts.length === count) return hosts;
+      if (hosts.length === open.length) return hosts;
       throw new LaunchError(
         'no-free-address',
         `a Docker network has room for at most ${SLOTS_PER_SUBNET} nodes: make the cluster smaller`,
@@ -84,20 +100,29 @@ export class DockerAddresses {
     });
   }
 
-  async #subnet(clusterUid: string, takenHosts: ReadonlySet<string>): Promise<string> {
-    const known = this.#chosen.get(clusterUid) ?? (await this.#options.subnetOfCluster(clusterUid));
-    if (known !== undefined) return known;
-    const inUse = await this.#options.inUse();
-    // Check again: a concurrent call may have chosen the subnet during the await.
+  async #subnet(
+    { clusterUid, clusterHost, slots = [], diskHosts = [] }: Wish,
+    takenHosts: readonly string[],
+  ): Promise<string> {
+    if (clusterHost !== undefined) return subnetOf(clusterHost).cidr;
+    const [inUse, own] = await Promise.all([this.#options.inUse(), this.#options.ownSubnets()]);
+    const ofHosts = (hosts: readonly string[]) => hosts.map((host) => `${host}/32`);
+    // An own network without slots is left from a cluster that the store has lost. The launch replaces it.
+    const foreign = inUse.filter((range) => !own.some((subnet) => overlap(subnet, range)));
+    const ofDisks = slots
+      .flatMap(({ disk }) => (disk?.address ? subnetOf(disk.address.host).cidr : []))
+      .find((cidr) => ![...foreign, ...ofHosts(takenHosts)].some((other) => overlap(cidr, other)));
+    // A concurrent call may have chosen the subnet during the await.
     const picked =
-      this.#chosen.get(clusterUid) ?? this.#pickSubnet([...inUse, ...this.#chosen.values()], takenHosts);
+      this.#chosen.get(clusterUid) ??
+      ofDisks ??
+      this.#pickSubnet([...inUse, ...this.#chosen.values(), ...ofHosts([...takenHosts, ...diskHosts])]);
     this.#chosen.set(clusterUid, picked);
     return picked;
   }
 
   /** Returns the first free subnet, starting from a random position. */
-  #pickSubnet(inUse: readonly string[], takenHosts: ReadonlySet<string>): string {
-    const used = [...inUse, ...[...takenHosts].map((host) => `${host}/32`)];
+  #pickSubnet(used: readonly string[]): string {
     const range = ipv4Range(CLUSTER_RANGE);
     const count = Math.floor((range.last - range.first + 1) / SUBNET_SIZE);
     const start = count === 0 ? 0 : randomInt(this.#random, count);

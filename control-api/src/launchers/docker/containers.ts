@@ -15,7 +15,7 @@ import { type LaunchRequest, type MachineRef, withSlotHost } from '../../ports/l
 import type { ArchiveEntry } from './archive.ts';
 import type { Companion } from './companions.ts';
 import type { DockerEngine } from './engine.ts';
-import { containerName, diskName, hostName, labels, machineLabels, networkName } from './naming.ts';
+import { containerName, hostName, labels, machineLabels, networkName } from './naming.ts';
 
 export interface ContainerLimits {
   /** The node gets the same number as its memory budget. @default 512 MiB */
@@ -40,11 +40,19 @@ export interface ContainerParts {
   readonly content: readonly string[];
 }
 
-/** Returns the settings for a machine's container. `disk` is the name of the slot's volume. */
+/** The names of a slot's volumes. */
+export interface SlotVolumes {
+  /** Has the agent's own files. */
+  readonly own: string;
+  /** The disk of a program. */
+  readonly disk?: string | undefined;
+}
+
+/** Returns the settings for a machine's container. */
 export function containerOf(
   parts: ContainerParts,
   request: LaunchRequest,
-  disk: string,
+  volumes: SlotVolumes,
 ): ContainerCreateOptions {
   const { owner, image, limits, environment } = parts;
   const { machine, config } = request;
@@ -58,7 +66,8 @@ export function containerOf(
     Labels: {
       ...machineLabels(owner, machine),
       [labels.clusterName]: config.cluster,
-      [labels.disk]: disk,
+      [labels.disk]: volumes.own,
+      ...(volumes.disk && { [labels.programDisk]: volumes.disk }),
     },
     Env: [`SKEP_CONFIG=${VOLUME_DIRECTORY}/${folderOf(machine)}/agent.json`, ...environment],
     NetworkingConfig: {
@@ -70,8 +79,8 @@ export function containerOf(
     HostConfig: {
       NetworkMode: network,
       Mounts: [
-        { Type: 'volume', Source: disk, Target: VOLUME_DIRECTORY },
-        ...sharedMounts(parts, request, disk),
+        { Type: 'volume', Source: volumes.own, Target: VOLUME_DIRECTORY },
+        ...sharedMounts(parts, request, volumes),
       ],
       // A program needs /tmp and /var/tmp on the disk. Its user can write nowhere else in Skep's image.
       ReadonlyRootfs: !hostsProgram,
@@ -97,7 +106,7 @@ export async function companionsOf(
   engine: DockerEngine,
   parts: ContainerParts,
   request: LaunchRequest,
-  disk: string,
+  volumes: SlotVolumes,
 ): Promise<Companion[]> {
   const { image, upgradeImages = [], user, shapesInKernel, role } = request.config;
   const companions: Companion[] = [];
@@ -116,7 +125,7 @@ export async function companionsOf(
   }
   if (image === undefined) return companions;
   const addProgram = async (name: string, Image: string, mounts: HostConfig) => {
-    const { command, stopSignal, volumes } = await engine.programOf(Image);
+    const { command, stopSignal, volumes: ofImage } = await engine.programOf(Image);
     const container = {
       ...endsWithAgent,
       Image,
@@ -125,7 +134,7 @@ export async function companionsOf(
       Cmd: command,
       Env: [
         `SKEP_CONTAINER=${name}`,
-        `SKEP_VOLUMES=${volumes.join(':')}`,
+        `SKEP_VOLUMES=${ofImage.join(':')}`,
         ...(stopSignal ? [`SKEP_STOP_SIGNAL=${stopSignal}`] : []),
       ],
       // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
@@ -138,7 +147,7 @@ export async function companionsOf(
     };
     companions.push({ name, container });
   };
-  await addProgram(programContainer(), image, { Mounts: sharedMounts(parts, request, disk) });
+  await addProgram(programContainer(), image, { Mounts: sharedMounts(parts, request, volumes) });
   // As in Compose, a new image also gets the data in each VOLUME of the first one.
   const VolumesFrom = [`${containerName(request.machine)}-${programContainer()}`];
   for (const later of upgradeImages)
@@ -147,7 +156,11 @@ export async function companionsOf(
 }
 
 /** The mounts that the agent and the user's image both have. Docker fills a new volume from Skep's image. */
-function sharedMounts({ owner, content }: ContainerParts, request: LaunchRequest, disk: string) {
+function sharedMounts(
+  { owner, content }: ContainerParts,
+  request: LaunchRequest,
+  { own, disk }: SlotVolumes,
+) {
   const { machine, config } = request;
   const Labels = { [labels.owner]: owner, [labels.cluster]: machine.clusterUid };
   const volume = (Source: string, Target: string, Options = {}): MountSettings => ({
@@ -162,10 +175,10 @@ function sharedMounts({ owner, content }: ContainerParts, request: LaunchRequest
   return [
     ...content.map((path): MountSettings => ({ Type: 'bind', Source: path, Target: path, ReadOnly: true })),
     ...(secretsDirectory ? [volume(`${containerName(machine)}-secrets`, secretsDirectory, inMemory)] : []),
-    ...(request.disk ? [volume(diskName(machine), DISK_MOUNT)] : []),
+    ...(disk ? [volume(disk, DISK_MOUNT)] : []),
     ...(config.image === undefined
       ? []
-      : [volume(`${disk}-data`, DATA_DIRECTORY), volume(`${containerName(machine)}-tools`, TOOLS_DIRECTORY)]),
+      : [volume(`${own}-data`, DATA_DIRECTORY), volume(`${containerName(machine)}-tools`, TOOLS_DIRECTORY)]),
   ];
 }
 

@@ -38,7 +38,7 @@ async function engineWithEndpoints(names: string[], states: Record<string, strin
       if (found === undefined) return send({ message: 'no such container' }, 404);
       if (action === 'rename') found.name = searchParams.get('name')!;
       const rest = { Config: {}, HostConfig: {}, NetworkSettings: { Networks: {} } };
-      return send({ Id: found.id, Name: found.name, State: { Status: found.state }, ...rest });
+      return send({ Id: found.id, Name: found.name, State: { Status: found.state }, Mounts: [], ...rest });
     }
     if (key === undefined) return send([{ Id: 'net' }]);
     if (action === 'disconnect') {

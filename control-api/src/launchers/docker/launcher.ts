@@ -7,11 +7,12 @@
  * - Each cluster has a network, in which each slot has a fixed address.
  */
 
-import { describeLostDisk, describeMissingImage, runnerAbilities } from '@skep/contract';
+import { describeMissingImage, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
 import { VOLUME_DIRECTORY } from '@skep/linux';
 import {
+  type AllocateOptions,
   calledOffError,
   LaunchError,
   type LaunchedMachine,
@@ -34,9 +35,10 @@ import {
   tombstoneOf,
 } from './containers.ts';
 import { DeathWatch } from './deaths.ts';
+import { DockerDisks } from './disks.ts';
 import { type ContainerDetails, type DockerEngine, isAlive } from './engine.ts';
 import { asLaunch, EngineError } from './engine-error.ts';
-import { containerName, diskName, type Labels, labels, machineOf, networkName } from './naming.ts';
+import { containerName, type Labels, labels, machineOf, networkName, shortId } from './naming.ts';
 import { removeLabelled } from './remains.ts';
 
 export interface DockerLauncherOptions {
@@ -62,10 +64,9 @@ export interface ServedAt {
   close(): Promise<void>;
 }
 
-const SHOWN_ID_LENGTH = 12;
-
 export class DockerLauncher implements Launcher {
   readonly abilities = runnerAbilities.docker;
+  readonly disks: DockerDisks;
   readonly #host: Host;
   readonly #engine: DockerEngine;
   readonly #options: DockerLauncherOptions;
@@ -73,12 +74,10 @@ export class DockerLauncher implements Launcher {
   readonly #addresses: DockerAddresses;
   readonly #deaths: DeathWatch;
   readonly #watched = new WatchedMachines<MachineRef>();
-  /** Serializes the operations on each token. */
+  /** Serializes the operations on each token, and on each cluster's network. */
   readonly #queue = new KeyedQueue();
-  /** The control API's listener in each cluster's network, by cluster UID. Undefined without `serveAt`. */
-  readonly #networks = new Map<string, Promise<ServedAt | undefined>>();
-  /** The gateway addresses that the control API listens on. */
-  readonly #apiHosts = new Set<string>();
+  /** The control API's listener in each cluster's network, by cluster UID. Empty without `serveAt`. */
+  readonly #listeners = new Map<string, ServedAt & { readonly gateway: string }>();
 
   constructor(components: { host: Host; engine: DockerEngine }, options: DockerLauncherOptions) {
     this.#host = components.host;
@@ -86,12 +85,14 @@ export class DockerLauncher implements Launcher {
     this.#options = options;
     const { owner, image, limits = {}, environment = [], content = [] } = options;
     this.#parts = { owner, image, limits, environment, content };
+    this.disks = new DockerDisks(components, { owner });
     this.#addresses = new DockerAddresses(components.host, {
       inUse: async () => [
         ...(options.ownRanges?.() ?? []),
         ...(await this.#engine.networks()).flatMap(({ subnets }) => subnets),
       ],
-      subnetOfCluster: async (clusterUid) => (await this.#networkOf(clusterUid))?.subnets[0],
+      ownSubnets: async () =>
+        (await this.#engine.networks(this.#ownerLabels())).flatMap(({ subnets }) => subnets),
     });
     this.#deaths = new DeathWatch(
       { clock: components.host.clock, engine: components.engine },
@@ -132,9 +133,9 @@ export class DockerLauncher implements Launcher {
   allocate(
     count: number,
     taken: readonly SlotAddresses[],
-    { clusterUid }: { clusterUid: string },
+    options: Pick<AllocateOptions, 'clusterUid'> & Partial<AllocateOptions>,
   ): Promise<readonly SlotAddresses[]> {
-    return this.#addresses.allocate(count, taken, clusterUid);
+    return this.#addresses.allocate(count, taken, options);
   }
 
   hasImage(image: string): Promise<boolean> {
@@ -162,12 +163,10 @@ export class DockerLauncher implements Launcher {
       if (found?.labels[labels.calledOff] !== undefined) throw calledOffError(machine);
       if (found !== undefined && found.state !== 'created') {
         if (found.state === 'running') {
-          const companions = await companionsOf(
-            this.#engine,
-            this.#parts,
-            request,
-            found.labels[labels.disk]!,
-          );
+          const companions = await companionsOf(this.#engine, this.#parts, request, {
+            own: found.labels[labels.disk]!,
+            disk: found.labels[labels.programDisk],
+          });
           await startCompanions(this.#engine, { owner: this.#parts.owner, machine }, companions);
         }
         return this.#adopt(machine, found);
@@ -196,21 +195,16 @@ export class DockerLauncher implements Launcher {
     // Healing may need an old image that somebody has removed. Without this check, the agent would start alone.
     if (config.image !== undefined && !(await this.hasImage(config.image)))
       throw new LaunchError('not-launched', describeMissingImage(config.image));
-    // Docker would silently create a missing volume.
-    if (request.disk?.isUsed && !(await this.#engine.volumes({})).includes(diskName(machine)))
-      throw new LaunchError(
-        'refused',
-        describeLostDisk(machine.slot, `Docker has no volume ${diskName(machine)}.`),
-      );
-    const disk = await this.#diskFor(request);
-    await this.#engine.createVolume(disk, this.#slotLabels(machine));
-    return this.#engine.create(containerName(machine), containerOf(this.#parts, request, disk));
+    const disk = request.disk && (await this.disks.provide(request));
+    const own = await this.#ownVolumeFor(request);
+    await this.#engine.createVolume(own, this.#slotLabels(machine));
+    return this.#engine.create(containerName(machine), containerOf(this.#parts, request, { own, disk }));
   }
 
   /**
    * Returns the volume of the slot's previous machine, or a new name if there is none or `emptyDisk` is set.
    */
-  async #diskFor({ machine, emptyDisk }: LaunchRequest): Promise<string> {
+  async #ownVolumeFor({ machine, emptyDisk }: LaunchRequest): Promise<string> {
     const before = emptyDisk
       ? []
       : (await this.#engine.containers(this.#slotLabels(machine))).flatMap(({ labels: found }) => {
@@ -273,24 +267,12 @@ export class DockerLauncher implements Launcher {
   }
 
   apiHosts(): readonly string[] {
-    return [...this.#apiHosts];
-  }
-
-  /** Docker removes no volume that an exited container has mounted, so the slot's old containers and their logs go too. */
-  async deleteDisk(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): Promise<void> {
-    for (const agent of await this.#engine.containers(this.#slotLabels(slot))) {
-      const machine = machineOf(this.#host.compute, agent.labels)!;
-      const companions = await this.#engine.containers({ [labels.companionOf]: containerName(machine) });
-      for (const { id } of [...companions, agent]) await this.#engine.remove(id, { force: true });
-    }
-    await this.#engine.removeVolume(diskName(slot));
+    return [...this.#listeners.values()].map(({ gateway }) => gateway);
   }
 
   async forget(clusterUid: string): Promise<void> {
     await removeLabelled(this.#engine, this.#ownerLabels(clusterUid));
-    const served = await this.#networks.get(clusterUid);
-    this.#networks.delete(clusterUid);
-    await served?.close();
+    await this.#closeListener(clusterUid);
   }
 
   // ---- exits
@@ -298,7 +280,7 @@ export class DockerLauncher implements Launcher {
   #adopt(machine: MachineRef, { id, state }: Pick<ContainerDetails, 'id' | 'state'>): LaunchedMachine {
     this.#watched.set(machine.token, machine);
     if (!isAlive(state)) void this.#reportIfExited(machine);
-    return { machine, name: id.slice(0, SHOWN_ID_LENGTH) };
+    return { machine, name: shortId(id) };
   }
 
   async #onDeath(found: Labels): Promise<void> {
@@ -327,19 +309,12 @@ export class DockerLauncher implements Launcher {
 
   // ---- networks
 
-  async #networkOf(clusterUid: string) {
-    return (await this.#engine.networks(this.#ownerLabels(clusterUid)))[0];
-  }
-
   /**
-   * Creates the network that contains `address` and makes the control API listen in it, once per cluster.
-   * An internal network has no route to other computers.
+   * Creates the network that contains `address` and makes the control API listen in it. Each launch checks again, because
+   * `docker system prune` removes a network without containers. An internal network has no route to other computers.
    */
   #network(clusterUid: string, address: string, isInternal = false): Promise<ServedAt | undefined> {
-    const known = this.#networks.get(clusterUid) ?? this.#openNetwork(clusterUid, address, isInternal);
-    this.#networks.set(clusterUid, known);
-    known.catch(() => this.#networks.delete(clusterUid));
-    return known;
+    return this.#queue.run(clusterUid, () => this.#openNetwork(clusterUid, address, isInternal));
   }
 
   async #openNetwork(
@@ -348,7 +323,11 @@ export class DockerLauncher implements Launcher {
     isInternal: boolean,
   ): Promise<ServedAt | undefined> {
     const { cidr, gateway, dynamicRange } = subnetOf(address);
-    if ((await this.#networkOf(clusterUid)) === undefined) {
+    const networks = await this.#engine.networks(this.#ownerLabels());
+    if (!networks.some((network) => network.labels[labels.cluster] === clusterUid)) {
+      // A cluster that the store has lost may still hold the subnet of its disks.
+      const lost = networks.find(({ subnets }) => subnets.includes(cidr))?.labels[labels.cluster];
+      if (lost !== undefined && (await this.list(lost)).length === 0) await this.forget(lost);
       await this.#engine.createNetwork({
         Name: networkName(clusterUid),
         Driver: 'bridge',
@@ -357,6 +336,8 @@ export class DockerLauncher implements Launcher {
         IPAM: { Driver: 'default', Config: [{ Subnet: cidr, Gateway: gateway, IPRange: dynamicRange }] },
       });
     }
+    if (this.#listeners.get(clusterUid)?.gateway === gateway) return this.#listeners.get(clusterUid);
+    await this.#closeListener(clusterUid);
     const served = await this.#options.serveAt?.(gateway).catch((error: unknown) => {
       throw new EngineError(
         `the control API cannot listen on ${gateway}, the gateway of ${networkName(clusterUid)}: run the Docker engine on this computer, or run the control API in a container as compose.yaml does`,
@@ -364,15 +345,15 @@ export class DockerLauncher implements Launcher {
         { cause: error },
       );
     });
-    if (served === undefined) return undefined;
-    this.#apiHosts.add(gateway);
-    return {
-      url: served.url,
-      close: () => {
-        this.#apiHosts.delete(gateway);
-        return served.close();
-      },
-    };
+    if (served !== undefined)
+      this.#listeners.set(clusterUid, { url: served.url, close: () => served.close(), gateway });
+    return served;
+  }
+
+  async #closeListener(clusterUid: string): Promise<void> {
+    const listener = this.#listeners.get(clusterUid);
+    this.#listeners.delete(clusterUid);
+    await listener?.close();
   }
 
   #slotLabels({ clusterUid, slot }: Pick<MachineRef, 'clusterUid' | 'slot'>): Record<string, string> {

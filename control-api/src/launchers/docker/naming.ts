@@ -2,9 +2,10 @@
  * Names and labels of a cluster's Docker objects. A container's name depends only on its machine. Docker
  * rejects duplicate names, which guarantees at most one container per token.
  */
-import { runsProgram } from '@skep/contract';
+import { type Disk, type DiskFilter, runsProgram } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import type { Compute } from '@skep/host';
-import { type MachineRef, machineRef } from '../../ports/launcher.ts';
+import { type LaunchRequest, type MachineRef, machineRef } from '../../ports/launcher.ts';
 
 export const labels = {
   /** The control API that owns the object. Several control APIs can share one engine. */
@@ -17,6 +18,13 @@ export const labels = {
   token: 'skep.token',
   /** Name of the volume that has the agent's own files. */
   disk: 'skep.disk',
+  /** Name of the volume that is the disk of a program. */
+  programDisk: 'skep.program-disk',
+  /** Marks the disk of a program, with the uid of the cluster that has created it. A disk has no label `cluster`, because it outlives that. */
+  createdBy: 'skep.created-by',
+  /** See `Disk`. */
+  address: 'skep.address',
+  project: 'skep.project',
   /** Marks a companion, with the name of the agent's container. */
   companionOf: 'skep.companion-of',
   /** Marks a tombstone: a container that never starts and blocks the launch of its token. */
@@ -37,10 +45,37 @@ export function containerName({ clusterUid, slot, generation, attempt }: Omit<Ma
   return `${networkName(clusterUid)}-${slot}-${generation}.${attempt}`;
 }
 
-/** The name of the volume or the claim that is a slot's disk. */
-export function diskName({ clusterUid, slot }: Pick<MachineRef, 'clusterUid' | 'slot'>): string {
-  return `${networkName(clusterUid)}-${slot}`;
+/** The labels that say whose disk a volume or a claim is. */
+export function diskLabels(owner: string, { machine, config }: LaunchRequest): Labels {
+  return {
+    [labels.owner]: owner,
+    [labels.clusterName]: config.cluster,
+    [labels.slot]: machine.slot,
+    [labels.createdBy]: machine.clusterUid,
+  };
 }
+
+/** Reads `diskLabels`. Undefined for another kind of volume. */
+export function diskNamesOf(
+  from: Labels,
+): Pick<Disk, 'deployment' | 'cluster' | 'slot' | 'createdBy'> | undefined {
+  const createdBy = from[labels.createdBy];
+  if (createdBy === undefined) return undefined;
+  return {
+    deployment: from[labels.owner]!,
+    cluster: from[labels.clusterName]!,
+    slot: from[labels.slot]!,
+    createdBy,
+  };
+}
+
+/** The labels that select these disks. The pods of their nodes have them too. */
+export function diskSelector(owner: string, { cluster, slot }: DiskFilter): Labels {
+  return defined({ [labels.owner]: owner, [labels.clusterName]: cluster, [labels.slot]: slot });
+}
+
+/** Long enough to distinguish containers. This is the name of a machine. */
+export const shortId = (containerId: string): string => containerId.slice(0, 12);
 
 /** A program sees the name of its node. */
 export function hostName({ slot, generation }: MachineRef): string {

@@ -1,14 +1,14 @@
 /** Removes Docker objects by label, including objects that a dead control API left behind. */
 import { DockerEngine } from './engine.ts';
-import { type Labels, labels } from './naming.ts';
+import { diskNamesOf, type Labels, labels } from './naming.ts';
 
-/** Removes all containers, volumes and networks with these labels. Can fail partway with `EngineError`. */
+/** Removes all containers, volumes and networks with these labels, except for the disks of programs. Can fail partway with `EngineError`. */
 export async function removeLabelled(engine: DockerEngine, withLabels: Labels): Promise<void> {
   const containers = await engine.containers(withLabels);
   await Promise.all(containers.map(({ id }) => engine.remove(id, { force: true })));
   const [volumes, networks] = await Promise.all([engine.volumes(withLabels), engine.networks(withLabels)]);
   const removals = [
-    ...volumes.map((name) => engine.removeVolume(name)),
+    ...volumes.filter((volume) => !diskNamesOf(volume.labels)).map(({ name }) => engine.removeVolume(name)),
     ...networks.map(({ id }) =>
       engine.removeNetwork(id).catch(async () => {
         await engine.freeLeakedAddresses(id);

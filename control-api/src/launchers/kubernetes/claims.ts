@@ -1,70 +1,53 @@
-/** The disk of a program is a PersistentVolumeClaim. It has no owner, so it outlasts the Helm release. */
-import { type DiskOrder, describeLostDisk, GIB, type Volume } from '@skep/contract';
+/** Creates and grows the claims that claim-store.ts lists. */
+import type { DiskOrder, Volume } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import type { Clock } from '@skep/host';
-import { sleep } from '@skep/host/timing';
-import { LaunchError, type MachineRef } from '../../ports/launcher.ts';
-import { diskName, labels } from '../docker/naming.ts';
-import { type KubernetesApi, KubernetesError } from './api.ts';
-import { amountOf, type PodParts } from './manifests.ts';
+import { diskFor, type LaunchRequest, newDiskId } from '../../ports/launcher.ts';
+import { diskLabels } from '../docker/naming.ts';
+import type { KubernetesApi, KubernetesError } from './api.ts';
+import { CLAIMS, type Claim, type ClaimStore, sizeGiBOf } from './claim-store.ts';
+import type { PodParts } from './manifests.ts';
 
-type Slot = Pick<MachineRef, 'clusterUid' | 'slot'>;
-
-/** The fields that Skep reads. */
-interface Claim {
-  readonly metadata: { readonly deletionTimestamp?: string; readonly annotations?: Record<string, string> };
-  readonly spec: {
-    readonly storageClassName?: string;
-    readonly resources: { requests: { storage: string } };
-  };
-  readonly status: { readonly phase?: string; readonly capacity?: { readonly storage: string } };
-}
-
-const CLAIMS = 'persistentvolumeclaims';
 /** Kubernetes sets this annotation once a provisioner is responsible for the claim. */
 const PROVISIONER = 'volume.kubernetes.io/storage-provisioner';
-const DELETION_MS = 15_000;
-const POLL_MS = 250;
 
-const pathOf = (slot: Slot) => `${CLAIMS}/${diskName(slot)}`;
+const pathOf = (name: string) => `${CLAIMS}/${name}`;
 const requestOf = (sizeGiB: number) => ({ resources: { requests: { storage: `${sizeGiB}Gi` } } });
 
 /** All methods reject with `KubernetesError`. */
 export class Claims {
   readonly #api: KubernetesApi;
-  readonly #clock: Clock;
+  readonly #store: ClaimStore;
   readonly #parts: PodParts;
   /** By claim: why Kubernetes has refused its latest growth. */
   readonly #refusedGrowths = new Map<string, string>();
 
-  constructor({ api, clock }: { api: KubernetesApi; clock: Clock }, parts: PodParts) {
-    this.#clock = clock;
+  constructor({ api, store }: { api: KubernetesApi; store: ClaimStore }, parts: PodParts) {
     this.#api = api;
+    this.#store = store;
     this.#parts = parts;
   }
 
-  /** Creates or grows the claim. Call it before the pod exists. Rejects with `LaunchError` if a used claim is lost. */
-  async provide(slot: Slot, { minGiB, isUsed }: DiskOrder): Promise<void> {
-    const name = diskName(slot);
-    const claim = await this.#api.get<Claim>(pathOf(slot));
-    this.#refusedGrowths.delete(name);
-    if (claim === undefined && !isUsed) return this.#create(slot, minGiB);
-    if (claim === undefined || claim.metadata.deletionTimestamp || claim.status.phase === 'Lost') {
-      const problem = `Its claim ${name} ${claim?.status.phase === 'Lost' ? 'has lost its volume' : 'was deleted'}.`;
-      throw new LaunchError('refused', describeLostDisk(slot.slot, problem));
-    }
-    if (sizeGiBOf(claim) >= minGiB) return;
-    await this.#api.patch(pathOf(slot), { spec: requestOf(minGiB) }).catch((error: KubernetesError) => {
+  /** Finds, creates or grows the claim of a machine that has no pod yet, and returns its name. Also rejects with `LaunchError`. */
+  async provide(request: LaunchRequest): Promise<string> {
+    const { machine, config } = request;
+    const { minGiB } = request.disk!;
+    const found = diskFor(request, await this.#store.list({ cluster: config.cluster, slot: machine.slot }));
+    if (found === undefined) return this.#create(request, minGiB);
+    const { id, sizeGiB } = found;
+    this.#refusedGrowths.delete(id);
+    if (sizeGiB! >= minGiB) return id;
+    await this.#api.patch(pathOf(id), { spec: requestOf(minGiB) }).catch((error: KubernetesError) => {
       if (error.isTemporary) throw error;
-      this.#refusedGrowths.set(name, `Kubernetes says: ${error.message}.`);
+      this.#refusedGrowths.set(id, `Kubernetes says: ${error.message}.`);
     });
+    return id;
   }
 
-  async #create(slot: Slot, sizeGiB: number): Promise<void> {
+  async #create(request: LaunchRequest, sizeGiB: number): Promise<string> {
     const { release, pod } = this.#parts;
-    const own = { [labels.owner]: release, [labels.cluster]: slot.clusterUid, [labels.slot]: slot.slot };
+    const name = newDiskId(request);
     await this.#api.create(CLAIMS, {
-      metadata: { name: diskName(slot), labels: { ...pod.labels, ...own } },
+      metadata: { name, labels: { ...pod.labels, ...diskLabels(release, request) } },
       spec: {
         accessModes: ['ReadWriteOnce'],
         // An empty name would exclude the default class.
@@ -72,12 +55,12 @@ export class Claims {
         ...requestOf(sizeGiB),
       },
     });
+    return name;
   }
 
   /** Describes the claim of a pod that has started. */
-  async volumeOf(slot: Slot, { minGiB }: DiskOrder): Promise<Volume | undefined> {
-    const id = diskName(slot);
-    const claim = await this.#api.get<Claim>(pathOf(slot));
+  async volumeOf(id: string, { minGiB }: DiskOrder): Promise<Volume | undefined> {
+    const claim = await this.#api.get<Claim>(pathOf(id));
     if (claim === undefined) return undefined;
     const sizeGiB = sizeGiBOf(claim);
     const pending = `Kubernetes has not resized it yet. See \`kubectl describe pvc ${id}\`.`;
@@ -86,32 +69,14 @@ export class Claims {
   }
 
   /** Says what to do if the claim has no volume, and no provisioner will make one. */
-  async lackOfStorage(slot: Slot): Promise<string | undefined> {
-    const claim = await this.#api.get<Claim>(pathOf(slot));
+  async lackOfStorage(id: string): Promise<string | undefined> {
+    const claim = await this.#api.get<Claim>(pathOf(id));
     if (claim?.status.phase !== 'Pending' || claim.metadata.annotations?.[PROVISIONER]) return undefined;
     const { storageClassName: name, resources } = claim.spec;
     const ofClass = name ? `the storage class ${name} provides none` : 'there is no default storage class';
     return (
       `Kubernetes has no storage for its disk: no free volume has ${resources.requests.storage}, and ${ofClass}. ` +
-      "Add a volume. Or create the cluster again, with `nodes.storageClassName` in the chart's values, or with `disk: none` in the group."
+      "Add a volume. Or run `skep down --delete-disks`, and create the cluster again with `nodes.storageClassName` in the chart's values, or with `disk: none` in the group."
     );
   }
-
-  /** Resolves when the claim is gone, because the next one has the same name. Kubernetes keeps it while a pod names it. */
-  async delete(slot: Slot): Promise<void> {
-    await this.#api.delete(pathOf(slot));
-    for (const endMs = this.#clock.now() + DELETION_MS; await this.#api.get(pathOf(slot)); ) {
-      if (this.#clock.now() > endMs) throw new KubernetesError(`The claim ${diskName(slot)} still exists.`);
-      await sleep(this.#clock, POLL_MS);
-    }
-  }
-
-  deleteAll(selector: string): Promise<void> {
-    return this.#api.delete(`${CLAIMS}?${selector}`);
-  }
-}
-
-/** A volume can be larger than its claim's request. */
-function sizeGiBOf({ spec, status }: Claim): number {
-  return amountOf(status.capacity?.storage ?? spec.resources.requests.storage) / GIB;
 }

@@ -27,13 +27,23 @@ import type { SecretStore } from '../../ports/secret-store.ts';
 import { containerName, labels, machineOf } from '../docker/naming.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
+import { ClaimStore } from './claim-store.ts';
 import { Claims } from './claims.ts';
-import { BUSYBOX, memoryBytesOf, metadataOf, type PodParts, podOf, secretDataOf } from './manifests.ts';
+import {
+  BUSYBOX,
+  memoryBytesOf,
+  metadataOf,
+  type PodParts,
+  type PodRequest,
+  podOf,
+  secretDataOf,
+} from './manifests.ts';
 import { BLOCKED, NETWORK_TEST, NETWORK_TEST_MS, networkTestPod } from './network-test.ts';
 import { PodWatch } from './pod-watch.ts';
 import { kubernetesSecretStore } from './secret-store.ts';
 import {
   agentOf,
+  claimNameOf,
   containersOf,
   endingOf,
   hasEnded,
@@ -85,6 +95,7 @@ export class KubernetesLauncher implements Launcher {
   readonly abilities = runnerAbilities.kubernetes;
   readonly maxConcurrency = launchLimits.podsAtOnce;
   readonly secretStore: SecretStore;
+  readonly disks: ClaimStore;
   readonly #host: Host;
   readonly #options: KubernetesLauncherOptions;
   readonly #fenceMs: number;
@@ -105,7 +116,8 @@ export class KubernetesLauncher implements Launcher {
     this.#fenceMs = options.fenceMs ?? DEFAULT_FENCE_MS;
     this.#api = new KubernetesApi(components.host.clock, options);
     this.secretStore = kubernetesSecretStore(this.#api);
-    this.#claims = new Claims({ api: this.#api, clock: components.host.clock }, options);
+    this.disks = new ClaimStore({ api: this.#api, clock: components.host.clock }, options.release);
+    this.#claims = new Claims({ api: this.#api, store: this.disks }, options);
     this.#pods = new PodWatch(
       { clock: components.host.clock, api: this.#api },
       { release: options.release, onChange: (token, pod) => this.#reportIfOver(token, pod) },
@@ -153,14 +165,18 @@ export class KubernetesLauncher implements Launcher {
     const secret = await this.#api.get<Secret>(`secrets/${name}`);
     if (secret !== undefined && secret.data === undefined) throw calledOffError(machine);
     if (!secret && this.#options.testNetwork) await this.#requireNetwork(request);
-    if (!secret && disk) await this.#claims.provide(machine, disk);
-    const created = secret ? undefined : await this.#createPod(request);
-    const pod = created ?? (await this.#api.get<Pod>(`pods/${name}`));
+    const readPod = () => this.#api.get<Pod>(`pods/${name}`);
+    // An interrupted launch may have left its pod, which then has the claim already.
+    const isNew = !secret && !(disk && (await readPod()));
+    const claimName = isNew && disk ? await this.#claims.provide(request) : undefined;
+    const created = isNew ? await this.#createPod({ ...request, claimName }) : undefined;
+    const pod = created ?? (await readPod());
     if (pod !== undefined) {
       if (!secret) await this.#createSecret(machine, secretDataOf(this.#options, request, pod));
-      await this.#awaitStart(name, () => this.#stop(machine, 0), disk && machine);
+      await this.#awaitStart(name, () => this.#stop(machine, 0));
     }
-    const volume = disk && (await this.#claims.volumeOf(machine, disk));
+    const claim = pod && claimNameOf(pod);
+    const volume = disk && claim && (await this.#claims.volumeOf(claim, disk));
     return { ...this.#adopt(machine), ...(volume && { volume }) };
   }
 
@@ -214,7 +230,7 @@ export class KubernetesLauncher implements Launcher {
   }
 
   /** A group's image keeps its own user, unless a policy of the namespace refuses such a pod. */
-  async #createPod(request: LaunchRequest, keepsUser = !!request.config.image): Promise<Pod | undefined> {
+  async #createPod(request: PodRequest, keepsUser = !!request.config.image): Promise<Pod | undefined> {
     const manifest = podOf(this.#options, request, this.#ownerUid!, this.#pods.silentNodes(), keepsUser);
     return this.#api.create<Pod>('pods', manifest).catch((error: KubernetesError) => {
       // A quota can be full for a moment, and must not change the user of one node.
@@ -224,7 +240,7 @@ export class KubernetesLauncher implements Launcher {
   }
 
   /** Waits until the agent runs or the machine is over. After a refusal, the pod stays and may still start. */
-  async #awaitStart(name: string, discard: () => Promise<void>, withDisk?: MachineRef): Promise<void> {
+  async #awaitStart(name: string, discard: () => Promise<void>): Promise<void> {
     const { clock } = this.#host;
     if (!(await this.#pods.until(name, Boolean, START_MS + this.#fenceMs)))
       throw new KubernetesError(`Kubernetes does not report the pod ${name}. Check the right to watch pods.`);
@@ -235,7 +251,7 @@ export class KubernetesLauncher implements Launcher {
       const node = pod.spec.nodeName;
       const obstacle = obstacleOf(pod);
       if (obstacle !== undefined && clock.now() - startMs >= OBSTACLE_MS) {
-        const error = await this.#errorOf(pod, obstacle, withDisk);
+        const error = await this.#errorOf(pod, obstacle);
         if (error !== undefined) throw error;
       }
       if (node === undefined) unscheduledAtMs = clock.now();
@@ -251,16 +267,13 @@ export class KubernetesLauncher implements Launcher {
   }
 
   /** Decides whether a pod that cannot start is worth waiting for. Undefined if it is too early to tell. */
-  async #errorOf(
-    pod: Pod,
-    obstacle: string,
-    withDisk: MachineRef | undefined,
-  ): Promise<LaunchError | undefined> {
+  async #errorOf(pod: Pod, obstacle: string): Promise<LaunchError | undefined> {
     const reason = whyUnschedulable(pod);
     if (reason === undefined) return new LaunchError('refused', obstacle);
     const ageMs = this.#host.clock.wallTime() - Date.parse(pod.metadata.creationTimestamp!);
-    if (withDisk && /unbound immediate PersistentVolumeClaims|available persistent volumes/.test(reason)) {
-      const lack = await this.#claims.lackOfStorage(withDisk);
+    const claim = claimNameOf(pod);
+    if (claim && /unbound immediate PersistentVolumeClaims|available persistent volumes/.test(reason)) {
+      const lack = await this.#claims.lackOfStorage(claim);
       return lack && ageMs >= BIND_MS ? new LaunchError('refused', lack) : undefined;
     }
     const { scheduleTimeoutSeconds: seconds } = this.#options;
@@ -421,23 +434,10 @@ export class KubernetesLauncher implements Launcher {
     return new TextDecoder().decode(new TextEncoder().encode(log).slice(-tailBytes));
   }
 
-  async deleteDisk(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): Promise<void> {
-    // Even a pod that has ended blocks the deletion of its claim.
-    await this.#api.delete(
-      `pods?${this.#selectorOf(slot.clusterUid)},${labels.slot}=${slot.slot}&gracePeriodSeconds=0`,
-    );
-    await this.#claims.delete(slot);
-  }
-
-  #selectorOf(clusterUid: string): string {
-    return `labelSelector=${labels.owner}=${this.#options.release},${labels.cluster}=${clusterUid}`;
-  }
-
   async forget(clusterUid: string): Promise<void> {
-    const selector = this.#selectorOf(clusterUid);
+    const selector = `labelSelector=${labels.owner}=${this.#options.release},${labels.cluster}=${clusterUid}`;
     await this.#api.delete(`pods?${selector}&gracePeriodSeconds=0`);
     await this.#api.delete(`secrets?${selector}`);
-    await this.#claims.deleteAll(selector);
     this.#networkTests.delete(clusterUid);
   }
 

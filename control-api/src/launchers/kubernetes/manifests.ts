@@ -11,7 +11,7 @@ import {
 } from '@skep/linux';
 import * as z from 'zod';
 import type { LaunchRequest, MachineRef } from '../../ports/launcher.ts';
-import { containerName, diskName, hostName, labels, machineLabels } from '../docker/naming.ts';
+import { containerName, hostName, labels, machineLabels } from '../docker/naming.ts';
 import { MEMORY_ADVICE, type Pod } from './status.ts';
 
 const memorySize = /^([\d.]+)(?:([kKMGT])(i?))?$/;
@@ -114,10 +114,13 @@ export function secretDataOf(parts: PodParts, { config, disk }: LaunchRequest, p
   return { [pod.metadata.uid]: JSON.stringify({ ...config, ...paths, ...user, ...memory }) };
 }
 
+/** A request with a `disk` needs the name of its claim. */
+export type PodRequest = LaunchRequest & { readonly claimName?: string | undefined };
+
 /** With `keepsUser`, a group's image runs as its own user, which the `baseline` standard allows. */
 export function podOf(
   parts: PodParts,
-  request: LaunchRequest,
+  request: PodRequest,
   ownerUid: string,
   silentNodes: readonly string[],
   keepsUser = false,
@@ -215,7 +218,7 @@ export function podOf(
     secret: { secret: { secretName: metadata.name } },
     memory: { emptyDir: { medium: 'Memory' } },
     shm: { emptyDir: { medium: 'Memory' } },
-    claim: { persistentVolumeClaim: { claimName: diskName(machine) } },
+    claim: { persistentVolumeClaim: { claimName: request.claimName } },
   };
   const group = { [labels.cluster]: machine.clusterUid, 'skep.group': config.group };
   return {

@@ -39,6 +39,7 @@ export interface Pod {
     readonly nodeName?: string | undefined;
     readonly initContainers?: readonly Container[];
     readonly containers?: readonly Container[];
+    readonly volumes?: readonly { readonly persistentVolumeClaim?: { readonly claimName: string } }[];
   };
   readonly status: Explained & {
     readonly phase?: string;
@@ -63,6 +64,10 @@ export function imagesOf(pod: Pod): { name: string; digest: string }[] {
     return id ? { name: image, digest: id.replace(/^.*(@|\/\/)/, '') } : [];
   });
 }
+
+/** The claim that is the disk of the pod's program. */
+export const claimNameOf = ({ spec }: Pod): string | undefined =>
+  spec.volumes?.find((volume) => volume.persistentVolumeClaim)?.persistentVolumeClaim?.claimName;
 
 export const agentOf = (pod: Pod) => containersOf(pod).find(({ name }) => name === 'agent')?.state;
 const explain = ({ reason, message }: Explained) => [reason, message].filter(Boolean).join(': ');

@@ -4,8 +4,8 @@
  */
 import { type Address, type Clock, type Random, randomInt } from '@skep/host';
 import { NAMESPACE_NETWORK } from '@skep/linux/namespaces';
-import { LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
-import { OwnAddresses } from '../own-addresses.ts';
+import { type AllocateOptions, LaunchError, type SlotAddresses } from '../../ports/launcher.ts';
+import { earlierHosts, keepFree, OwnAddresses } from '../own-addresses.ts';
 import { findFreePorts, isPortFree } from './ports.ts';
 
 const PORTS_PER_SLOT = 3;
@@ -76,12 +76,14 @@ export class ProcessAddresses {
   async allocateInNamespaces(
     count: number,
     taken: readonly SlotAddresses[],
+    { slots, diskHosts }: Partial<AllocateOptions>,
   ): Promise<readonly SlotAddresses[]> {
-    return this.#inNamespaces.reserve(taken, (unavailable) => {
+    const earlier = earlierHosts(count, slots, (host) => host.startsWith(`${NAMESPACE_NETWORK}.`));
+    return this.#inNamespaces.reserve({ taken, earlier, diskHosts }, (open, unavailable) => {
       const free = Array.from({ length: MAX_OWN_HOSTS }, (_, index) =>
         ownHostAt(index, NAMESPACE_NETWORK),
       ).filter((host) => !unavailable.has(host));
-      if (free.length >= count) return free.slice(0, count);
+      if (free.length >= open.length) return free.slice(0, open.length);
       throw new LaunchError('no-free-address', `${NAMESPACE_NETWORK}.0.0/16 is full: delete a cluster`);
     });
   }
@@ -90,7 +92,7 @@ export class ProcessAddresses {
   async allocate(
     count: number,
     taken: readonly SlotAddresses[],
-    ownHosts: boolean,
+    { ownHosts, slots, diskHosts = [] }: Partial<AllocateOptions>,
   ): Promise<readonly SlotAddresses[]> {
     this.#dropExpired();
     const isLinux = process.platform === 'linux';
@@ -100,7 +102,12 @@ export class ProcessAddresses {
         'only Linux has a loopback address for each node: use `skep container`',
       );
     }
-    const hosts = isLinux ? this.#ownHosts(count, taken) : [];
+    const takenHosts = taken.map(({ listen }) => listen.host);
+    const earlier = keepFree(
+      earlierHosts(count, slots, (host) => host.startsWith(`${OWN_NETWORK}.`)),
+      new Set(takenHosts),
+    );
+    const hosts = isLinux ? this.#ownHosts(count, [...takenHosts, ...diskHosts]) : [];
     const reservation = { hosts, ports: [] as number[], untilMs: this.#clock.now() + RESERVATION_MS };
     // Reserve the hosts before the await, so that concurrent calls get different ones.
     this.#reservations.push(reservation);
@@ -126,7 +133,9 @@ export class ProcessAddresses {
     return Array.from({ length: count }, (_, index) => {
       const [listen, ring, health] = ports.slice(index * PORTS_PER_SLOT);
       return {
-        listen: { host: hosts[index] ?? this.#host, port: listen! },
+        listen: earlier[index]
+          ? slots![index]!.disk!.address!
+          : { host: hosts[index] ?? this.#host, port: listen! },
         ringPort: ring!,
         healthPort: health!,
       };
@@ -136,11 +145,8 @@ export class ProcessAddresses {
   /**
    * Picks hosts at random, so that they rarely collide with those of another control API on this computer.
    */
-  #ownHosts(count: number, taken: readonly SlotAddresses[]): string[] {
-    const used = new Set([
-      ...taken.map(({ listen }) => listen.host),
-      ...this.#reservations.flatMap(({ hosts }) => hosts),
-    ]);
+  #ownHosts(count: number, taken: readonly string[]): string[] {
+    const used = new Set([...taken, ...this.#reservations.flatMap(({ hosts }) => hosts)]);
     if (used.size + count > MAX_OWN_HOSTS / 2) {
       throw new LaunchError(
         'no-free-address',

@@ -1,10 +1,12 @@
 /**
  * The directory layout of the process launcher, below `<root>/<cluster uid>/<slot>/`:
- * - `data/` holds the slot's data. It is kept across generations, so that a replaced peer can resume.
+ * - `data/` holds the slot's data. It is kept across generations, so that a replaced peer can resume. A program with a
+ *   disk uses that instead. See disks.ts.
  * - `<generation>.<attempt>/` holds one machine's `agent.json`, `agent.log` and `machine.json`.
  */
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ProcessIdentity } from '@skep/host/process-identity';
 
 export interface MachineName {
   readonly clusterUid: string;
@@ -12,6 +14,21 @@ export interface MachineName {
   readonly generation: number;
   readonly attempt: number;
 }
+
+/** The places in which a slot's files can be. */
+export interface DataPlaces {
+  readonly own: string;
+  /** A link to `own`. A program may put a Unix socket there, whose path can have only about 100 bytes. */
+  readonly link: string;
+  /** Replaces `own` for a program with its own user, which could not follow a link into the launcher's private directory. */
+  readonly ofUser: string;
+}
+
+/** The state of a token's `machine.json`. */
+export type Claim = 'none' | 'called-off' | 'unreadable' | ProcessIdentity;
+
+const shortName = ({ clusterUid, slot }: Pick<MachineName, 'clusterUid' | 'slot'>) =>
+  `skep-${clusterUid.slice(0, 8)}-${slot}`;
 
 export class ProcessDirectories {
   readonly #root: string;
@@ -33,32 +50,15 @@ export class ProcessDirectories {
     return join(this.#root, clusterUid, slot);
   }
 
-  data(machine: Pick<MachineName, 'clusterUid' | 'slot'>): string {
-    return join(this.slot(machine), 'data');
-  }
-
-  /** A link to `data`. A program may put a Unix socket there, whose path can have only about 100 bytes. */
-  shortData({ clusterUid, slot }: Pick<MachineName, 'clusterUid' | 'slot'>): string {
-    return `/tmp/skep-${clusterUid.slice(0, 8)}-${slot}`;
-  }
-
-  /**
-   * Replaces `data` for a program with its own user, which could not follow a link into the launcher's private directory.
-   * A reboot may empty /tmp, so a disk needs another place. Only root can switch users, and root can write there.
-   */
-  userData(machine: Pick<MachineName, 'clusterUid' | 'slot'>, isDisk: boolean): string {
-    const path = this.shortData(machine);
-    return isDisk ? path.replace('/tmp/', '/var/lib/') : path;
+  /** The files of a slot without a disk. They end with the cluster. */
+  data(machine: Pick<MachineName, 'clusterUid' | 'slot'>): DataPlaces {
+    const link = `/tmp/${shortName(machine)}`;
+    return { own: join(this.slot(machine), 'data'), link, ofUser: link };
   }
 
   /** The folder in memory for the secrets of a program. */
   secrets(machine: Pick<MachineName, 'clusterUid' | 'slot'>): string {
-    return this.shortData(machine).replace('/tmp/', '/dev/shm/');
-  }
-
-  /** All places in which a slot's files can be. */
-  allData(machine: Pick<MachineName, 'clusterUid' | 'slot'>): string[] {
-    return [this.shortData(machine), this.userData(machine, true), this.data(machine), this.secrets(machine)];
+    return `/dev/shm/${shortName(machine)}`;
   }
 
   machine(machine: MachineName): string {
@@ -80,6 +80,25 @@ export class ProcessDirectories {
     return join(this.machine(machine), 'machine.json');
   }
 
+  readClaim(machine: MachineName): Claim {
+    let text: string;
+    try {
+      text = readFileSync(this.claim(machine), 'utf8');
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 'none';
+      throw error;
+    }
+    try {
+      const { pid, startTime, calledOff } = JSON.parse(text) as Record<string, unknown>;
+      if (calledOff === true) return 'called-off';
+      if (Number.isSafeInteger(pid) && Number(pid) > 1)
+        return { pid: Number(pid), startTime: String(startTime) };
+    } catch {
+      // The file is only partly written.
+    }
+    return 'unreadable';
+  }
+
   /** Lists every machine that has a directory, including dead ones. */
   machines(clusterUid?: string): MachineName[] {
     const clusters = clusterUid === undefined ? entries(this.#root) : [clusterUid];
@@ -96,7 +115,8 @@ export class ProcessDirectories {
   }
 }
 
-function entries(path: string): string[] {
+/** The names in a folder, which may be missing. */
+export function entries(path: string): string[] {
   try {
     return readdirSync(path);
   } catch (error) {

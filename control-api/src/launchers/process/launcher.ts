@@ -10,16 +10,10 @@
 import { spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { closeSync, existsSync, lstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism, userInfo } from 'node:os';
 import { join } from 'node:path';
-import {
-  type Abilities,
-  type AgentConfig,
-  describeLostDisk,
-  needsRoot,
-  runnerAbilities,
-} from '@skep/contract';
+import { type Abilities, type AgentConfig, needsRoot, runnerAbilities } from '@skep/contract';
 import type { Address, Host, Timer } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/host/timing';
@@ -27,6 +21,7 @@ import { computerProblems, giveTo, runTool } from '@skep/linux/computer';
 import { HELPER_EXIT_CODE, Namespaces, type NodeStart, SharedProcessError } from '@skep/linux/namespaces';
 import { isStartedWith, signalDescendants } from '@skep/linux/programs';
 import {
+  type AllocateOptions,
   calledOffError,
   LaunchError,
   type LaunchedMachine,
@@ -40,11 +35,12 @@ import {
 } from '../../ports/launcher.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { fixedAddresses, ProcessAddresses } from './addresses.ts';
-import { type MachineName, ProcessDirectories } from './directories.ts';
+import { ProcessDirectories } from './directories.ts';
+import { ProcessDisks } from './disks.ts';
 import { rotateLog, tailOfLog } from './logs.ts';
 
 export interface ProcessLauncherOptions {
-  /** Root directory for the machines' configurations, logs and data. */
+  /** Root directory for the machines' configurations, logs and data. The folder `disks` lies beside it. */
   readonly directory: string;
   /** Path of the agent script for Node to run. */
   readonly agentProgram: string;
@@ -60,9 +56,6 @@ export interface ProcessLauncherOptions {
   /** Environment variables for the agents, in addition to SKEP_CONFIG. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
 }
-
-/** The state of a token's `machine.json`. */
-type Claim = 'none' | 'called-off' | 'unreadable' | ProcessIdentity;
 
 interface Watched {
   readonly machine: MachineRef;
@@ -91,6 +84,7 @@ const networkRefusal = (output: string) =>
 
 export class ProcessLauncher implements Launcher {
   readonly abilities: Abilities = { ...runnerAbilities.process, ...computerProblems };
+  readonly disks: ProcessDisks;
   readonly #host: Host;
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;
@@ -115,6 +109,7 @@ export class ProcessLauncher implements Launcher {
     this.#namespaces = new Namespaces(this.#agentLine, options.environment);
     this.#addresses = new ProcessAddresses(components.host, options.host ?? '127.0.0.1');
     this.#directories = new ProcessDirectories(options.directory);
+    this.disks = new ProcessDisks(options.directory);
   }
 
   /** Stops watching. The machines keep running. */
@@ -133,18 +128,19 @@ export class ProcessLauncher implements Launcher {
   allocate(
     count: number,
     taken: readonly SlotAddresses[],
-    { ownHosts = false, shapesInKernel }: Omit<Parameters<Required<Launcher>['allocate']>[2], 'slots'>,
+    options: Partial<AllocateOptions>,
   ): Promise<readonly SlotAddresses[]> {
-    if (shapesInKernel) return this.#addresses.allocateInNamespaces(count, taken);
+    const { ownHosts = false, shapesInKernel } = options;
+    if (shapesInKernel) return this.#addresses.allocateInNamespaces(count, taken, options);
     const { firstNode } = this.#options;
     if (firstNode !== undefined && !ownHosts) return fixedAddresses(firstNode, count, taken);
-    return this.#addresses.allocate(count, taken, ownHosts);
+    return this.#addresses.allocate(count, taken, options);
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
     return this.#queue.run(request.machine.token, async () => {
       const { machine } = request;
-      const known = this.#claim(machine);
+      const known = this.#directories.readClaim(machine);
       // If a process died while writing the claim, no other process can claim this token.
       if (known === 'called-off' || (known === 'unreadable' && !this.#hasProcess(machine)))
         throw calledOffError(machine);
@@ -181,7 +177,7 @@ export class ProcessLauncher implements Launcher {
     const living: LaunchedMachine[] = [];
     for (const name of this.#directories.machines(clusterUid)) {
       const machine = machineRef(this.#host.compute, name);
-      const claim = this.#claim(machine);
+      const claim = this.#directories.readClaim(machine);
       if (typeof claim === 'object' && isAlive(claim)) living.push(this.#adopt(machine, claim));
     }
     return living;
@@ -195,39 +191,39 @@ export class ProcessLauncher implements Launcher {
     return tailOfLog(this.#directories.log(machine), tailBytes);
   }
 
-  async deleteDisk(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): Promise<void> {
-    for (const path of this.#directories.allData(slot)) await rm(path, { recursive: true, force: true });
+  /** Removes the files of a slot that has no disk, and the secrets of any slot. */
+  async #removeData(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): Promise<void> {
+    const { link, own } = this.#directories.data(slot);
+    for (const path of [link, own, this.#directories.secrets(slot)])
+      await rm(path, { recursive: true, force: true });
   }
 
   async forget(clusterUid: string): Promise<void> {
     await this.#namespaces.forget(this.#directories.network(clusterUid));
-    for (const machine of this.#directories.machines(clusterUid)) await this.deleteDisk(machine);
+    for (const machine of this.#directories.machines(clusterUid)) await this.#removeData(machine);
+    await this.disks.unlinkAll(clusterUid);
     await rm(this.#directories.cluster(clusterUid), { recursive: true, force: true });
   }
 
   #signal(machine: MachineRef, signal: NodeJS.Signals): void {
-    const claim = this.#claim(machine);
+    const claim = this.#directories.readClaim(machine);
     if (typeof claim !== 'object' || !signalProcess(claim, signal)) return;
     if (signal === 'SIGSTOP' || signal === 'SIGCONT') signalDescendants(claim.pid, signal);
   }
 
   /** Creates the machine's directories and configuration file. Idempotent. */
-  async #prepare({ machine, config, rules, emptyDisk, disk }: LaunchRequest): Promise<void> {
+  async #prepare(request: LaunchRequest): Promise<void> {
+    const { machine, config, rules, emptyDisk, disk } = request;
     const path = this.#directories.config(machine);
     // Keep the data if an earlier call has spawned a process. That call has already emptied the disk, and the
     // process may be using it.
-    if (emptyDisk && !this.#hasProcess(machine)) await this.deleteDisk(machine);
+    if (emptyDisk && !this.#hasProcess(machine)) await this.#removeData(machine);
     const oldSecrets = this.#directories.secrets(machine);
     if (existsSync(oldSecrets) && !this.#hasProcess(machine)) await rm(oldSecrets, { recursive: true });
-    const ownData = this.#directories.data(machine);
-    const userData = this.#directories.userData(machine, disk !== undefined);
-    if (disk?.isUsed && !existsSync(ownData) && !existsSync(userData)) {
-      const missing = config.user ? userData : ownData;
-      throw new LaunchError(
-        'refused',
-        describeLostDisk(machine.slot, `The folder ${missing} does not exist.`),
-      );
-    }
+    const places = disk
+      ? await this.disks.provide(request, this.#host.clock.wallTime())
+      : this.#directories.data(machine);
+    const { own: ownData, ofUser: userData } = places;
     const usesUserData = config.role === 'program' && (await followUser(ownData, userData, config.user));
     const dataDirectory = usesUserData ? userData : ownData;
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
@@ -239,8 +235,8 @@ export class ProcessLauncher implements Launcher {
     };
     if (config.role === 'program') {
       if (!usesUserData) {
-        fullConfig.dataDirectory = this.#directories.shortData(machine);
-        if (!existsSync(fullConfig.dataDirectory)) await symlink(dataDirectory, fullConfig.dataDirectory);
+        fullConfig.dataDirectory = places.link;
+        await link(places.link, dataDirectory);
       }
       if (config.secretsDirectory) fullConfig.secretsDirectory = this.#directories.secrets(machine);
       if (disk) fullConfig.diskDirectory = fullConfig.dataDirectory;
@@ -313,7 +309,7 @@ export class ProcessLauncher implements Launcher {
       // Read `ended` before the claim. In the other order, a child could claim and exit between the two
       // reads.
       const exitReason = ended;
-      const claim = this.#claim(machine);
+      const claim = this.#directories.readClaim(machine);
       if (typeof claim === 'object') {
         if (claim.pid === child.pid && exitReason !== undefined)
           this.#rememberEvidence(machine, claim, exitReason);
@@ -338,7 +334,7 @@ export class ProcessLauncher implements Launcher {
   async #claimOrCallOff(machine: MachineRef): Promise<'called-off' | ProcessIdentity> {
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
     for (;;) {
-      const claim = this.#claim(machine);
+      const claim = this.#directories.readClaim(machine);
       if (claim === 'called-off' || typeof claim === 'object') return claim;
       if (claim === 'none') {
         try {
@@ -355,25 +351,6 @@ export class ProcessLauncher implements Launcher {
       if (claim === 'unreadable' && !this.#hasProcess(machine)) return 'called-off';
       await sleep(this.#host.clock, CLAIM_POLL_MS);
     }
-  }
-
-  #claim(machine: MachineName): Claim {
-    let text: string;
-    try {
-      text = readFileSync(this.#directories.claim(machine), 'utf8');
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 'none';
-      throw error;
-    }
-    try {
-      const { pid, startTime, calledOff } = JSON.parse(text) as Record<string, unknown>;
-      if (calledOff === true) return 'called-off';
-      if (Number.isSafeInteger(pid) && Number(pid) > 1)
-        return { pid: Number(pid), startTime: String(startTime) };
-    } catch {
-      // The file is only partly written.
-    }
-    return 'unreadable';
   }
 
   /** Whether any running process was started with this machine's configuration. */
@@ -421,6 +398,13 @@ export class ProcessLauncher implements Launcher {
     }
     if (this.#watched.size > 0) this.#timer ??= this.#host.clock.setTimer(POLL_MS, () => this.#poll());
   }
+}
+
+/** An existing link may still lead into a state folder that has moved since. */
+async function link(path: string, target: string): Promise<void> {
+  if ((await readlink(path).catch(() => undefined)) === target) return;
+  await rm(path, { force: true });
+  await symlink(target, path);
 }
 
 /**

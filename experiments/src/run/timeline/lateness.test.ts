@@ -43,7 +43,7 @@ async function run(fields: object, { applyMs = 0, addMs = 0, leaderFromMs = 0, l
   };
   const api = {
     createCluster: async () => undefined,
-    getCluster: async () => ({ spec: plan.cluster, lease: {}, nodes: slots.map(node) }),
+    getCluster: async () => ({ owner: 'run', spec: plan.cluster, lease: {}, nodes: slots.map(node) }),
     deleteCluster: () => Promise.reject(new ApiError(404, 'The cluster is gone.')),
     listEvents: async () => [],
     listNodes: async () => slots.map(node),

@@ -4,6 +4,9 @@ import {
   ClusterUid,
   type Declaration,
   DescribeAnswer,
+  type Disk,
+  type DiskPolicy,
+  DisksAnswer,
   declaredSpec,
   describeProgress,
   describeStop,
@@ -19,10 +22,12 @@ import type * as z from 'zod';
 import {
   type Attributes,
   call,
+  describeKept,
   isLate,
   isRollback,
   NeedsMoreTime,
   nextWaitMs,
+  type PropertiesOf,
   type Resource,
   type ResourceRequest,
   tearDown,
@@ -37,47 +42,103 @@ const MIN_ORDER_MS = 15_000;
 
 export const cluster: Resource<'cluster'> = {
   /** The control API rejects changes that it cannot apply, and the name of a cluster that someone else has created. */
-  async apply(request, { Spec, Groups, RollingUpdate, Deploy }): Promise<Attributes> {
-    const { RequestId, PhysicalResourceId } = request.event;
-    const spec = declaredSpec({ Spec, Groups });
+  async apply(request, properties): Promise<Attributes> {
+    const { Deploy, Bucket } = properties;
+    const { RequestId, RequestType, PhysicalResourceId } = request.event;
+    const spec = declaredSpec(properties);
+    const declared = { spec, owner: 'stack' as const, rollingUpdate: properties.RollingUpdate === 'true' };
     const declaration = {
-      spec,
-      owner: 'stack' as const,
-      rollingUpdate: RollingUpdate === 'true',
+      ...declared,
+      allowEmptyMembers: properties.AllowEmptyMembers === 'true',
       isRollback: await isRollback(request),
       requestId: RequestId,
     };
+    await whenPermitted(request, () => request.parts.saveDeclaration(Bucket, declared));
+    const running = RequestType === 'Update' ? await findUid(request, Deploy, spec.name) : undefined;
     // The cluster was already gone before the update, so a rollback must not bring it back.
-    if (declaration.isRollback && !(await findUid(request, Deploy, spec.name)))
-      return { OutdatedNodes: 'none' };
-    const Id = await standUp(request, Deploy, declaration);
-    return {
-      Id,
-      OutdatedNodes: Id === PhysicalResourceId ? await listOutdated(request, Deploy, spec.name) : 'none',
-    };
+    if (declaration.isRollback && running === undefined) return { OutdatedNodes: 'none' };
+    const uid = await standUp(request, Deploy, declaration).catch(async (error: Error) => {
+      throw RequestType === 'Create' ? await withKeptDisks(request, properties, error) : error;
+    });
+    if (uid !== running) return { Id: uid, OutdatedNodes: 'none' };
+    // After `skep aws up`, the cluster has a new uid. With that as its id, a rollback of this update would delete it.
+    const Id = ClusterUid.safeParse(PhysicalResourceId).data ?? uid;
+    return { Id, OutdatedNodes: await listOutdated(request, Deploy, spec.name) };
   },
 
   /** CloudFormation knows the uid only if the creation has succeeded. */
-  async remove(request, { Spec, Deploy, Teardown, Deployment }) {
+  async remove(request, properties) {
+    const { Spec, Deploy, Teardown, DiskPolicy } = properties;
+    const { parts, event } = request;
     const { name } = JSON.parse(Spec);
+    const status = await whenPermitted(request, () => parts.status(event.StackId));
+    // The deletion of the control API follows. It ends all machines, and needs no table for that.
+    const withoutTable = (error: Error) =>
+      status === 'DELETE_IN_PROGRESS' ? undefined : Promise.reject(error);
     const clusterUid =
-      ClusterUid.safeParse(request.event.PhysicalResourceId).data ?? (await findUid(request, Deploy, name));
-    if (clusterUid === undefined) return;
-    const keepDisks = await whenPermitted(request, () => isDropped(request, Deployment, name));
-    await tearDown(request, Teardown, { scope: 'cluster', clusterUid, keepDisks });
+      ClusterUid.safeParse(event.PhysicalResourceId).data ??
+      (await findUid(request, Deploy, name).catch(withoutTable));
+    if (clusterUid !== undefined) await tearDown(request, Teardown, { scope: 'cluster', clusterUid });
+
+    if (status.startsWith('UPDATE_COMPLETE') && (await isReplaced(request, properties, name))) {
+      const deleteDisks = DiskPolicy === 'Delete';
+      await tearDown(request, Teardown, {
+        scope: 'cluster',
+        cluster: name,
+        deleteDisks,
+        ignoreMissing: true,
+      });
+    } else if (status === 'ROLLBACK_IN_PROGRESS') {
+      const disks = await listDisks(request, Deploy, name);
+      const ids = disks.filter((disk) => endsInRollback(disk, DiskPolicy, clusterUid)).map(({ id }) => id);
+      if (ids.length > 0) await tearDown(request, Teardown, { scope: 'disks', ids });
+    }
   },
   afterFailedRollback: { OutdatedNodes: 'unknown' },
 };
 
-/** Whether an update has dropped the cluster together with its construct. The user has then not asked to delete its data. */
-async function isDropped(
-  { parts, event }: ResourceRequest,
-  deployment: string,
+/** Whether the user has named this cluster in `replace`, and nobody else has taken its name since. */
+async function isReplaced(
+  request: ResourceRequest,
+  { Deploy, Deployment }: PropertiesOf<'cluster'>,
   name: string,
 ): Promise<boolean> {
-  // A rollback deletes only the cluster that the failed deployment has created.
-  if (!(await parts.isInUpdate(event.StackId)) || (await parts.isRollingBack(event.StackId))) return false;
-  return (await parts.outputs(event.StackId)).get(replaceOutputDescription(deployment)) !== name;
+  const outputs = await request.parts.outputs(request.event.StackId);
+  if (outputs.get(replaceOutputDescription(Deployment)) !== name) return false;
+  const { clusters } = await call(request, Deploy, { action: 'clusters' }, ClustersAnswer);
+  return clusters.find((each) => each.name === name)?.uid === (await findUid(request, Deploy, name));
+}
+
+/** The rollback of a first deployment never deletes a disk that it has found. */
+function endsInRollback({ createdBy }: Disk, policy: DiskPolicy, clusterUid: string | undefined): boolean {
+  return policy !== 'Retain' && createdBy === clusterUid;
+}
+
+async function listDisks(request: ResourceRequest, deployFunction: string, name: string): Promise<Disk[]> {
+  return (await call(request, deployFunction, { action: 'disks', cluster: name }, DisksAnswer)).disks;
+}
+
+/** Adds the disks that will stay to the first line of an error, because the CDK prints only that of a failed deployment. */
+async function withKeptDisks(
+  request: ResourceRequest,
+  { Spec, Deploy, DiskPolicy }: PropertiesOf<'cluster'>,
+  error: Error,
+): Promise<Error> {
+  if (error instanceof NeedsMoreTime) return error;
+  const { name } = JSON.parse(Spec);
+  try {
+    const uid = await findUid(request, Deploy, name);
+    const kept = (await listDisks(request, Deploy, name)).filter(
+      (disk) => !endsInRollback(disk, DiskPolicy, uid),
+    );
+    if (kept.length === 0) return error;
+    const [first, ...log] = error.message.split('\n');
+    return new Error(
+      [`${describeKept(request, kept)} The reason for the failure: ${first}`, ...log].join('\n'),
+    );
+  } catch {
+    return error;
+  }
 }
 
 /** Finds only a cluster that the stack has created. */

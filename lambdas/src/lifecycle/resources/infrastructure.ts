@@ -70,9 +70,16 @@ export const controlApi: Resource<'control-api'> = {
     }
   },
   async remove(request, { Teardown }) {
-    const { event, parts } = request;
-    if (event.PhysicalResourceId === NOT_CREATED) return;
-    const keepDisks = await whenPermitted(request, () => parts.isInUpdate(event.StackId));
-    await tearDown(request, Teardown, { scope: 'deployment', keepDisks });
+    if (request.event.PhysicalResourceId !== NOT_CREATED)
+      await tearDown(request, Teardown, { scope: 'deployment', deleteDisks: false });
+  },
+};
+
+/** CloudFormation also deletes a resource in a rollback, and in an update that drops the construct. Neither is a request to lose data. */
+export const disks: Resource<'disks'> = {
+  async remove(request, { Teardown, DiskPolicy }) {
+    const status = await whenPermitted(request, () => request.parts.status(request.event.StackId));
+    if (DiskPolicy === 'Delete' && status === 'DELETE_IN_PROGRESS')
+      await tearDown(request, Teardown, { scope: 'deployment', deleteDisks: true });
   },
 };

@@ -60,7 +60,7 @@ function checkUpdate(before: Settings, after: Settings): void {
       ? ['repeat the options of the last deployment, such as -c spec', `add -c replace=${old}`]
       : ['declare it again', `give the construct the property replace: '${old}'`];
     throw new Error(
-      `The stack declares the cluster ${old}, but this update declares ${declared}. To keep ${old}, ${keep}. To delete ${old} and its data, ${replace}.`,
+      `The stack declares the cluster ${old}, but this update declares ${declared}. To keep ${old}, ${keep}. To delete ${old}, ${replace}. Its disks then follow the removal policy of the last deployment.`,
     );
   }
   for (const [name, value] of Object.entries(after.Fixed)) {

@@ -11,7 +11,7 @@ import type { Instances } from './instances.ts';
 import { launchOf } from './launch.ts';
 import { readForm } from './query-protocol.ts';
 import type { Records } from './records.ts';
-import { CreateFleet, CreateVolume, RunInstances, type Tag } from './requests.ts';
+import { CreateFleet, CreateTags, CreateVolume, RunInstances, type Tag } from './requests.ts';
 import type { Volumes } from './volumes.ts';
 
 export interface Call {
@@ -171,6 +171,14 @@ export class Actions {
           { action, resource, context: tagKeys('RequestTag', tags) },
           { action: 'ec2:CreateTags', resource, context: { 'ec2:CreateAction': 'CreateVolume' } },
         ];
+      }
+      case 'ec2:CreateTags': {
+        const { ResourceId, Tag } = CreateTags.parse(input);
+        const asked = { ...tagKeys('RequestTag', Tag), 'aws:TagKeys': Tag.map(({ Key }) => Key) };
+        return ResourceId.flatMap((id) => this.#onVolume(action, id)).map((each) => ({
+          ...each,
+          context: { ...each.context, ...asked },
+        }));
       }
       case 'ec2:AttachVolume':
         return [...this.#onVolume(action, input.VolumeId), this.#onInstance(action, input.InstanceId)];

@@ -17,6 +17,7 @@ import {
   AnyLaunch,
   AttachVolume,
   CreateFleet,
+  CreateTags,
   CreateVolume,
   DeleteNetworkInterface,
   DeleteVolume,
@@ -207,6 +208,7 @@ function volumeActions(volumes: Volumes): Record<string, (parameters: Parameters
       size: volume.sizeGiB,
       availabilityZone: volume.request.AvailabilityZone,
       status: volumes.stateOf(volume),
+      createTime: volume.createdAt.toISOString(),
       attachmentSet: instanceId ? [{ instanceId, status: 'attached', deleteOnTermination: false }] : [],
       tagSet: tagSet(volume.tags),
     };
@@ -237,6 +239,11 @@ function volumeActions(volumes: Volumes): Record<string, (parameters: Parameters
       const { VolumeId: volumeId, Size: targetSize } = read(ModifyVolume, parameters);
       volumes.modify(volumeId, targetSize);
       return { volumeModification: { volumeId, targetSize, modificationState: 'modifying' } };
+    },
+    CreateTags(parameters) {
+      const { ResourceId, Tag } = read(CreateTags, parameters);
+      for (const id of ResourceId) volumes.tag(id, Tag);
+      return { return: true };
     },
     DeleteVolume(parameters) {
       volumes.delete(read(DeleteVolume, parameters).VolumeId);

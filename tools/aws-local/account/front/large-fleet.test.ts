@@ -113,10 +113,13 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
     );
   const callTeardown = (asked: unknown) => {
     const request = TeardownRequest.parse(asked);
-    if (request.scope === 'deployment') return new ClusterTeardown(components).endDeployment(request.waitMs);
-    return request.scope === 'machines'
-      ? new MachineTeardown(components).end(request.machines, request.waitMs, request.crash)
-      : new ClusterTeardown(components).end(request.clusterUid, request.waitMs);
+    const { waitMs } = request;
+    if (request.scope === 'machines')
+      return new MachineTeardown(components).end(request.machines, waitMs, request.crash);
+    const teardown = new ClusterTeardown(components);
+    if (request.scope === 'cluster' && request.clusterUid) return teardown.end(request.clusterUid, waitMs);
+    const options = { waitMs, deleteDisks: false };
+    return request.scope === 'deployment' ? teardown.endDeployment(options) : teardown.endEvery(options);
   };
   const lambda = {
     async send({ input }: InvokeCommand) {

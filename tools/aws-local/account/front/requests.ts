@@ -122,3 +122,4 @@ export const DescribeVolumes = z.object({ VolumeId: z.array(z.string()).default(
 export const DeleteVolume = z.object({ VolumeId: z.string() });
 export const AttachVolume = DeleteVolume.extend({ InstanceId: z.string(), Device: z.string() });
 export const ModifyVolume = DeleteVolume.extend({ Size: CreateVolume.shape.Size });
+export const CreateTags = z.object({ ResourceId: z.array(z.string()).min(1), Tag: z.array(Tag).min(1) });

@@ -14,7 +14,8 @@ import type { CreateVolume, Tag } from './requests.ts';
 export interface Volume {
   readonly volumeId: string;
   readonly request: CreateVolume;
-  readonly tags: readonly Tag[];
+  readonly createdAt: Date;
+  tags: readonly Tag[];
   sizeGiB: number;
   isCreating: boolean;
   /** The latest instance. Its end detaches the volume. */
@@ -73,7 +74,14 @@ export class Volumes {
     if (earlier !== undefined) return this.get(earlier);
     const volumeId = `vol-${randomBytes(9).toString('hex').slice(0, 17)}`;
     const tags = request.TagSpecification.flatMap(({ Tag }) => Tag);
-    const volume: Volume = { volumeId, request, tags, sizeGiB: request.Size, isCreating: true };
+    const volume: Volume = {
+      volumeId,
+      request,
+      tags,
+      createdAt: new Date(),
+      sizeGiB: request.Size,
+      isCreating: true,
+    };
     this.#tokens.keep(request.ClientToken, request, volumeId);
     this.#kept.set(volumeId, volume);
     // A new encrypted volume does not read as zeros.
@@ -84,6 +92,12 @@ export class Volumes {
       if (this.#instances.limits.deniesVolumeKey) this.delete(volumeId);
     });
     return volume;
+  }
+
+  /** Adds the tags, or changes their values. */
+  tag(volumeId: string, tags: readonly Tag[]): void {
+    const volume = this.get(volumeId);
+    volume.tags = [...volume.tags.filter(({ Key }) => !tags.some((tag) => tag.Key === Key)), ...tags];
   }
 
   attach(volumeId: string, instanceId: string): void {

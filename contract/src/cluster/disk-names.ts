@@ -1,0 +1,9 @@
+/** Names disks for a person. This needs no zod, so the dashboard can use it. */
+import { shortList } from '../words.ts';
+import type { Disk } from './disks.ts';
+
+/** For example `db-3 (vol-0123)`. */
+export const describeDisk = ({ slot, id }: Pick<Disk, 'slot' | 'id'>): string => `${slot} (${id})`;
+
+export const describeDisks = (disks: readonly Pick<Disk, 'slot' | 'id'>[]): string =>
+  shortList(disks.map(describeDisk));
