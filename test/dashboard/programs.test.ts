@@ -20,6 +20,7 @@ const cluster = { groups: { app: { count: 2, command } } };
 afterAll(async () => {
   await browser?.close();
   for (const name of ['lab', 'store']) await skep('down', '--delete-disks', '--yes', '-c', name);
+  await skep('down');
   rmSync(directory, { recursive: true, force: true });
 });
 
@@ -136,4 +137,40 @@ it('shows a running update, and the node that is not ready', { timeout: 240_000 
   await skep('exec', 'db-2', '--', 'sh', '-c', 'rm $SKEP_DATA/sick');
   await updated;
   await tab.sees('h1', 'All 3 programs run.');
+});
+
+it('names the disks, and asks before it empties or deletes one', { timeout: 240_000 }, async () => {
+  await skep('down', '--delete-disks', '--yes', '-c', 'store');
+  const file = join(directory, 'lab.json');
+  writeFileSync(
+    file,
+    JSON.stringify({ name: 'lab', groups: { db: { count: 2, command: 'exec sleep 1d' } } }),
+  );
+  browser ??= await startBrowser();
+  const tab = await Tab.open(browser, linkIn(await skep('up', file)));
+  const files = () => skep('exec', 'db-1', 'ls $SKEP_DATA');
+  await skep('exec', 'db-1', 'touch $SKEP_DATA/precious');
+  await tab.click('db-1');
+  await tab.click('Restart');
+  await (await tab.page.waitForSelector('select[name=disk]'))!.select('lose');
+  await tab.click('Restart it');
+  await tab.sees('dialog', /deletes all data on the disk of db-1 \(/);
+  expect(await files()).toBe('precious\n');
+  await tab.confirm('Empty it');
+  await expect.poll(files, { timeout: 60_000 }).toBe('');
+
+  for (const [choice, left] of [
+    ['keep', 2],
+    ['delete', 0],
+  ] as const) {
+    const own = await Tab.open(browser, linkIn(await skep('up', file)));
+    await own.click('More');
+    await own.click('Delete the cluster');
+    await own.sees('dialog', /disks of db-1 \(.*db-2 \(/);
+    if (choice === 'delete') await own.page.select('select[name=disks]', choice);
+    await own.fill('input[name=name]', 'lab');
+    await own.confirm('Delete it');
+    await expect.poll(() => skep('status'), { timeout: 60_000 }).toContain('No clusters.');
+    expect(JSON.parse(await skep('disks', '--json'))).toHaveLength(left);
+  }
 });
