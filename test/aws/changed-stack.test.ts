@@ -83,7 +83,7 @@ describe('a deployed stack', { timeout: STEP_MS }, () => {
     const before = user.machines();
     const { stderr } = await deploy().catch((error) => error);
     // After the reason, the CDK adds only a link to the log and a hint about CloudTrail.
-    expect(stderr).toMatch(/Logs from \S+\n.*add -c replace=first\.\n.*\n\s*.*\s*$/);
+    expect(stderr).toMatch(/Logs from \S+\n.*add -c replace=first\. Its disks .*\n.*\n\s*.*\s*$/);
     expect(stderr).not.toContain('Source Location');
     expect(stderr).not.toContain('reserved context key');
     await expect(deploy(spec('rest'), 'replace=first')).rejects.toThrow('this stack did not create it');

@@ -140,6 +140,6 @@ describe('an app with localBuild', { timeout: STEP_MS }, () => {
       logStreamNamePrefix: 'kept-disks',
     });
     const { events } = await new CloudWatchLogsClient(clientOf(user)).send(request);
-    expect(JSON.stringify(events)).toContain(`${volumeId} (db-1)`);
+    expect(JSON.stringify(events)).toContain(`db-1 (${volumeId})`);
   });
 });

@@ -53,6 +53,7 @@ it('asks before it takes the disk of another project, or adds empty members', as
   expect(await skep('up', specIn('two', { db }))).toMatchObject(
     refusal(/another project, in \S+one.*--yes/s),
   );
+  expect(await skep('disks', 'delete', 'db-1')).toMatchObject(refusal(/project in \S+one.*--yes/s));
   const larger = specIn('one', { db: { ...db, count: 3 } });
   expect(await skep('up', larger)).toMatchObject(refusal(/start empty.*db-2, db-3.*--yes/s));
   expect(await skep('up', larger, '--yes')).toMatchObject({ code: 0 });

@@ -7,3 +7,11 @@ export const describeDisk = ({ slot, id }: Pick<Disk, 'slot' | 'id'>): string =>
 
 export const describeDisks = (disks: readonly Pick<Disk, 'slot' | 'id'>[]): string =>
   shortList(disks.map(describeDisk));
+
+const byName = new Intl.Collator('en', { numeric: true });
+
+/** Sorts disks by their deployments, clusters and nodes. A runner lists them in any order. */
+export function inNodeOrder<D extends Disk>(disks: readonly D[]): D[] {
+  const keyOf = ({ deployment, cluster, slot }: Disk) => `${deployment} ${cluster} ${slot}`;
+  return disks.toSorted((one, other) => byName.compare(keyOf(one), keyOf(other)));
+}

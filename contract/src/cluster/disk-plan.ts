@@ -27,6 +27,8 @@ export interface DiskSituation {
   readonly zones?: readonly string[] | undefined;
   /** The folder of the spec, on a local runner. */
   readonly project?: string | undefined;
+  /** The same for the spec that a running cluster has now. */
+  readonly runningProject?: string | undefined;
   /** The options that `skep disks` needs to reach this deployment, each after a space. */
   readonly placeOptions?: string;
   readonly nowMs: number;
@@ -67,15 +69,16 @@ export function planDisks(situation: DiskSituation): DiskPlan | { readonly refus
         'Skep stops those machines together, and starts the nodes of this spec on their disks.',
     );
   const withData = found.filter(({ mayHaveData }) => mayHaveData);
+  const foreign = otherProject(withData, situation);
   if (withData.length > 0) {
     const aged = withData.map(({ slot, createdAtMs }) => `${slot} (${describeAge(nowMs - createdAtMs)} old)`);
     const isRunning = withData.some(({ state }) => state === 'unknown-machine');
     const way = isRunning ? `\`skep down --cluster ${spec.name} --delete-disks\`` : deletion(found);
-    notes.push(
-      `These nodes get their earlier disks, with the data: ${shortList(aged)}. To start empty instead, first run ${way}.`,
-    );
+    // The data of another project is not the user's to give up.
+    const advice = foreign.length > 0 ? '' : ` To start empty instead, run ${way} before you start them.`;
+    notes.push(`These nodes get their earlier disks, with the data: ${shortList(aged)}.${advice}`);
   }
-  return { notes, risks: [...emptyMembers(withData, situation), ...otherProject(withData, situation)] };
+  return { notes, risks: [...emptyMembers(withData, situation), ...foreign] };
 }
 
 function refusalOf(
@@ -102,10 +105,14 @@ function emptyMembers(withData: readonly Disk[], { add, isNewCluster }: DiskSitu
   return [{ parameter: 'allowEmptyMembers', text }];
 }
 
-function otherProject(withData: readonly Disk[], { project }: DiskSituation): Risk[] {
-  const foreign = withData.filter((disk) => project && disk.project && disk.project !== project);
+/** A running cluster belongs to the project of its latest spec. Otherwise only its disks can tell. */
+function otherProject(withData: readonly Disk[], { project, runningProject, disks }: DiskSituation): Risk[] {
+  const projectOf = (disk: Disk) => runningProject ?? disk.project ?? project;
+  const foreign = (runningProject ? disks : withData).filter(
+    (disk) => project && projectOf(disk) !== project,
+  );
   if (foreign.length === 0) return [];
-  const text = `The disks of ${shortList(foreign.map(({ slot }) => slot))} come from another project, in ${foreign[0]!.project}. To leave them alone, give this cluster another name.`;
+  const text = `The disks of ${shortList(foreign.map(({ slot }) => slot))} come from another project, in ${projectOf(foreign[0]!)}. To leave them alone, give this cluster another name.`;
   return [{ parameter: 'allowOtherProject', text }];
 }
 

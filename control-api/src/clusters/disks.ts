@@ -12,9 +12,8 @@ import {
   type DiskSituation,
   deleteDisks,
   describeCandidates,
-  numberOf,
+  inNodeOrder,
   planDisks,
-  prefixOf,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
@@ -64,14 +63,7 @@ export class Disks {
   /** All disks of the deployment, or those of one cluster, in the order of their nodes. */
   async list(cluster?: string): Promise<Disk[]> {
     const { disks } = await asRequest(() => this.#look());
-    return disks
-      .filter((disk) => disk.cluster === (cluster ?? disk.cluster))
-      .sort(
-        (one, other) =>
-          one.cluster.localeCompare(other.cluster) ||
-          prefixOf(one.slot).localeCompare(prefixOf(other.slot)) ||
-          numberOf(one.slot) - numberOf(other.slot),
-      );
+    return inNodeOrder(disks.filter((disk) => disk.cluster === (cluster ?? disk.cluster)));
   }
 
   /** The machines that have a disk, but that the store does not list. */
@@ -121,6 +113,7 @@ export class Disks {
       project,
       add,
       isNewCluster: record === undefined,
+      runningProject: record?.about.project,
       // A slot that is leaving still has its machine, but it returns only after that has ended.
       disks: all
         .filter(({ cluster }) => cluster === spec.name)

@@ -137,10 +137,11 @@ export function createSpecHandlers(
       }
       const record = clusters.byName(name);
       if (record === undefined) throw gone(name);
-      const { owner, declaredAtMs, ifVersion } = query;
+      const { owner, project, declaredAtMs, ifVersion } = query;
       const request = {
         spec,
         owner,
+        project,
         rollingUpdate: query.rollingUpdate === 'true',
         isRollback: query.isRollback === 'true',
         declaredAtMs,

@@ -210,6 +210,22 @@ describe('a new cluster', () => {
     await put(fields, { ...query, [parameter]: 'true' });
   });
 
+  it('asks before the spec of another project changes a running cluster', async () => {
+    const { put } = await stopped({}, { project: '/lab' });
+    await put({}, { project: '/lab' });
+    await expect(put({}, { project: '/toy' })).rejects.toThrow(
+      /another project, in \/lab.*allowOtherProject/,
+    );
+    await put({}, { project: '/toy', allowOtherProject: 'true' });
+    await put({}, { project: '/toy' });
+  });
+
+  it('does not advise to delete the disks of another project', async () => {
+    const { put } = await stopped({}, { project: '/lab' });
+    const { plan } = await put({}, { project: '/toy', dryRun: 'true' });
+    expect(plan.notes.join()).not.toContain('delete');
+  });
+
   it('refuses two candidates, until one is deleted', async () => {
     const { api, launcher, put } = await stopped();
     launcher.volumes.set('vol-9', { ...launcher.volumes.get('vol-1')!, id: 'vol-9' });

@@ -39,8 +39,11 @@ export async function confirmDataLoss(
     action,
     disks,
     yes,
-  }: { action: string; disks: readonly Pick<Disk, 'slot' | 'id'>[]; yes: boolean | undefined },
+  }: { action: string; disks: readonly Pick<Disk, 'slot' | 'id' | 'project'>[]; yes: boolean | undefined },
 ): Promise<void> {
   context.output.note(printable(`This ${action} ${disks.map(describeDisk).join(', ')}.`));
+  // Many local projects have a cluster of the same name.
+  for (const project of new Set(disks.flatMap((disk) => disk.project ?? [])))
+    context.output.note(printable(`The data comes from the project in ${project}.`));
   await confirm(context, { text: 'You cannot undo that. Go on?', yes: yes ?? false });
 }

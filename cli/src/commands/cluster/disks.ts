@@ -1,12 +1,12 @@
 /** `skep disks` lists the disks of programs, and deletes them. */
-import { approveDataLoss, type Disk, describeAge, describeDisks, GIB } from '@skep/contract';
+import { approveDataLoss, type Disk, describeAge, describeDisks, GIB, inNodeOrder } from '@skep/contract';
 import { Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { notFoundError, usageError } from '../../basics/failure.ts';
 import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatBytes, formatTable, printable } from '../../basics/terminal/format.ts';
 import { describeCost } from '../../basics/terminal/kept-disks.ts';
-import { type DiskFlags, findDisks } from '../../operations/cluster/disks.ts';
+import { type DiskFlags, type DiskSource, findDisks } from '../../operations/cluster/disks.ts';
 import { describeUnknownMachines } from '../../operations/cluster/live-state.ts';
 import { withApiOptions } from '../../operations/daemon/connect.ts';
 import { withOptionalStack } from '../../runners/aws/flags.ts';
@@ -56,21 +56,18 @@ export function disksCommand(perform: Perform): Command {
 async function find(context: Context, flags: DiskFlags) {
   const sources = await findDisks(context, flags);
   return sources.flatMap((source) =>
-    source.disks
+    inNodeOrder(source.disks)
       .filter(({ cluster }) => cluster === (flags.cluster ?? cluster))
       .map((disk) => ({ disk, source })),
   );
 }
 
-const byName = new Intl.Collator('en', { numeric: true });
 const header = ['CLUSTER', 'NODE', 'STATE', 'AGE', 'SIZE', 'RUNNER', 'DEPLOYMENT', 'ZONE', 'ID', 'PROJECT'];
 
 async function list(context: Context, flags: DiskFlags): Promise<void> {
   const { output, host } = context;
-  const keyOf = ({ deployment, cluster, slot }: Disk) => `${deployment} ${cluster} ${slot}`;
-  const disks = (await find(context, flags))
-    .map(({ disk, source }) => ({ ...disk, runner: source.runner }))
-    .sort((one, other) => byName.compare(keyOf(one), keyOf(other)));
+  const found = await find(context, flags);
+  const disks = inNodeOrder(found.map(({ disk, source }) => ({ ...disk, runner: source.runner })));
   output.result(disks);
   if (disks.length === 0) {
     const elsewhere = flags.runner ? '' : ' To look on AWS or Kubernetes, add --runner.';
@@ -126,10 +123,12 @@ async function remove(context: Context, names: readonly string[], flags: DeleteF
   context.output.line(printable(`Deleted the disks of ${describeDisks(disks)}.`));
 }
 
-function named<T extends { disk: Disk }>(found: readonly T[], name: string): T {
+function named<T extends { disk: Disk; source: DiskSource }>(found: readonly T[], name: string): T {
   const [match, ...more] = found.filter(({ disk }) => disk.id === name || disk.slot === name);
   if (match === undefined) throw notFoundError(printable(`There is no disk "${name}". See \`skep disks\`.`));
   if (more.length === 0) return match;
-  const choices = [match, ...more].map(({ disk }) => `${disk.id} of ${disk.cluster}`).join(', ');
+  const choices = [match, ...more]
+    .map(({ disk, source }) => `${disk.id} of ${disk.cluster} on ${source.runner}`)
+    .join(', ');
   throw usageError(printable(`${name} has several disks: ${choices}. Name one by its id.`));
 }

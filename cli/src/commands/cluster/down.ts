@@ -13,6 +13,7 @@ import type { Command } from 'commander';
 import { listUnfinishedStudies } from '../../api/client.ts';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { readDaemonRecord } from '../../api/records.ts';
+import type { RunnerChoice } from '../../api/runner-choice.ts';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
@@ -101,13 +102,8 @@ async function down(context: Context, flags: DownFlags): Promise<void> {
     [ended, stopped].filter(Boolean).join(' ') ||
       'There is no cluster to stop. The control API is still in use.',
   );
-  if (chosen && keptDisks.length > 0) {
-    const deletion = advisedCommand(['disks', 'delete', '--all'], { ...flags, cluster: chosen.name });
-    for (const line of describeKeptDisks(keptDisks, deletion)) output.line(printable(line));
-    const options = runner && runner.name !== 'process' ? ` ${runnerOptions(runner)}` : '';
-    const start = chosen.view?.owner === 'stack' ? 'skep aws up' : `skep up FILE${options}`;
-    output.line(`  To start the cluster with them: ${start}`);
-  }
+  for (const line of chosen ? describeNextSteps(chosen, keptDisks, runner, flags) : [])
+    output.line(printable(line));
   if (unfinishedStudies.length > 0) {
     const noun = unfinishedStudies.length === 1 ? 'study' : 'studies';
     const studies = `the unfinished ${noun} ${unfinishedStudies.join(', ')}`;
@@ -117,6 +113,22 @@ async function down(context: Context, flags: DownFlags): Promise<void> {
         : `The control API keeps running and continues ${studies}.`,
     );
   }
+}
+
+/** Says how to delete the disks that stay, and how to use them again. `runner` is that of the user's own control API. */
+function describeNextSteps(
+  { name, view }: Chosen,
+  kept: readonly Disk[],
+  runner: RunnerChoice | undefined,
+  flags: DownFlags,
+): string[] {
+  if (kept.length === 0) return [];
+  const deletion = advisedCommand(['disks', 'delete', '--all'], { ...flags, cluster: name });
+  // Another runner may have disks with the same names.
+  const place = runner && flags.api === undefined ? ` --runner ${runner.name}` : '';
+  const options = runner && runner.name !== 'process' ? ` ${runnerOptions(runner)}` : '';
+  const start = view?.owner === 'stack' ? 'skep aws up' : `skep up FILE${options}`;
+  return [...describeKeptDisks(kept, deletion + place), `  To start the cluster with them: ${start}`];
 }
 
 /** Returns the named cluster, or else the only one that has machines. */

@@ -86,8 +86,12 @@ async function atRunner(context: Context, flags: DiskFlags, place?: RunnerChoice
   };
 }
 
-/** Throws `CliError` if a new cluster would start empty only because the user has left out the --runner of its disks. */
-export async function refuseOtherRunner(context: Context, cluster: string, runner: string): Promise<void> {
+/** Warns if a new cluster has its disks on another runner. Throws `CliError` if the user has not chosen the runner. */
+export async function checkOtherRunners(
+  context: Context,
+  cluster: string,
+  { runner, isChosen }: { runner: string; isChosen: boolean },
+): Promise<void> {
   for (const place of readDiskPlaces(stateDirectory(context.env)).filter(({ name }) => name !== runner)) {
     const source = await atRunner(context, { runner: place.name }, place).catch((error) => {
       context.interrupts.signal.throwIfAborted();
@@ -96,9 +100,9 @@ export async function refuseOtherRunner(context: Context, cluster: string, runne
       );
     });
     if (!source?.disks.some((disk) => disk.cluster === cluster)) continue;
-    throw usageError(
-      `Cluster ${cluster} has its disks on the ${place.name} runner. To use them, add \`${runnerOptions(place)}\`. To start empty on ${runner}, add \`--runner ${runner}\`.`,
-    );
+    const found = `Cluster ${cluster} has disks on the ${place.name} runner. To use them, run this with \`${runnerOptions(place)}\`.`;
+    if (!isChosen) throw usageError(`${found} To start without them, add \`--runner ${runner}\`.`);
+    context.output.note(`skep: ${found} The nodes on ${runner} do not get their data.`);
   }
 }
 

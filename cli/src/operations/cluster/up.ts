@@ -47,7 +47,7 @@ import { connectOrStart, type Target } from '../daemon/start.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
-import { refuseOtherRunner } from './disks.ts';
+import { checkOtherRunners } from './disks.ts';
 import { describeTroubles } from './live-state.ts';
 import { advisedCommand, failUpdate, followUpdate } from './update.ts';
 
@@ -79,13 +79,8 @@ export async function up(context: Context, specPath: string | undefined, flags: 
   const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
   // A wrong option must show before a long build.
   if (given === undefined) chosenRunner('up', flags);
-  if (
-    given === undefined &&
-    flags.runner === undefined &&
-    groupsWithDisks(spec).length > 0 &&
-    running === undefined
-  )
-    await refuseOtherRunner(context, spec.name, runner);
+  if (given === undefined && running === undefined && groupsWithDisks(spec).length > 0)
+    await checkOtherRunners(context, spec.name, { runner, isChosen: flags.runner !== undefined });
   if (specPath === undefined && flags.rebuild) throw usageError('--rebuild needs a file with `build`.');
   if (specPath !== undefined) {
     const { context: kubeContext, namespace } = running?.kubernetes ?? {};

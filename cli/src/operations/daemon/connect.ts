@@ -133,7 +133,12 @@ export async function chooseCluster({ api }: Connection, name: string | undefine
   const clusters = await api.listClusters({});
   const [only] = clusters;
   if (only === undefined) {
-    throw notFoundError('There is no cluster. Create one with `skep up`.');
+    const hasUnknown = (await api.listDisks({})).some(({ state }) => state === 'unknown-machine');
+    throw notFoundError(
+      hasUnknown
+        ? 'The store lists no cluster, but machines with disks still run. See `skep status`.'
+        : 'There is no cluster. Create one with `skep up`.',
+    );
   }
   if (clusters.length > 1) {
     const names = clusters.map((cluster) => cluster.name).join(', ');

@@ -35,6 +35,8 @@ export interface ApplyRequest extends Declaration {
   /** The `specVersion` for which the caller has seen the plan. */
   readonly ifVersion?: number | undefined;
   readonly isDryRun?: boolean;
+  /** See `Disk`. */
+  readonly project?: string | undefined;
 }
 
 export interface Applied {
@@ -71,6 +73,7 @@ export function decideApply(
   } = startUpdate(state, planned, judgeNodes(state, reports, now), now);
   const about = {
     ...stored.about,
+    ...defined({ project: request.project }),
     lastBatch: Math.max(stored.about.lastBatch, update?.batch ?? 0),
     ...(declaredAtMs !== undefined && { deployment: defined({ declaredAtMs, update: update?.id }) }),
   };

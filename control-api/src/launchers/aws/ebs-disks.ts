@@ -5,7 +5,14 @@ import {
   paginateDescribeVolumes,
   type Volume,
 } from '@aws-sdk/client-ec2';
-import { type Approved, type Disk, type DiskFilter, type DiskStore, tagKeys } from '@skep/contract';
+import {
+  type Approved,
+  type Disk,
+  type DiskFilter,
+  type DiskStore,
+  inNodeOrder,
+  tagKeys,
+} from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { slotPorts } from '../../ports/launcher.ts';
 
@@ -42,7 +49,7 @@ export class EbsDisks implements DiskStore {
     for await (const page of paginateDescribeVolumes({ client: this.#ec2 }, { Filters }))
       found.push(...(page.Volumes ?? []).map(diskOf));
     // A user has taken a volume out of the deployment if it lacks one of these tags.
-    return found.filter((disk) => disk.deployment && disk.cluster && disk.slot);
+    return inNodeOrder(found.filter((disk) => disk.deployment && disk.cluster && disk.slot));
   }
 
   /** EC2 refuses this for an attached volume. */

@@ -33,7 +33,7 @@ export function costLines(cost: Cost, table: PriceTable): string[] {
     ...(cost.perMonthAfterEnd === 0
       ? []
       : [
-          `The disks of programs outlast the expiry. They cost ${formatDollars(cost.perMonthAfterEnd)} per month until you destroy the stack.`,
+          `The disks of programs outlast the expiry, and by default the stack. They cost ${formatDollars(cost.perMonthAfterEnd)} per month until you delete them.`,
         ]),
     ...(cost.creditsPerHour === 0
       ? []

@@ -232,7 +232,7 @@ it('counts the disks of programs, also after the expiry', () => {
   const cost = costOf(plain, { ...size, disks });
   // 160 GiB at $0.10 for a month of 100 hours.
   expect(cost.perHour - costOf(plain, size).perHour).toBeCloseTo(0.16);
-  expect(costLines(cost, plain).join()).toContain('They cost $16.00 per month until you destroy the stack.');
+  expect(costLines(cost, plain).join()).toContain('They cost $16.00 per month until you delete them.');
 });
 
 it('prices a group with its own instance type, also the nodes that join it later', () => {
