@@ -1,6 +1,6 @@
 /** The claims of programs. builds.test.ts has the tests that all runners share. */
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeView } from '@skep/contract';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -13,7 +13,11 @@ async function openCluster() {
   onTestFinished(() => lab.skep('down', '--delete-disks', '--yes').then(() => undefined), 300_000);
   const up = (disk: string) => {
     const app = { disk, command: 'echo $SKEP_GENERATION >>$SKEP_DATA/starts; exec sleep 1d', minReady: '1s' };
-    return lab.skep('up', lab.write('lab.yaml', JSON.stringify({ groups: { app } })), ...lab.flags);
+    return lab.skep(
+      'up',
+      lab.write('lab.yaml', JSON.stringify({ name: 'lab', groups: { app } })),
+      ...lab.flags,
+    );
   };
   return { ...lab, up, node: async (): Promise<NodeView> => (await lab.json('nodes'))[0] };
 }
@@ -27,7 +31,7 @@ it('says early that there is no storage, and its advice works', async () => {
 });
 
 it('starts with the old size if a claim cannot grow, and finds the claim again after helm uninstall', async () => {
-  const { up, addDisks, helm, kubectl, json } = await openCluster();
+  const { up, name, addDisks, addVolume, helm, kubectl, json } = await openCluster();
   const [volume] = await addDisks(1);
   await up('1GiB');
   const { code, stderr } = await up('20GiB');
@@ -39,8 +43,13 @@ it('starts with the old size if a claim cannot grow, and finds the claim again a
   await expect.poll(() => kubectl('get', 'pods', '--output=name'), patiently).toBe('');
   expect(await kubectl('get', 'pvc', '--selector=skep.slot=app-1', '--no-headers')).toContain('Bound');
   await kubectl('delete', 'pvc', 'skep', '--ignore-not-found');
+  // This cluster has no storage class, so the test provides the next control API with an empty volume.
+  await kubectl('delete', 'pv', `${name}-skep`);
+  const store = await addVolume('skep', ['node1']);
+  for (const entry of readdirSync(store)) rmSync(join(store, entry), { recursive: true });
   expect(await json('disks')).toMatchObject([{ cluster: 'lab', slot: 'app-1', state: 'unused' }]);
-  expect(await up('1GiB')).toMatchObject({ code: 0 });
+  const again = await up('1GiB');
+  expect(again.code, again.stderr).toBe(0);
   expect(readFileSync(join(volume!, 'program/starts'), 'utf8').trim().split('\n')).toHaveLength(3);
 });
 

@@ -118,9 +118,10 @@ export class PodWatch {
     }
   }
 
-  #update({ metadata, spec: { nodeName }, status }: Pod): void {
+  #update({ metadata, spec: { nodeName, volumes = [] }, status }: Pod): void {
     // The spec and the managed fields are most of a pod's size.
-    const pod = { metadata: { ...metadata, managedFields: undefined }, spec: { nodeName }, status };
+    const spec = { nodeName, volumes: volumes.filter((volume) => volume.persistentVolumeClaim) };
+    const pod = { metadata: { ...metadata, managedFields: undefined }, spec, status };
     // Only the kubelet changes the states of containers.
     const states = (of?: Pod) => JSON.stringify(of ? containersOf(of).map(({ state }) => state) : []);
     if (nodeName !== undefined && states(pod) !== states(this.#pods.get(metadata.name))) {
