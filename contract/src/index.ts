@@ -58,6 +58,7 @@ export * from './cluster/secrets.ts';
 export * from './cluster/self-test.ts';
 export * from './cluster/slot-names.ts';
 export * from './cluster/spec-changes.ts';
+export * from './cluster/stops.ts';
 export * from './cluster/strategy.ts';
 export * from './cluster/swarm-detail.ts';
 export * from './cluster/tags.ts';

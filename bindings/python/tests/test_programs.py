@@ -62,3 +62,11 @@ def test_only_a_request_deletes_a_disk() -> None:
         cluster.delete()
         cluster.delete_disk(cluster.disks()[0])
         assert [disk["slot"] for disk in cluster.disks()] == ["app-2"]
+
+
+def test_a_program_stops_until_it_is_started() -> None:
+    with Cluster.start(groups={"app": {"count": 2, "command": COMMAND}}) as cluster:
+        stopped = cluster.stop_node("app-2")
+        assert (stopped["health"], stopped.get("stop")) == ("stopped", "complete")
+        started = cluster.start_node("app-2")
+        assert (started["health"], started.get("stop")) == ("healthy", None)

@@ -24,6 +24,7 @@ export const NodeChanges = z.object({
   nowMs: z.number(),
   lease: LeaseView,
   update: ClusterView.shape.update,
+  missing: ClusterView.shape.missing,
   changed: z.array(NodeView),
   removed: z.array(SlotName),
 });

@@ -218,6 +218,7 @@ export const NodeHealth = z
     'starting',
     'restarting',
     'unready',
+    'crashing',
     'paused',
     'silent',
     'stopping',
@@ -273,6 +274,12 @@ export const NodeView = z
     moving: z.enum(['joining', 'leaving']).optional(),
     /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
     held: z.literal(true).optional(),
+    stop: z
+      .enum(['pending', 'complete'])
+      .optional()
+      .describe(
+        'Set if an operator has stopped the program. It is `complete` when the program is down, and its disk has the stop.',
+      ),
     /** The runner's id for the machine, such as a process id. */
     machine: z.string().optional(),
     /** The reason for a `dead` or `failed` state. */
@@ -326,6 +333,12 @@ export const ClusterView = z
         'Set while the control API is overloaded: how late the reports and the commands of the peers are.',
       ),
     update: UpdateView.optional().describe('The latest rolling update, while it runs or if it has failed.'),
+    missing: z
+      .array(SlotName)
+      .optional()
+      .describe(
+        'Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.',
+      ),
     nodes: z.array(NodeView),
   })
   .meta({ id: 'Cluster' });
@@ -336,6 +349,9 @@ export const NewNode = z
     group: GroupName.default(OTHERS).describe(
       'The group that the node joins: `bootstrap`, `index`, a group of the spec, or `others` for a plain peer. A new ' +
         'bootstrap node starts to vote once it serves and has the ring’s configuration.',
+    ),
+    slot: SlotName.optional().describe(
+      'A node of that group that is `missing`. It returns with its disk. By default, the first such node, or else a new name.',
     ),
     /** Bootstrap slots through which the node joins the DHT. Default: all of them. */
     bootstrap: z.array(SlotName).min(1).optional(),

@@ -105,14 +105,14 @@ function emptyMembers(withData: readonly Disk[], { add, isNewCluster }: DiskSitu
   return [{ parameter: 'allowEmptyMembers', text }];
 }
 
-/** A running cluster belongs to the project of its latest spec. Otherwise only its disks can tell. */
+/** A running cluster belongs to the project of its latest spec, and so do all its disks. */
 function otherProject(withData: readonly Disk[], { project, runningProject, disks }: DiskSituation): Risk[] {
-  const projectOf = (disk: Disk) => runningProject ?? disk.project ?? project;
-  const foreign = (runningProject ? disks : withData).filter(
-    (disk) => project && projectOf(disk) !== project,
-  );
+  const isOther = (folder: string | undefined) => project && folder && folder !== project;
+  const foreign = isOther(runningProject)
+    ? disks.map((disk) => ({ ...disk, project: runningProject }))
+    : withData.filter((disk) => isOther(disk.project));
   if (foreign.length === 0) return [];
-  const text = `The disks of ${shortList(foreign.map(({ slot }) => slot))} come from another project, in ${projectOf(foreign[0]!)}. To leave them alone, give this cluster another name.`;
+  const text = `The disks of ${shortList(foreign.map(({ slot }) => slot))} come from another project, in ${foreign[0]!.project}. To leave them alone, give this cluster another name.`;
   return [{ parameter: 'allowOtherProject', text }];
 }
 

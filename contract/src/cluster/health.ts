@@ -17,9 +17,9 @@ export function healthOf({ slot, state, silent, heardAgoMs, program }: Facts): N
   return state === 'serving' ? 'healthy' : 'starting';
 }
 
-/** Whether a node is unhealthy, and not just on its way up or down. */
-export function isTroubled({ health }: Pick<NodeView, 'health'>): boolean {
-  return !['healthy', 'starting', 'restarting', 'stopping'].includes(health);
+/** Whether a node is unhealthy, and neither on its way up or down, nor stopped by an operator. */
+export function isTroubled({ health, stop }: Pick<NodeView, 'health' | 'stop'>): boolean {
+  return stop === undefined && !['healthy', 'starting', 'restarting', 'stopping'].includes(health);
 }
 
 /** Whether so many of the running programs are silent that the network is the likely cause. Skep then replaces none of them. */

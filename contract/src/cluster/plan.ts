@@ -19,6 +19,7 @@ import { runsProgram } from './roles.ts';
 import { type Abilities, kernelNeed, runnerSettingsOf } from './runners.ts';
 import { prefixOf } from './slot-names.ts';
 import { type NodeChange, specChanges, templateChanges } from './spec-changes.ts';
+import { batchSize, type NewUpdate } from './update.ts';
 
 const RunningNode = z.object({
   slot: SlotName,
@@ -32,6 +33,8 @@ const RunningNode = z.object({
   machine: z.enum(['up', 'coming', 'none']),
   /** Whether the program has settings that were made by hand. */
   hasOverride: z.boolean(),
+  /** Whether a secret has got another value since the machine read it. */
+  hasOldSecrets: z.boolean().optional(),
   /** The largest size that a launch has asked for, even if the volume did not grow. Missing without a volume. */
   diskGiB: z.int().optional(),
   /** See `DiskUsage`. */
@@ -48,6 +51,8 @@ export const RunningCluster = z.object({
   lastNumbers: z.record(z.string(), z.int()),
   /** The slots that have a disk, also those that were removed. */
   disks: z.array(z.string()),
+  /** The slots that an operator has stopped, also those that were removed. */
+  stopped: z.array(z.string()),
   /** In the order of their names, without those that are leaving. */
   nodes: z.array(RunningNode),
 });
@@ -175,10 +180,14 @@ export function planChange(
   const removed = new Set(remove);
   const staying = { ...running, nodes: running.nodes.filter(({ slot }) => !removed.has(slot)) };
   const work = planOutdated(staying, { spec, base }, rollingUpdate);
-  const empty = staying.nodes.filter(
-    ({ slot, machine, isDeclared }) => machine === 'none' && (isDeclared || adopt.includes(slot)),
-  );
+  const empty = staying.nodes
+    .filter(({ slot, machine, isDeclared }) => machine === 'none' && (isDeclared || adopt.includes(slot)))
+    .filter(({ slot }) => !running.stopped.includes(slot));
   const add = Object.values(additions).flat();
+  const updated = [...work.restart, ...work.replace].map(({ slot }) => slot);
+  const waitsForStopped = stoppedRefusal(running, spec, { updated, add, remove });
+  // CloudFormation cannot follow the advice, and a rollback must at least repair the nodes that are down.
+  if (waitsForStopped !== undefined && !isRollback) return { refusal: waitsForStopped };
   const plan = {
     ...work,
     changed: [...new Set(specChanges(running.spec, spec).map(({ path }) => path))],
@@ -224,6 +233,41 @@ function changeRefusal(running: RunningCluster, spec: ClusterSpec, abilities: Ab
       return `Cluster ${spec.name} cannot change ${path} while it runs. ${change.reason} ${advice}`;
   }
   return undefined;
+}
+
+/** Explains why an update with this work would have to wait for a stopped node. `override` takes the place of `maxUnavailable`. */
+export function stoppedRefusal(
+  { nodes, stopped }: RunningCluster,
+  spec: ClusterSpec,
+  {
+    updated,
+    add = [],
+    remove = [],
+  }: Partial<Record<'add' | 'remove', readonly string[]>> & { updated: readonly string[] },
+  override?: NewUpdate['maxUnavailable'],
+): string | undefined {
+  const changing = new Set([...updated, ...remove].map(prefixOf));
+  const present = nodes.map(({ slot }) => slot);
+  for (const [name, slots] of Map.groupBy(stopped, prefixOf)) {
+    const group = resolveGroups(spec).get(name);
+    const staying = slots.filter(
+      (slot) => add.includes(slot) || (present.includes(slot) && !remove.includes(slot)),
+    );
+    if (group === undefined || !changing.has(name)) continue;
+    const size = new Set([...present, ...staying].filter((slot) => prefixOf(slot) === name)).size;
+    const limit = batchSize(group, size, override);
+    if (staying.length >= limit) return describeStoppedObstacle(spec.name, staying, limit);
+  }
+  return undefined;
+}
+
+/** `stopped` are the stopped nodes of one group, and `limit` is its `maxUnavailable` as a number. */
+export function describeStoppedObstacle(cluster: string, stopped: readonly string[], limit: number): string {
+  const subject = `${shortList(stopped)} ${stopped.length === 1 ? 'is' : 'are'} stopped`;
+  return (
+    `${subject}, and maxUnavailable of ${prefixOf(stopped[0]!)} is ${limit}, so an update may stop no other node. ` +
+    `Run \`skep nodes start ${stopped[0]} --cluster ${cluster}\` first. If the group can do without one more node, raise its maxUnavailable instead.`
+  );
 }
 
 /** The nodes of a program are numbered from 1 to its count. Skep's own nodes never reuse a name, so the oldest ones stay. */
@@ -292,6 +336,7 @@ export function changesOf(
   ];
   if (node.diskGiB !== undefined && node.diskGiB < (group?.policy.diskGiB ?? 0))
     changes.push({ part: 'disk', effect: 'replace' });
+  if (node.hasOldSecrets) changes.push({ part: 'secretValue', effect: 'replace' });
   if (node.hasOverride) changes.push({ part: 'override', effect: 'restart' });
   return changes;
 }
@@ -307,9 +352,9 @@ export function remedyFor(changes: readonly NodeChange[]): NodeChange['effect'] 
   return changes.every(({ effect }) => effect === 'restart') ? 'restart' : 'replace';
 }
 
-/** Sorts the outdated nodes by their remedies. Without `rollingUpdate`, all stay outdated. */
+/** Sorts the outdated nodes by their remedies. A stopped one stays outdated, and without `rollingUpdate` all do. */
 export function planOutdated(
-  { spec: current, specVersion, earlierSpecs, nodes }: RunningCluster,
+  { spec: current, specVersion, earlierSpecs, nodes, stopped }: RunningCluster,
   { spec, base }: Wanted,
   rollingUpdate = true,
 ): Pick<ClusterPlan, 'restart' | 'replace' | 'stayOutdated'> {
@@ -321,8 +366,8 @@ export function planOutdated(
     const own = versions.get(node.specVersion)!.get(node.group)!.template;
     const changes = changesOf(node, own, { group: wanted.get(node.group), base });
     const remedy = remedyFor(changes);
-    if (remedy)
-      work[rollingUpdate ? remedy : 'stayOutdated'].push({ slot: node.slot, parts: partsOf(changes) });
+    const isUpdated = rollingUpdate && !stopped.includes(node.slot);
+    if (remedy) work[isUpdated ? remedy : 'stayOutdated'].push({ slot: node.slot, parts: partsOf(changes) });
   }
   return work;
 }
@@ -369,6 +414,13 @@ function notesOn(
     ...noteOn(
       'Nodes from `skep nodes add` stay',
       extra.map(({ slot }) => slot),
+    ),
+  );
+  const waiting = [...plan.stayOutdated.map(({ slot }) => slot), ...plan.add];
+  notes.push(
+    ...noteOn(
+      'These nodes stay stopped, and get the new version with `skep nodes start`',
+      waiting.filter((slot) => running.stopped.includes(slot)),
     ),
   );
   if (abilities.loopback && running.shaping !== 'kernel' && hasPrograms(spec) && !hasPrograms(running.spec))

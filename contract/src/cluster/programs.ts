@@ -8,6 +8,7 @@ import { DiskUsage } from './disks.ts';
 import { Address, Sha256 } from './identity.ts';
 import { NodeListVersion } from './node-list.ts';
 import { parseSelector } from './series.ts';
+import { DesiredState } from './stops.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
 import { WorkloadCounts, WorkloadState } from './workload.ts';
 
@@ -202,6 +203,8 @@ export const RunProgram = z.object({
   restartsOnFailure: z.boolean(),
   /** Set if no run owns the cluster. The agent then repeats `ready`, and never kills the program for a check or for its output. */
   isLasting: z.literal(true).optional(),
+  /** Missing if no operator has stopped or started this node. */
+  desired: DesiredState.optional(),
   /** All groups of programs, including those that have no nodes. */
   groups: z.array(z.string()),
   /** The version of the list of nodes. The agent fetches the list with `getNodeList`. */
@@ -227,7 +230,7 @@ export const ProgramState = z
   .enum(['starting', 'ready', 'unready', 'paused', 'restarting', 'stopped', 'exited', 'failed'])
   .describe(
     '`unready`: runs, but has failed several checks in a row, or has missed `ready.within`. ' +
-      '`restarting`: down, and will come back. `stopped`: down after a fault without `for`. `exited`: finished ' +
+      '`restarting`: down, and will come back. `stopped`: down after `skep nodes stop`, or after a fault without `for`. `exited`: finished ' +
       'with exit code 0.',
   );
 export type ProgramState = z.infer<typeof ProgramState>;
@@ -285,6 +288,8 @@ export function incarnationOf(generation: number, start: number): number {
   return (generation - 1) * INCARNATIONS_PER_MACHINE + start;
 }
 
+export const MAX_REPORTED_CRASHES = 3;
+
 export const ProgramStatus = z
   .object({
     state: ProgramState,
@@ -308,6 +313,20 @@ export const ProgramStatus = z
       .object({ count: z.int(), lastAgoMs: z.number() })
       .optional()
       .describe('The failures of the current version on this machine.'),
+    crashesAgoMs: z
+      .array(z.number())
+      .max(MAX_REPORTED_CRASHES)
+      .optional()
+      .describe(
+        'In a lasting cluster, the ages of the latest failures of this version after it had been ready.',
+      ),
+    downMs: z
+      .number()
+      .optional()
+      .describe('In a lasting cluster, for how long the program has not been ready, through all its starts.'),
+    desired: DesiredState.optional().describe(
+      'The latest stop or start that the node has performed and saved.',
+    ),
     passedAgoMs: z
       .number()
       .optional()

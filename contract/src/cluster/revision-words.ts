@@ -9,6 +9,7 @@ const partNames: Record<string, string> = {
   instanceTypes: 'the instance types',
   ami: 'the AMI',
   override: 'the settings that were made by hand',
+  secretValue: 'the value of a secret',
   machine: 'the slot has no machine',
 };
 

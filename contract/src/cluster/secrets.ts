@@ -1,4 +1,7 @@
 /** The secrets of programs. A spec has only their names. See docs/how-to/give-nodes-secrets.md. */
+
+import type { Compute } from '@skep/host';
+import { toHex } from '@skep/host/bytes';
 import * as z from 'zod';
 
 export const secretLimits = { perGroup: 20, bytes: 2 ** 20 } as const;
@@ -34,6 +37,17 @@ export const SecretSources = z
 
 /** The values of a node's secrets in base64, by the names of their files. */
 export const SecretFiles = z.record(FileName, z.base64());
+
+/** Tells whether a machine has the current values. Without its join secret, the result does not help to guess a password. */
+export function secretsFingerprint(
+  compute: Compute,
+  joinSecret: string,
+  files: z.infer<typeof SecretFiles>,
+): string {
+  const encoder = new TextEncoder();
+  const text = JSON.stringify(files, Object.keys(files).sort());
+  return toHex(compute.hmacSha256(encoder.encode(joinSecret), encoder.encode(text)));
+}
 
 /** The secret that a source means for one node. */
 export const sourceFor = (source: string, slot: string): string => source.replace(slotVariable, slot);

@@ -61,7 +61,9 @@ const StopFault = z
   .strictObject({
     kind: z
       .literal('stop')
-      .describe('Sends SIGTERM to all processes of a program, and SIGKILL after its `stopGracePeriod`.'),
+      .describe(
+        'Sends SIGTERM to all processes of a program, and SIGKILL after its `stopGracePeriod`. In a lasting cluster, a stop without `for` is the same as `skep nodes stop`.',
+      ),
     nodes: Slots,
     ...returnFields,
   })

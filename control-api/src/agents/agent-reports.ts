@@ -28,7 +28,14 @@ import type { NetworkContext } from '../decisions/conditions.ts';
 import { isPeerOfLargeCluster } from '../decisions/decision.ts';
 import { ProblemError, tooMany } from '../decisions/problem-error.ts';
 import { decideStart, isDueToStart } from '../decisions/programs.ts';
-import { changesAnything, decideReport, hasNewTags, isOver, journalCharacters } from '../decisions/report.ts';
+import {
+  changesAnything,
+  decideReport,
+  hasLaterRequest,
+  hasNewTags,
+  isOver,
+  journalCharacters,
+} from '../decisions/report.ts';
 import { type MachineRow, machineKey, type SlotRow } from '../decisions/rows.ts';
 import { StoreError } from '../ports/store.ts';
 import { Allowance } from './allowance.ts';
@@ -167,7 +174,8 @@ export class AgentReports {
   async #take(record: ClusterRecord, report: Report): Promise<number> {
     const machine = this.#machine(record, report);
     const bringsTags = hasNewTags(record, report);
-    if (!bringsTags && !changesAnything(machine, report)) return machine.eventsTaken;
+    if (!bringsTags && !hasLaterRequest(record, report) && !changesAnything(machine, report))
+      return machine.eventsTaken;
     const { clusters, commitAllowance, journalAllowance } = this.#components;
     // Skipping the commit loses nothing: the agent repeats its state and events in its next report.
     if (commitAllowance.left(record, machine) < 1) return machine.eventsTaken;

@@ -1,4 +1,5 @@
 /** Describes each node, from its rows and its machine's latest report. */
+
 import {
   formatMachineId,
   healthOf,
@@ -12,9 +13,11 @@ import {
 } from '@skep/contract';
 import { addressOf } from '../decisions/addresses.ts';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
+import { missingSlots } from '../decisions/programs.ts';
 import type { MachineRow, SlotRow } from '../decisions/rows.ts';
 import { slotChanges } from '../decisions/updates/update-row.ts';
 import type { Liveness } from './liveness.ts';
+import { healthOverTime } from './program-health.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
 
 export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness, now: number): NodeView {
@@ -29,6 +32,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   const reportIntervalMs = reportIntervalOf(state, slot.role);
   const isSilent =
     shouldReport && silentMs > maxReportGapMs(state, slot.role) + liveness.delayOf(state, slot);
+  const program = report?.program;
+  const health = healthOf({ ...machine, heardAgoMs, silent: isSilent || undefined, program });
   return {
     slot: slot.slot,
     role: slot.role,
@@ -37,7 +42,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     generation: machine.generation,
     attempt: machine.attempt,
     state: machine.state,
-    health: healthOf({ ...machine, heardAgoMs, silent: isSilent || undefined, program: report?.program }),
+    health: healthOverTime(state, { slot, machine, program, health }, now),
+    ...stopOf(slot, program),
     ...(address && { address }),
     ...(machine.name === undefined ? {} : { machine: machine.name }),
     ...(machine.placement === undefined ? {} : { placement: machine.placement }),
@@ -66,6 +72,11 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report?.tally && { tally: report.tally }),
     torrents: report?.torrents ?? [],
   };
+}
+
+function stopOf({ desired }: SlotRow, program: NodeView['program']): Pick<NodeView, 'stop'> {
+  if (!desired?.isStopped) return {};
+  return { stop: program?.desired?.atMs === desired.atMs ? 'complete' : 'pending' };
 }
 
 function suspicionOf({ about, ring }: ClusterState, suspect: string, liveness: Liveness) {
@@ -123,6 +134,7 @@ export function countHealth(
     counts.NearlyFullDisks += nodes.filter(({ program }) => isNearlyFull(program?.disk)).length;
     if (rulesOf(cluster.about).raisesAlarms)
       counts.UnreadyPrograms += nodes.filter((node) => runsProgram(node.slot) && isTroubled(node)).length;
+    counts.UnreadyPrograms += missingSlots(cluster).length;
   }
   return counts;
 }

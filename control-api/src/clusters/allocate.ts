@@ -47,13 +47,15 @@ export async function allocate(
   }
 }
 
-/** Finds the addresses for a slot that joins a running cluster. Rejects with ProblemError. */
+/** Finds the addresses for a slot that joins a running cluster, unless they are reserved for it. Rejects with ProblemError. */
 export async function allocateSlot(
   components: { clusters: Clusters; launcher: Launcher; disks: Disks },
   state: ClusterState,
   { slot, group }: { slot: string; group: string },
 ): Promise<SlotPlace> {
   const { about } = state;
+  const reserved = state.removedSlots.get(slot)?.addresses;
+  if (reserved !== undefined) return reserved;
   const all = getsDisk(about, group) ? withoutDeleted(await components.disks.list()) : [];
   const disk = all.find((each) => each.cluster === about.name && each.slot === slot);
   const [place] = await allocate(components, [plannedSlot(state, group, disk)], about, about.uid, all);

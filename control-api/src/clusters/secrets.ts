@@ -1,20 +1,25 @@
 /** Gives each node its secrets, and checks them before a machine starts or stops. */
+
 import {
+  formatMachineId,
   type Group,
   isPerNode,
   membersOf,
   type NodeTemplate,
   prefixOf,
+  rulesOf,
   secretLimits,
   sourceFor,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { toBase64 } from '@skep/host/bytes';
-import { KeyedQueue } from '@skep/host/timing';
-import type { ClusterState } from '../decisions/decision.ts';
+import { KeyedQueue, mapLimit } from '@skep/host/timing';
+import { type ClusterState, currentMachine, put } from '../decisions/decision.ts';
 import { targetGroups, templateOf } from '../decisions/groups.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
+import type { Attempt, MachineRow } from '../decisions/rows.ts';
 import type { SecretStore } from '../ports/secret-store.ts';
+import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
 
 /** One file of one node. */
@@ -60,6 +65,9 @@ const unavailable = ({ slot, file }: SecretUse, reason: string) =>
     detail: `${slot} cannot get its secret \`${file}\`. ${reason}`,
   });
 
+/** The result of `secretsFingerprint` for a machine that has these files. */
+type FingerprintOf = (machine: Attempt & { clusterUid: string }, files: Record<string, string>) => string;
+
 /** All methods reject with ProblemError `secret-unavailable`. */
 export class Secrets {
   readonly #store: SecretStore | undefined;
@@ -67,15 +75,53 @@ export class Secrets {
   /** Without this queue, two new clusters could both find the same secret unused. */
   readonly #queue = new KeyedQueue();
 
-  constructor(store: SecretStore | undefined, clusters: Clusters) {
+  readonly #fingerprintOf: FingerprintOf;
+
+  constructor(store: SecretStore | undefined, clusters: Clusters, fingerprintOf: FingerprintOf) {
     this.#store = store;
+    this.#fingerprintOf = fingerprintOf;
     this.#clusters = clusters;
   }
 
   /** The values in base64, by the names of their files. */
-  async filesOf(template: NodeTemplate, slot: string): Promise<Record<string, string>> {
-    const files = usesOf(template, slot).map(async (use) => [use.file, toBase64(await this.#read(use))]);
+  async filesOf(
+    template: NodeTemplate,
+    slot: string,
+    read = (use: SecretUse) => this.#read(use),
+  ): Promise<Record<string, string>> {
+    const files = usesOf(template, slot).map(async (use) => [use.file, toBase64(await read(use))]);
     return Object.fromEntries(await Promise.all(files));
+  }
+
+  /**
+   * Stores which machines of a lasting cluster have other values than the current ones. `reportedBy` returns a machine's own
+   * fingerprint. A secret that cannot be read changes nothing, because a new machine could not get it either.
+   */
+  async markOutdated(
+    record: ClusterRecord,
+    reportedBy: (machine: MachineRow) => string | undefined,
+  ): Promise<void> {
+    const reads = new Map<string, Promise<Uint8Array>>();
+    const readOnce = (use: SecretUse) => {
+      const key = `${use.directory}\n${use.source}`;
+      if (!reads.has(key)) reads.set(key, this.#read(use));
+      return reads.get(key)!;
+    };
+    const slots = rulesOf(record.about).protectsNodes ? [...record.slots.values()] : [];
+    const nodes = slots
+      .map((slot) => ({ template: templateOf(record, slot), machine: currentMachine(record, slot) }))
+      .filter(({ machine }) => reportedBy(machine) !== undefined);
+    await mapLimit(nodes, READS_AT_ONCE, async ({ template, machine }) => {
+      const files = await this.filesOf(template, machine.slot, readOnce).catch(() => undefined);
+      const reported = reportedBy(machine);
+      if (files === undefined || reported === undefined) return;
+      const hasOldSecrets = this.#fingerprintOf({ ...machine, clusterUid: record.uid }, files) !== reported;
+      if (hasOldSecrets === (machine.hasOldSecrets ?? false)) return;
+      await this.#clusters.transact(record, ({ machines }) => {
+        const row = machines.get(formatMachineId(machine));
+        return { answer: undefined, changes: row ? [put.machine({ ...row, hasOldSecrets })] : [] };
+      });
+    });
   }
 
   /** Calls `commit` if new machines with these templates can get their secrets. `slots` returns their names. */

@@ -21,6 +21,7 @@ import {
   nodeHint,
   nodesHitIn,
   otherSideOf,
+  rulesOf,
 } from '@skep/contract';
 import { isKept, moveSlots } from './addresses.ts';
 import {
@@ -75,7 +76,8 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
   const ofRun = input.runKey === undefined ? {} : { runKey: input.runKey };
   const forMs = ('forMs' in fault && fault.forMs) || 0;
   const left = targetsOf(state, fault);
-  const programSlots = isProgramFault(fault) ? nodesHitIn('program', fault.nodes) : [];
+  const isForAgents = isProgramFault(fault) && !isOperatorStop(state, fault);
+  const programSlots = isForAgents ? nodesHitIn('program', fault.nodes) : [];
   const programs = programSlots.map((slot) => machineKey(slot, state.slots.get(slot)!.generation));
   const row: FaultRow = {
     id,
@@ -108,6 +110,11 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
       ...batch.events,
     ],
   };
+}
+
+/** Whether the fault means the same as `skep nodes stop`. The caller must then stop its nodes with `decideStopNode`. */
+export function isOperatorStop({ about }: ClusterState, fault: Fault): boolean {
+  return fault.kind === 'stop' && fault.forMs === undefined && rulesOf(about).protectsNodes;
 }
 
 /** The machines that a fault kills, pauses or restarts when it is injected. */

@@ -11,6 +11,8 @@ import {
   type GroupPolicy,
   type NodeTemplate,
   PROGRAM_STOP_MS,
+  programGroups,
+  programTimesOf,
   resolveGroups,
   rulesOf,
 } from '@skep/contract';
@@ -78,4 +80,11 @@ export function stopGraceOf(state: Specs, slot: Versioned): number {
   // A run that has ended has its verdict, and must not wait for long.
   const hasRunEnded = state.about.state === 'deleting' && !rulesOf(state.about).protectsNodes;
   return hasRunEnded ? Math.min(stopGracePeriodMs, PROGRAM_STOP_MS) : stopGracePeriodMs;
+}
+
+/** The time that a slot's program gets to become ready. A group with `after` may have to wait for each other group. */
+export function startTimeOf(state: Specs, slot: Versioned): number {
+  const { after, readyWithinMs } = policyOf(state, slot);
+  if (after.length === 0) return readyWithinMs;
+  return programGroups(state.about.spec).length * programTimesOf(declaredSpec(state.about.spec)).readyMs;
 }

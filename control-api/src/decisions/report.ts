@@ -2,7 +2,7 @@
  * Persists the machine state, the tags and the events in a report. Each event enters the journal once. Most reports
  * need no write, because rates and progress are kept only in memory.
  */
-import { isNodeEvent, type Report } from '@skep/contract';
+import { isLater, isNodeEvent, type Report } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { commitLimits } from '../ports/store.ts';
 import { type Change, type ClusterState, type DecidedEvent, type Decision, put, refuse } from './decision.ts';
@@ -37,6 +37,12 @@ export function hasNewTags({ slots }: ClusterState, { machine, tags }: Report): 
   const row = slots.get(machine.slot);
   if (tags === undefined || row?.generation !== machine.generation) return false;
   return JSON.stringify(tags) !== JSON.stringify(row.tags);
+}
+
+/** Whether the disk of the slot's current machine has a later stop or start than the store. The store may be new or outdated. */
+export function hasLaterRequest({ slots }: ClusterState, { machine, program }: Report): boolean {
+  const row = slots.get(machine.slot);
+  return row?.generation === machine.generation && isLater(program?.desired, row.desired);
 }
 
 /** A report without a measurement of the disk says nothing new about it. */
@@ -101,9 +107,11 @@ export function decideReport(
   const eventsTaken = fresh.at(-1)?.sequence ?? machine.eventsTaken;
   const becomes = stateAfter(machine, report);
   const takesTags = !isOutdated && hasNewTags(state, report);
+  const takesRequest = hasLaterRequest(state, report);
   if (
     becomes === machine.state &&
     !takesTags &&
+    !takesRequest &&
     eventsTaken === machine.eventsTaken &&
     !hasMovedData(machine, report)
   )
@@ -136,7 +144,11 @@ export function decideReport(
     ...followProgram(state, machine, events, now),
   ];
   // The tags come first, because the machine's new state may publish them.
-  if (takesTags) changes.unshift(put.slot({ ...state.slots.get(slot)!, tags: report.tags }));
+  const taken = {
+    ...(takesTags && { tags: report.tags }),
+    ...(takesRequest && { desired: report.program!.desired }),
+  };
+  if (takesTags || takesRequest) changes.unshift(put.slot({ ...state.slots.get(slot)!, ...taken }));
   if (becomes === 'serving' && machine.state !== 'serving') {
     events.push({ kind: 'node-serving', slot, generation, data: {} });
     const progress = reached(state, slot, generation, { servingMs: now }, now);

@@ -2,6 +2,7 @@
 
 import type {
   ClusterWideSpec,
+  DesiredState,
   Edge,
   EmptyData,
   FaultView,
@@ -97,6 +98,8 @@ export interface SlotRow extends Member {
   readonly batch: number;
   /** The settings in which the slot's program differs from its group. */
   readonly program?: ProgramChange;
+  /** The latest stop or start of the slot's program. */
+  readonly desired?: DesiredState | undefined;
   /** The latest tags of the slot's program. Commands use `ClusterState.publishedTags`. */
   readonly tags?: Tags;
   /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
@@ -106,7 +109,7 @@ export interface SlotRow extends Member {
 }
 
 /** A program's slot that has left. If its name returns, it continues with the next generation. */
-export interface RemovedSlotRow extends Pick<SlotRow, 'slot' | 'generation'> {
+export interface RemovedSlotRow extends Pick<SlotRow, 'slot' | 'generation' | 'desired'> {
   /** They stay reserved as long as the slot has a disk. The data of other nodes may name them, and they decide the disk's zone. */
   readonly addresses?: SlotPlace;
 }
@@ -153,6 +156,8 @@ export interface MachineRow {
   readonly emptyDisk?: true;
   /** See `DiskUsage`. It is stored because a plan must work without the reports. */
   readonly emptyData?: EmptyData;
+  /** Whether a secret has got another value since this machine read it. Nothing about the values is stored. */
+  readonly hasOldSecrets?: boolean;
   /** Placement of the current attempt. */
   readonly placement?: MachinePlacement;
   /** The revision of the current attempt. Missing until its launch has returned. */
@@ -256,7 +261,7 @@ export interface UpdateRow
 export interface UpdateFailure {
   /**
    * - `machine`, `program`: a new machine or its program did not become healthy.
-   * - `removal`: an operator has removed a new node that was not ready.
+   * - `removal`: an operator has removed or stopped a new node that was not ready.
    * - `data`: the update would lose data.
    * - `deadline`: the update has waited too long for its next step.
    */

@@ -20,6 +20,7 @@ import { decideRedeployment, type RedeploymentInput } from '../decisions/healing
 import { decideWatchdog, lostVoters } from '../decisions/healing/watchdog.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { machineKey, type RedeploymentRow } from '../decisions/rows.ts';
+import { decideStartNode } from '../decisions/stops.ts';
 
 const TICK_MS = 250;
 /** A machine that reported within this many intervals counts as alive and gets time to shut down. */
@@ -88,6 +89,18 @@ export class Healing {
     return this.#components.clusters.transact(record, (state, now) =>
       adjust(decideRedeployment(state, { ...ask, ...this.#observed(record, ask, now) }, now)),
     );
+  }
+
+  /** Rejects with ProblemError if `decideStartNode` refuses. */
+  startNode(record: ClusterRecord, slot: string, keepsVersion: boolean): Promise<undefined> {
+    return this.#components.clusters.transact(record, (state, now) => {
+      const generation = state.slots.get(slot)?.generation ?? 0;
+      return decideStartNode(
+        state,
+        { slot, keepsVersion, ...this.#observed(record, { slot, generation }, now) },
+        now,
+      );
+    });
   }
 
   /** Handles an operator's request. Rejects with ProblemError if `decideRedeployNode` refuses. */

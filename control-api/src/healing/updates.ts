@@ -46,7 +46,7 @@ export interface UpdatesOptions {
 const TICK_MS = 500;
 /** Each step looks at all nodes. More steps in a row would delay the reports of a large cluster. */
 const MAX_STEPS_PER_TICK = 10;
-/** How often to ask the launcher for its revision. On AWS, that invokes a function. */
+/** How often to ask the launcher for its revision, and to read the secrets. On AWS, each is a paid call. */
 const REFRESH_MS = 30_000;
 const REFRESH_IN_UPDATE_MS = 5_000;
 /** As Nomad's `min_healthy_time` and `healthy_deadline`. A runner with slow machines has its own values. */
@@ -59,6 +59,7 @@ export class Updates {
   readonly #options: UpdatesOptions;
   readonly #busy = new Set<ClusterRecord>();
   readonly #refreshedAtMs = new WeakMap<ClusterRecord, number>();
+  readonly #comparedAtMs = new WeakMap<ClusterRecord, number>();
   /** Without this queue, a slow answer could bring the old revision back, and the update would find nothing to do. */
   readonly #refreshes = new KeyedQueue();
   #timer: Timer | undefined;
@@ -84,7 +85,7 @@ export class Updates {
     slots: readonly string[] | undefined,
   ): Promise<UpdateRow> {
     const { clusters, secrets } = this.#components;
-    await this.#refreshRevision(record);
+    await Promise.all([this.#refreshRevision(record), this.#compareSecrets(record)]);
     const decide = (state: ClusterState, now: number) =>
       slots === undefined
         ? decideUpdateOutdated(state, request, now)
@@ -103,7 +104,7 @@ export class Updates {
     check: (plan: ClusterPlan) => Promise<Checked>,
   ): Promise<Applied & { readonly checked: Checked }> {
     const { clusters, secrets } = this.#components;
-    await this.#refreshRevision(record);
+    await Promise.all([this.#refreshRevision(record), this.#compareSecrets(record)]);
     const apply = (asked: ApplyRequest) =>
       clusters.transact(record, (state, now) => decideApply(state, asked, this.#input(record, now), now));
     const { plan } = await apply({ ...request, isDryRun: true });
@@ -135,6 +136,9 @@ export class Updates {
 
   async #advance(record: ClusterRecord): Promise<void> {
     const { clusters } = this.#components;
+    // A store of secrets can be slow, and must not delay an update. The next comparison repeats one that has failed.
+    if (clusters.now() - (this.#comparedAtMs.get(record) ?? -Infinity) >= REFRESH_MS)
+      this.#compareSecrets(record).catch(() => undefined);
     const ageMs = clusters.now() - (this.#refreshedAtMs.get(record) ?? -Infinity);
     if (ageMs >= (isUpdating(record.update) ? REFRESH_IN_UPDATE_MS : REFRESH_MS))
       await this.#refreshRevision(record);
@@ -163,6 +167,14 @@ export class Updates {
     });
   }
 
+  #compareSecrets(record: ClusterRecord): Promise<void> {
+    const { clusters, liveness, secrets } = this.#components;
+    this.#comparedAtMs.set(record, clusters.now());
+    return this.#refreshes.run(`${record.uid}/secrets`, () =>
+      secrets.markOutdated(record, (machine) => liveness.of(record.uid, machine)?.report.secretsFingerprint),
+    );
+  }
+
   #input(record: ClusterRecord, now: number): StepInput {
     const { launcher, liveness, healing } = this.#components;
     const { minReadyMs = MIN_READY_MS, startMs = DEADLINE_MS } = launcher.abilities ?? {};
@@ -189,9 +201,7 @@ export class Updates {
   async #grow(record: ClusterRecord, { id }: UpdateRow, addition: Addition): Promise<void> {
     const { clusters } = this.#components;
     try {
-      const addresses =
-        record.removedSlots.get(addition.slot)?.addresses ??
-        (await allocateSlot(this.#components, record, addition));
+      const addresses = await allocateSlot(this.#components, record, addition);
       await clusters.transact(record, (state, now) => decideGrow(state, addition, addresses, now));
     } catch (error) {
       if (!(error instanceof ProblemError) || error.refusal.code === 'disks-unavailable') throw error;

@@ -110,17 +110,18 @@ export function eventStream(
   let needsPastMetrics = samplesAfterMs !== undefined;
 
   function nodeChanges(): string {
-    const { nodes, lease, update } = clusterView(record, liveness, now());
+    const { nodes, lease, update, missing } = clusterView(record, liveness, now());
     // Compare the nodes without `heardAgoMs`, which changes constantly.
     const texts = new Map(nodes.map((node) => [node.slot, JSON.stringify({ ...node, heardAgoMs: 0 })]));
     const changed = nodes.filter(({ slot }) => texts.get(slot) !== shown.get(slot));
     const removed = [...shown.keys()].filter((slot) => !texts.has(slot));
-    if (changed.length + removed.length === 0 && JSON.stringify([lease, update]) === shownState) return '';
+    if (changed.length + removed.length === 0 && JSON.stringify([lease, update, missing]) === shownState)
+      return '';
     shown = texts;
-    shownState = JSON.stringify([lease, update]);
+    shownState = JSON.stringify([lease, update, missing]);
     return format(
       'nodes',
-      JSON.stringify({ nowMs: now(), lease, update, changed, removed } satisfies NodeChanges),
+      JSON.stringify({ nowMs: now(), lease, update, missing, changed, removed } satisfies NodeChanges),
     );
   }
 

@@ -6,6 +6,7 @@ import {
   type FaultView,
   isNearlyFull,
   isPeerOrProgram,
+  isTroubled,
   type Link,
   NodeHealth,
   NodeState,
@@ -121,6 +122,15 @@ function addCluster(text: MetricsText, labels: Labels, cluster: ClusterSnapshot,
     const silent = nodes.filter((node) => node.silent).length;
     text.add('silent_nodes', 'Nodes whose report is overdue.', { ...labels, role }, silent);
   }
+  const troubled = cluster.nodes.filter((node) => node.role === 'program' && isTroubled(node)).length;
+  const missing = cluster.missing?.length ?? 0;
+  text.add('missing_nodes', 'Programs that the spec declares, but that the cluster lacks.', labels, missing);
+  text.add(
+    'unready_programs',
+    'Programs that are unhealthy or missing. Those that an operator has stopped do not count.',
+    labels,
+    troubled + missing,
+  );
   const help = 'How late the reports of the peers are, because the control API is overloaded.';
   text.add('report_delay_seconds', help, labels, seconds(cluster.reportDelayMs ?? 0));
   const { term, held, holder = '', untilMs = nowMs } = cluster.lease;

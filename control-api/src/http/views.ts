@@ -18,6 +18,7 @@ import { formatActor } from '../decisions/actor.ts';
 import type { ClusterState } from '../decisions/decision.ts';
 import { declaredSpec } from '../decisions/groups.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
+import { missingSlots } from '../decisions/programs.ts';
 import type { FaultRow, LeaseRow, RedeploymentRow, TestRow, TorrentRow } from '../decisions/rows.ts';
 import { resultsOf } from '../decisions/self-tests.ts';
 import { updateView } from '../decisions/updates/update-row.ts';
@@ -52,6 +53,7 @@ export function clusterView(
     orphanMs,
     createdAtMs,
   } = state.about;
+  const missing = missingSlots(state);
   const reportDelayMs = isLargeCluster(spec, state.slots.size) ? liveness.delayMs : 0;
   return {
     name,
@@ -66,6 +68,7 @@ export function clusterView(
     ...(reportDelayMs > 0 && { reportDelayMs }),
     ...(state.update &&
       (isUpdating(state.update) || state.update.state === 'failed') && { update: updateView(state.update) }),
+    ...(missing.length > 0 && { missing }),
     nodes,
   };
 }

@@ -1,6 +1,7 @@
 /** The right column: where the healing time went, the active faults, and the events in words. */
 
 import { describeParts, describeProgress, progressOf } from '@skep/contract/cluster/revision-words';
+import { prefixOf } from '@skep/contract/cluster/slot-names';
 import { type Healing, type Step, stepNames } from '@skep/contract/events/story';
 import { countWhile } from '@skep/contract/study/readings';
 import { countOf, shortList } from '@skep/contract/words';
@@ -13,7 +14,7 @@ import { Action } from '../shell/dialog.tsx';
 import { Sign } from '../shell/sign.tsx';
 import { isPhone } from '../shell/theme.ts';
 import { endFault } from './faults.tsx';
-import { cancelRedeployment } from './operations.tsx';
+import { addNode, cancelRedeployment } from './operations.tsx';
 import type { Player } from './player.ts';
 
 const stepColours: Partial<Record<Step, string>> = { suspected: 'doubt', noticed: 'dead', elected: 'ink' };
@@ -122,7 +123,7 @@ export function UpdateCard({ player }: { player: Player }) {
 
 function OutdatedCard({ player }: { player: Player }) {
   const current = player.moment.value.nodes.flatMap(({ slot }) => player.recording.nodes.get(slot) ?? []);
-  const outdated = current.filter((node) => node.outdated);
+  const outdated = current.filter((node) => node.outdated && !node.stop);
   if (outdated.length === 0) return null;
   return (
     <section class="card" aria-label="Outdated machines">
@@ -136,6 +137,21 @@ function OutdatedCard({ player }: { player: Player }) {
         <br />
         <code>skep nodes redeploy --outdated</code>
       </p>
+    </section>
+  );
+}
+
+export function MissingCard({ player }: { player: Player }) {
+  const { missing } = player.moment.value;
+  const [slot] = missing;
+  if (slot === undefined) return null;
+  return (
+    <section class="card" aria-label="Missing nodes">
+      <h2>{countOf(missing.length, 'missing node')}</h2>
+      <p>The spec declares {shortList(missing)}. A node returns with its disk.</p>
+      {player.allowsActions && (
+        <Action onClick={() => addNode(player, { group: prefixOf(slot), slot })}>Bring {slot} back</Action>
+      )}
     </section>
   );
 }

@@ -8,7 +8,7 @@ import type { Words } from '../model/headline.ts';
 import { isRunning, type NodeMoment } from '../model/moment.ts';
 import { Action, Dialog, show } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
-import { ActiveFaults, Feed, UpdateCard } from './cards.tsx';
+import { ActiveFaults, Feed, MissingCard, UpdateCard } from './cards.tsx';
 import { askFault, refusalOf } from './faults.tsx';
 import { askTests, showDiagram } from './inspect.tsx';
 import { selected } from './node-button.ts';
@@ -102,6 +102,7 @@ function Side({ player, view }: { player: Player; view: View }) {
         <view.Card player={player} />
         {node && <NodeCard player={player} node={node} />}
       </div>
+      <MissingCard player={player} />
       <UpdateCard player={player} />
       <ActiveFaults player={player} />
       <Feed player={player} />

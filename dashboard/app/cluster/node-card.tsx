@@ -9,8 +9,13 @@ import { Action, Problem } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
 import { askFault, faultActions, reachesPrograms, refusalOf } from './faults.tsx';
 import { showLog, showReputation } from './inspect.tsx';
-import { redeployNode, removeNode } from './operations.tsx';
+import { redeployNode, removeNode, startNode, stopNode } from './operations.tsx';
 import type { Player } from './player.ts';
+
+const stopWords = {
+  pending: 'An operator has asked to stop it. The node has not confirmed that yet.',
+  complete: 'An operator has stopped it. It stays down until someone starts it.',
+};
 
 export function NodeCard({ player, node }: { player: Player; node: NodeMoment }) {
   const { recording, live } = player;
@@ -24,6 +29,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
   const pieces = detail?.pieces.find((each) => each.slot === slot);
   const sources = detail?.links.filter(({ to }) => to === slot).slice(0, 3) ?? [];
   const current = player.isFollowing.value ? recording.nodes.get(slot) : undefined;
+  const mayStop = player.allowsActions && current?.role === 'program' && recording.isLasting;
   const facts = {
     State: node.leads && state === 'serving' ? `leads, term ${term}` : states[state].word,
     Machine: `no. ${generation}`,
@@ -80,6 +86,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
           .
         </p>
       )}
+      {current?.stop && <p>{stopWords[current.stop]}</p>}
       {current?.outdated && <p>Outdated (changed: {describeParts(current.outdated)}).</p>}
       {current?.suspectedBy && <p>Suspected by {current.suspectedBy.join(', ')}.</p>}
       <Problem text={current?.reason ?? holding?.message} />
@@ -98,6 +105,10 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
                   {label}
                 </Action>
               ))}
+          {mayStop && !current.stop && <Action onClick={() => stopNode(player, slot)}>Stop</Action>}
+          {mayStop && (current.stop || state === 'stopped') && (
+            <Action onClick={() => startNode(player, slot)}>Start</Action>
+          )}
           {player.allowsActions && (recording.kind.electsLeader || current?.state !== 'serving') && (
             <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>
           )}

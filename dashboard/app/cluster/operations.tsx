@@ -58,6 +58,20 @@ export const removeNode = (player: Player, slot: string) =>
     () => api.removeNode({ params: { cluster: player.recording.name, slot } }),
   );
 
+export const stopNode = (player: Player, slot: string) =>
+  confirmThen(
+    player,
+    { title: `Stop ${slot}?`, confirm: 'Stop it' },
+    'Its program stops gracefully, and stays down until you start it. Its machine and its disk stay.',
+    () => api.stopNode({ params: { cluster: player.recording.name, slot } }),
+  );
+
+export const startNode = ({ recording }: Player, slot: string) =>
+  attempt(async () => {
+    await api.startNode({ params: { cluster: recording.name, slot } });
+    return `${slot} is starting.`;
+  });
+
 export const redeployNode = (player: Player, slot: string) =>
   confirmThen(
     player,

@@ -6,6 +6,7 @@ import { EventStreamParser } from '@skep/contract/api/server-sent-events';
 import { effectiveSpec } from '@skep/contract/cluster/effective-spec';
 import { measuredGroupOf } from '@skep/contract/cluster/members';
 import { ownMetricsOf, sendersAmong } from '@skep/contract/cluster/node-figures';
+import { rulesOf } from '@skep/contract/cluster/owner';
 import { faultEventOf } from '@skep/contract/events/story';
 import { unpackDetail } from '@skep/contract/study/recorded-detail';
 import { Recording } from '../model/recording.ts';
@@ -155,6 +156,7 @@ export class LiveSource implements Source {
   async #readSpec(): Promise<void> {
     const view = await api.getCluster({ params: this.#params });
     this.recording.spec = effectiveSpec(view);
+    this.recording.isLasting = rulesOf(view).protectsNodes;
     this.#specVersion = view.specVersion;
     this.#redrawSoon();
   }
@@ -176,11 +178,12 @@ export class LiveSource implements Source {
     this.#lastSampleMs = samples.at(-1)?.atMs ?? this.#lastSampleMs;
   }
 
-  #onNodes({ nowMs, lease, update, changed, removed }: NodeChanges, isFirst: boolean): void {
+  #onNodes({ nowMs, lease, update, missing = [], changed, removed }: NodeChanges, isFirst: boolean): void {
     const { recording } = this;
     if (isFirst) recording.nodes.clear();
     recording.setNodes(changed, removed);
     recording.update = update;
+    recording.missing = missing;
     for (const slot of removed) recording.readings.add(slot, nowMs);
     const sendersOf = sendersAmong(recording.nodes.values());
     for (const node of changed) {

@@ -104,6 +104,10 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
         : undefined;
     case 'vote-granted':
       return ['ok', `${slot} votes for ${slotOf(data.candidate)} in term ${data.term}.`];
+    case 'stop-requested':
+      return ['gone', `An operator stops ${slot}.`];
+    case 'start-requested':
+      return ['new', `An operator starts ${slot}.`];
     case 'node-killed':
       return faultLine(context.faults.get(`${slot} ${atMs}`)!, 0);
     case 'fault-injected':

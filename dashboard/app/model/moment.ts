@@ -12,7 +12,7 @@ import type { RecordedTorrent, Recording } from './recording.ts';
 import type { Series } from './series.ts';
 
 /** `paused` and `cut` come from faults. A `silent` node's reports are overdue. */
-export type State = Exclude<Life, 'removed'> | 'paused' | 'cut' | 'silent';
+export type State = Exclude<Life, 'removed'> | 'paused' | 'cut' | 'silent' | 'crashing';
 
 export interface NodeMoment {
   readonly slot: string;
@@ -48,6 +48,8 @@ export interface Moment {
   /** Rates end at this time. Near the present it lags, because the newest reports have not arrived yet. */
   readonly rateMs: number;
   readonly nodes: readonly NodeMoment[];
+  /** The programs that the spec declares, but the cluster lacks. Only the present of a live cluster has them. */
+  readonly missing: readonly string[];
   readonly leader: string | undefined;
   readonly term: number;
   readonly isDeleting: boolean;
@@ -71,6 +73,7 @@ export const states: Readonly<Record<State, { word: string; sign: SignName; colo
   joining: { word: 'joining', sign: 'new', colour: 'new' },
   ending: { word: 'replaced', sign: 'new', colour: 'new' },
   unready: { word: 'not ready', sign: 'doubt', colour: 'doubt' },
+  crashing: { word: 'keeps crashing', sign: 'dead', colour: 'dead' },
   suspected: { word: 'suspected', sign: 'doubt', colour: 'doubt' },
   silent: { word: 'silent', sign: 'doubt', colour: 'doubt' },
   paused: { word: 'paused', sign: 'cut', colour: 'doubt' },
@@ -96,6 +99,7 @@ const stateByHealth: Readonly<Record<NodeView['health'], State>> = {
   starting: 'starting',
   restarting: 'stopped',
   unready: 'unready',
+  crashing: 'crashing',
   paused: 'paused',
   silent: 'silent',
   stopping: 'stopped',
@@ -106,7 +110,7 @@ const stateByHealth: Readonly<Record<NodeView['health'], State>> = {
 
 /** Whether the node has a machine that has started and is not known to be dead. */
 export const isRunning = ({ state }: NodeMoment) =>
-  ['serving', 'unready', 'suspected', 'silent', 'paused', 'cut'].includes(state);
+  ['serving', 'unready', 'crashing', 'suspected', 'silent', 'paused', 'cut'].includes(state);
 
 export const isOpen = (healing: Healing, timeMs: number) => timeMs < (healing.endMs ?? Infinity);
 
@@ -189,6 +193,7 @@ export function momentOf(
     rateMs,
     isDeleting,
     nodes,
+    missing: isPresent ? recording.missing : [],
     leader,
     term,
     faults,

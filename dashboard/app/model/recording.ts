@@ -59,6 +59,9 @@ export class Recording {
   spec: ClusterSpec | undefined;
   /** The rolling update of a live cluster, while it runs or if it has failed. */
   update: UpdateView | undefined;
+  missing: readonly string[] = [];
+  /** Whether the cluster is live, and no run owns it. */
+  isLasting = false;
   /** The newest state of a live cluster's nodes. */
   readonly nodes = new Map<string, NodeView>();
   readonly torrents = new Map<string, RecordedTorrent>();

@@ -139,6 +139,8 @@ export function whyUnfit(
     return `A rolling update of ${name} is under way. Start the run before an update, or after it.`;
   const fault = faults.find((each) => each.state === 'active');
   if (fault !== undefined) return `Fault ${fault.id} is active in ${name}. Wait for its end, or cancel it.`;
+  if (view.missing)
+    return `${view.missing[0]} is missing, but a run needs a healthy cluster. See \`skep status\`.`;
   const unhealthy = nodes.find(({ health }) => health !== 'healthy');
   if (unhealthy !== undefined)
     return `${unhealthy.slot} is ${unhealthy.health}, but a run needs a healthy cluster. See \`skep status\`.`;

@@ -81,6 +81,7 @@ export class OutsideChanges {
       return `injected fault ${data.fault} (${data.kind})`;
     if (kind === 'fault-ended' && data.cancelled) return `cancelled fault ${data.fault}`;
     if (kind === 'node-killed') return `killed ${slot}`;
+    if (kind === 'stop-requested') return `stopped ${slot}`;
     if (kind === 'update-started') return 'started a rolling update';
     if (kind === 'spec-changed' && (!this.#awaitsUpdate || this.hasUpdateStarted))
       return `changed ${data.fields}`;

@@ -4,6 +4,7 @@ import {
   formatMachineId,
   Generation,
   isUpdating,
+  membersOf,
   NodeState,
   type Order,
   prefixOf,
@@ -68,7 +69,9 @@ export async function createCluster(
     const started = slots.filter((slot) => update?.starting.includes(formatMachineId(slot)) ?? true);
     if (!isRollback) await checkRefusals(agreements, uid, started);
     const hasStopped = update?.state === 'failed' || update?.state === 'cancelled';
-    const complete = !hasStopped && slots.length > 0 && isDone(declaration, slots, update);
+    // Without slots, either the spec has no nodes, or the table has lost the cluster.
+    const exists = slots.length > 0 || membersOf(spec).length === 0;
+    const complete = !hasStopped && exists && isDone(declaration, slots, update);
     if (complete || hasStopped || clock.now() + POLL_MS > deadlineMs)
       return { cluster: spec.name, uid, complete, slots, update };
     await sleep(clock, POLL_MS);

@@ -6,7 +6,14 @@ import type { ListedProgram } from './node-lists.ts';
 /** The part of the control API's command that decides when the program runs. */
 export type LifeCommand = Pick<
   RunProgram,
-  'faults' | 'ready' | 'scrape' | 'restartsOnFailure' | 'minDownMs' | 'stopGracePeriodMs' | 'isLasting'
+  | 'faults'
+  | 'ready'
+  | 'scrape'
+  | 'restartsOnFailure'
+  | 'minDownMs'
+  | 'stopGracePeriodMs'
+  | 'isLasting'
+  | 'desired'
 > &
   Partial<Pick<ListedProgram, 'hasActiveFaults' | 'nodes' | 'specVersion'>>;
 

@@ -15,9 +15,18 @@
  * A fault first waits for its turn. Then its tasks run, and then it counts as applied. A crash, stop or pause also
  * *holds* the program: it keeps the program down or paused until the command says that the fault has ended.
  * A fault can take effect late, so it also holds the program until its whole duration has passed since then.
+ *
+ * An operator's stop is no fault. It keeps the program down through new versions and all faults, until the operator starts it.
  */
+
 import type { ProgramFault, ProgramState, ProgramStatus } from '@skep/contract';
-import { canRepeat, PROGRAM_STOP_MS, READY_WITHIN_MS } from '@skep/contract/cluster/programs';
+import {
+  canRepeat,
+  MAX_REPORTED_CRASHES,
+  PROGRAM_STOP_MS,
+  READY_WITHIN_MS,
+} from '@skep/contract/cluster/programs';
+import { type DesiredState, isLater } from '@skep/contract/cluster/stops';
 import { MAX_FAULTS } from '@skep/contract/faults/fault-id';
 import { faultKinds } from '@skep/contract/faults/kinds';
 import { type Backoff, backoffMs } from '@skep/host/timing';
@@ -117,6 +126,10 @@ export class ProgramLife {
     failures: number;
     /** All failures of the current version. */
     ofVersion?: { count: number; lastAtMs: number } | undefined;
+    /** The times of the latest of them that came after a start had been ready. */
+    crashesAtMs: number[];
+    /** Since when the program should be ready, but is not. */
+    downSinceMs?: number | undefined;
     hasBeenReady: boolean;
     specVersion?: number | undefined;
   };
@@ -126,7 +139,7 @@ export class ProgramLife {
 
   constructor({ scrapeEveryMs }: LifeOptions) {
     this.#scrapeEveryMs = scrapeEveryMs;
-    this.#history = { start: 0, failures: 0, hasBeenReady: false };
+    this.#history = { start: 0, failures: 0, crashesAtMs: [], hasBeenReady: false };
   }
 
   /** Handles one input. Afterwards, the caller must set its timer to `wakeAtMs`. */
@@ -136,6 +149,8 @@ export class ProgramLife {
     this.#receive(nowMs, input, outputs);
     this.#checkIfDue(nowMs, outputs);
     if (this.#work === undefined) this.#chooseTask(nowMs, outputs);
+    const isDown = this.state !== 'ready' && this.state !== 'exited' && !this.#isStopped;
+    this.#history.downSinceMs = isDown ? (this.#history.downSinceMs ?? nowMs) : undefined;
     if (this.#closing === undefined && this.#summary() !== before) outputs.push({ kind: 'report' });
     return outputs;
   }
@@ -148,12 +163,23 @@ export class ProgramLife {
     if (this.#work !== undefined || this.#closing !== undefined) return Infinity;
     const { holding } = this.#faults;
     if (holding.length > 0) return Math.min(...holding.map((fault) => this.#endOf(fault)));
-    return phase.name === 'down' ? phase.startAtMs : Infinity;
+    return phase.name === 'down' && !this.#isStopped ? phase.startAtMs : Infinity;
   }
 
   get state(): ProgramState {
     const phase = this.#phase;
+    if (phase.name === 'down' && this.#isStopped) return 'stopped';
     return phase.name === 'running' && phase.pausedAtMs !== undefined ? 'paused' : phase.state;
+  }
+
+  get #isStopped(): boolean {
+    return this.#command?.desired?.isStopped ?? false;
+  }
+
+  /** The operator's latest stop or start. A stop counts only when no process is left. */
+  get #performed(): DesiredState | undefined {
+    const hasProcesses = this.#phase.name === 'running' || this.#work?.task.kind === 'stop';
+    return this.#isStopped && hasProcesses ? undefined : this.#command?.desired;
   }
 
   /** The number of the latest start on this machine. It is 0 before the first. */
@@ -178,7 +204,13 @@ export class ProgramLife {
   status(nowMs: number): Omit<ProgramStatus, 'metrics'> {
     const phase = this.#phase;
     const running = phase.name === 'running' ? phase : undefined;
-    const { ofVersion } = this.#history;
+    const { ofVersion, crashesAtMs, downSinceMs } = this.#history;
+    const ageOf = (atMs: number) => Math.round(nowMs - atMs);
+    const ofLasting = this.#command?.isLasting && {
+      crashesAgoMs: crashesAtMs.length > 0 ? crashesAtMs.map(ageOf) : undefined,
+      downMs: downSinceMs === undefined ? undefined : ageOf(downSinceMs),
+      desired: this.#performed,
+    };
     return {
       state: this.state,
       starts: this.start,
@@ -189,8 +221,9 @@ export class ProgramLife {
         running?.state === 'unready'
           ? Math.round(runTimeMs(running, nowMs) - running.waitsSinceMs)
           : undefined,
-      failures: ofVersion && { count: ofVersion.count, lastAgoMs: Math.round(nowMs - ofVersion.lastAtMs) },
-      passedAgoMs: running?.rechecks && Math.round(nowMs - running.rechecks.passedAtMs),
+      failures: ofVersion && { count: ofVersion.count, lastAgoMs: ageOf(ofVersion.lastAtMs) },
+      passedAgoMs: running?.rechecks && ageOf(running.rechecks.passedAtMs),
+      ...ofLasting,
     };
   }
 
@@ -200,7 +233,7 @@ export class ProgramLife {
   }
 
   #summary(): string {
-    return `${this.state} ${this.start} ${this.#faults.applied.at(-1)}`;
+    return `${this.state} ${this.start} ${this.#faults.applied.at(-1)} ${this.#performed?.atMs}`;
   }
 
   // ---- Inputs
@@ -209,13 +242,24 @@ export class ProgramLife {
     if (input.kind === 'command') {
       const known = new Set(this.#command?.faults.map(({ id }) => id));
       this.#faults.waiting.push(...input.command.faults.filter(({ id }) => !known.has(id)));
+      const isRequestNew = isLater(input.command.desired, this.#command?.desired);
       this.#command = input.command;
+      if (isRequestNew && !this.#isStopped) this.#startOnRequest(nowMs, outputs);
     } else if (input.kind === 'task-done') this.#finishTask(nowMs, outputs);
     else if (input.kind === 'close') this.#closing ??= { graceMs: input.graceMs, isDone: false };
     else if (input.kind === 'timer' || input.start !== this.start) return;
     else if (input.kind === 'may-restart') this.#allowRestart(nowMs);
     else if (this.#phase.name === 'running') this.#receiveNews(nowMs, this.#phase, input, outputs);
     else if (input.kind === 'exited' && this.#work !== undefined) this.#work.exit = input.exit;
+  }
+
+  /** The operator may have repaired the program, so its earlier crashes no longer count. */
+  #startOnRequest(nowMs: number, outputs: LifeOutput[]): void {
+    if (this.#phase.name !== 'down') return;
+    this.#endFaults(isPermanent, outputs);
+    this.#history.failures = 0;
+    this.#history.crashesAtMs = [];
+    this.#phase = { name: 'down', state: 'restarting', startAtMs: nowMs, needsStop: this.#phase.needsStop };
   }
 
   /** Once Skep has begun to stop a program, only its exit matters. See `endOfStop`. */
@@ -269,6 +313,8 @@ export class ProgramLife {
     const delayMs = backoffMs(restartAfterFailure, this.#history.failures);
     const startAtMs = this.#command!.restartsOnFailure ? nowMs + delayMs : Infinity;
     this.#history.failures += 1;
+    if (this.#phase.name === 'running' && this.#phase.wasReady)
+      this.#history.crashesAtMs = [...this.#history.crashesAtMs, nowMs].slice(-MAX_REPORTED_CRASHES);
     this.#history.ofVersion = { count: (this.#history.ofVersion?.count ?? 0) + 1, lastAtMs: nowMs };
     this.#phase = {
       name: 'down',
@@ -385,10 +431,16 @@ export class ProgramLife {
       this.#begin({ task: { kind: 'stop', graceMs: 0 } }, outputs);
     } else if (this.#closing !== undefined) this.#close(nowMs, this.#closing, outputs);
     else if (this.#command === undefined) return;
+    else if (phase.name === 'running' && this.#isStopped) this.#stopOnRequest(nowMs, outputs);
     else if (phase.name === 'new' || this.#command.specVersion !== this.#fetchedVersion)
       this.#takeVersion(nowMs, outputs);
     else if (this.#faults.waiting.length > 0) this.#applyFault(nowMs, this.#faults.waiting.shift()!, outputs);
     else this.#recover(nowMs, phase, outputs);
+  }
+
+  #stopOnRequest(nowMs: number, outputs: LifeOutput[]): void {
+    this.#endFaults(({ kind }) => kind === 'pause', outputs);
+    this.#stop(nowMs, { state: 'restarting', graceMs: this.stopGraceMs }, outputs);
   }
 
   /** Like a new machine, a new version starts without the faults and the failures of the old one. */
@@ -396,6 +448,7 @@ export class ProgramLife {
     this.#faults.holding = [];
     this.#history.failures = 0;
     this.#history.ofVersion = undefined;
+    this.#history.crashesAtMs = [];
     if (this.#phase.name === 'running') {
       this.#stop(nowMs, { state: 'restarting', graceMs: this.stopGraceMs }, outputs);
       return;
@@ -446,10 +499,10 @@ export class ProgramLife {
     this.#begin({ task, fault, killAtMs }, outputs);
   }
 
-  /** Resumes or starts the program, unless a fault still holds it. */
+  /** Resumes or starts the program, unless a fault or an operator still holds it. */
   #recover(nowMs: number, phase: Running | Down, outputs: LifeOutput[]): void {
     this.#endFaults((fault) => nowMs >= this.#endOf(fault), outputs);
-    if (this.#faults.holding.length > 0) return;
+    if (this.#faults.holding.length > 0 || this.#isStopped) return;
     if (this.state === 'paused') this.#begin({ task: { kind: 'resume' } }, outputs);
     if (phase.name === 'down' && nowMs >= phase.startAtMs) this.#launch(nowMs, outputs);
   }

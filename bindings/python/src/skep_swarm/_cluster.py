@@ -163,7 +163,7 @@ class Cluster:
         raise AssertionError("unreachable")
 
     def add_node(self, group: str = "others") -> models.Node:
-        """Adds a slot to a group. Its node starts in the background.
+        """Adds a slot to a group, or brings a missing one back with its disk. It starts in the background.
 
         The group is `"bootstrap"`, `"index"`, one of the spec, or `"others"` for a plain BitTorrent peer.
         """
@@ -172,6 +172,18 @@ class Cluster:
     def remove_node(self, slot: str) -> None:
         """Stops a node gracefully in the background, then removes its slot."""
         self._request("DELETE", _node_path(slot))
+
+    def stop_node(self, slot: str) -> models.Node:
+        """Stops a program gracefully, until `start_node`. Returns when it is down. Its machine keeps running."""
+        return self._change_node("stop", slot)
+
+    def start_node(self, slot: str) -> models.Node:
+        """Starts a stopped program with the current version. Returns when it is ready."""
+        return self._change_node("start", slot)
+
+    def _change_node(self, verb: str, slot: str) -> models.Node:
+        flags = options(json=True, api=self.api.url, cluster=self.name)
+        return cast(models.Node, run("nodes", verb, *flags, "--", slot, token=self.api.token))
 
     def kill(self, nodes: Selector) -> list[models.Node]:
         """Kills nodes and returns them. The cluster must detect the failure itself.

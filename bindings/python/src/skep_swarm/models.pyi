@@ -262,6 +262,15 @@ class ClusterSpecBuildContext(TypedDict):
     """
 
 
+class DesiredState(TypedDict):
+    """
+    The latest request to stop or to start a program.
+    """
+
+    isStopped: bool
+    atMs: int
+
+
 class DiskUsageEmptyData(TypedDict):
     """
     Set while the program of an image has no file in `SKEP_DATA`.
@@ -461,6 +470,7 @@ NodeHealth: TypeAlias = Literal[
     'starting',
     'restarting',
     'unready',
+    'crashing',
     'paused',
     'silent',
     'stopping',
@@ -574,7 +584,7 @@ class ProgramStatus(TypedDict):
         'failed',
     ]
     """
-    `unready`: runs, but has failed several checks in a row, or has missed `ready.within`. `restarting`: down, and will come back. `stopped`: down after a fault without `for`. `exited`: finished with exit code 0.
+    `unready`: runs, but has failed several checks in a row, or has missed `ready.within`. `restarting`: down, and will come back. `stopped`: down after `skep nodes stop`, or after a fault without `for`. `exited`: finished with exit code 0.
     """
     starts: int
     """
@@ -603,6 +613,18 @@ class ProgramStatus(TypedDict):
     failures: NotRequired[ProgramStatusFailures]
     """
     The failures of the current version on this machine.
+    """
+    crashesAgoMs: NotRequired[list[float]]
+    """
+    In a lasting cluster, the ages of the latest failures of this version after it had been ready.
+    """
+    downMs: NotRequired[float]
+    """
+    In a lasting cluster, for how long the program has not been ready, through all its starts.
+    """
+    desired: NotRequired[DesiredState]
+    """
+    The latest stop or start that the node has performed and saved.
     """
     passedAgoMs: NotRequired[float]
     """
@@ -816,6 +838,14 @@ class Revision(TypedDict):
     """
     The AMI, if the user has declared one.
     """
+
+
+class Risk(TypedDict):
+    parameter: Literal['allowEmptyMembers', 'allowOtherProject']
+    """
+    The parameter that accepts the risk.
+    """
+    text: str
 
 
 Role: TypeAlias = Literal['bootstrap', 'index', 'peer', 'program']
@@ -1231,22 +1261,6 @@ class Update(TypedDict):
     log: NotRequired[str]
     """
     The end of the log of the machine that did not become healthy.
-    """
-
-
-class Volume(TypedDict):
-    """
-    A disk on AWS or Kubernetes.
-    """
-
-    id: str
-    """
-    The ID of the EBS volume, or the name of the claim.
-    """
-    sizeGiB: float
-    problem: NotRequired[str]
-    """
-    Why the volume is smaller than the spec says.
     """
 
 
@@ -1705,18 +1719,6 @@ class ClusterSpecGroups(TypedDict):
     """
 
 
-class Disk(TypedDict):
-    slot: SlotName
-    isUnused: NotRequired[Literal[True]]
-    """
-    Set if the node was removed. It gets this disk again.
-    """
-    volume: NotRequired[Volume]
-    """
-    Missing on a local runner, and before the first launch.
-    """
-
-
 class Download(TypedDict):
     """
     A torrent of the seedbox.
@@ -1938,7 +1940,7 @@ class FaultRestart(TypedDict):
 class FaultStop(TypedDict):
     kind: Literal['stop']
     """
-    Sends SIGTERM to all processes of a program, and SIGKILL after its `stopGracePeriod`.
+    Sends SIGTERM to all processes of a program, and SIGKILL after its `stopGracePeriod`. In a lasting cluster, a stop without `for` is the same as `skep nodes stop`.
     """
     nodes: list[SlotName]
     """
@@ -2037,6 +2039,10 @@ class Node(TypedDict):
     """
     moving: NotRequired[Literal['joining', 'leaving']]
     held: NotRequired[Literal[True]]
+    stop: NotRequired[Literal['pending', 'complete']]
+    """
+    Set if an operator has stopped the program. It is `complete` when the program is down, and its disk has the stop.
+    """
     machine: NotRequired[str]
     reason: NotRequired[str]
     heardAgoMs: NotRequired[float]
@@ -2363,6 +2369,10 @@ class ClusterPlan(TypedDict):
     notes: list[str]
     """
     Further consequences, as sentences.
+    """
+    risks: list[Risk]
+    """
+    The request must accept each of these, or it changes nothing.
     """
 
 
@@ -2715,9 +2725,9 @@ class Cluster(TypedDict):
     """
     The latest rolling update, while it runs or if it has failed.
     """
-    disks: NotRequired[list[Disk]]
+    missing: NotRequired[list[SlotName]]
     """
-    The disks of the programs. Missing if there are none.
+    Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.
     """
     nodes: list[Node]
 

@@ -1,4 +1,5 @@
 /** `skep cp` copies a file or a folder from or to the node of a program. */
+
 import { hasProcesses, rulesOf, runsProgram } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import type { Command } from 'commander';
@@ -8,6 +9,7 @@ import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatBytes, formatDuration, printable } from '../../basics/terminal/format.ts';
 import { awaitNode, copyFromNode, copyToNode } from '../../operations/cluster/copy.ts';
 import { disksOfNodes } from '../../operations/cluster/disks.ts';
+import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { instanceOf, notAProgram } from './program-node.ts';
@@ -24,9 +26,9 @@ On AWS, the data passes through the tunnel of \`skep aws connect\`. That carries
 
   skep cp db-1:dump.rdb .                # one file
   skep cp db-1:. backup                  # all of SKEP_DATA
-  skep fault '{kind: stop, nodes: db-1}' # restore it, while the program is down
+  skep nodes stop db-1                   # restore it, while the program is down
   skep cp --replace backup/. db-1:.
-  skep fault '{kind: restart, nodes: db-1, disk: keep}'
+  skep nodes start db-1
 `;
 
 interface CopyFlags extends ClusterFlags {
@@ -74,7 +76,7 @@ async function copy(context: Context, source: string, dest: string, flags: CopyF
   if (!runsProgram(slot)) throw notAProgram(slot);
   const { program } = await awaitNode(context, { api, cluster: cluster.name, slot });
   const isRunning = program !== undefined && hasProcesses(program);
-  const stop = `skep fault '{kind: stop, nodes: ${slot}}'`;
+  const stop = advisedCommand(['nodes', 'stop', slot], flags);
   // A running program would go on with its old files, and could write them over the backup.
   if (isRunning && flags.replace)
     throw usageError(`The program of ${slot} is running. Stop it first, with \`${stop}\`.`);

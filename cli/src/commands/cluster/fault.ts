@@ -8,6 +8,7 @@ import { usageError } from '../../basics/failure.ts';
 import { readInputFile } from '../../basics/input-file.ts';
 import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatDuration, formatTable } from '../../basics/terminal/format.ts';
+import { awaitStop } from '../../operations/cluster/await-node.ts';
 import { disksOfNodes } from '../../operations/cluster/disks.ts';
 import { describeFault, timeLeft } from '../../operations/cluster/live-state.ts';
 import { advisedCommand, type UpdateTarget } from '../../operations/cluster/update.ts';
@@ -34,7 +35,7 @@ const FAULT_HELP = `
 \`nodes\` takes a slot, a group, bootstrap, index, peer, program, seeder, leech, leader, control-api, a random choice,
 {highest: GROUP.METRIC}, {lowest: GROUP.METRIC}, or a list.
 The cluster replaces a node that is paused or cut off for longer than its grace period (6 s by default).
-It does not replace a program after a fault.
+It does not replace a program after a fault. A \`stop\` without \`for\` is the same as \`skep nodes stop\`, and a \`restart\` ends it.
 `;
 
 export function faultCommand(perform: Perform): Command {
@@ -59,6 +60,7 @@ export function faultCommand(perform: Perform): Command {
         const view = await awaitingElection(context, () =>
           api.injectFault({ params: { cluster }, ...request }),
         );
+        await awaitEffect(context, target, view);
         context.output.result(view);
         const end =
           view.state === 'active'
@@ -67,6 +69,13 @@ export function faultCommand(perform: Perform): Command {
         context.output.line(`Injected fault ${view.id} (${describeFault(view)}). ${end}`);
       }),
     );
+}
+
+/** Waits for each program that the fault has stopped for good. */
+async function awaitEffect(context: Context, target: UpdateTarget, { fault }: FaultView): Promise<void> {
+  if (fault.kind !== 'stop' || fault.forMs !== undefined) return;
+  for (const { slot, stop } of await target.api.listNodes({ params: { cluster: target.cluster } }))
+    if (stop && fault.nodes.includes(slot)) await awaitStop(context, { ...target, slot });
 }
 
 /** Chooses the nodes first, so that a random choice hits those that the question names. */

@@ -3,18 +3,43 @@ import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
+import { type StopFlags, startNode, stopNode } from '../../operations/cluster/stop-node.ts';
 import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
 export function addNodeCommand(perform: Perform): Command {
   return clusterCommand('add')
-    .description('Add a node, and wait until it serves (bootstrap nodes join the ring one at a time)')
+    .description('Bring a missing node back with its disk, or else add a new one, and wait until it serves')
+    .argument('[node]', 'a node that `skep status` shows as missing (default: the first one)')
     .option(
       '--group <group>',
-      'group that the node joins: bootstrap, index or one of the spec (default: others, the plain peers)',
+      'group that the node joins: bootstrap (one at a time), index or one of the spec (default: others, the plain peers)',
     )
     .addOption(timeOption('--timeout', 'maximum time to wait for the node (default: as for `skep up`)'))
-    .action((flags: AddNodeFlags) => perform(flags, (context) => addNode(context, flags)));
+    .action((slot: string | undefined, flags: AddNodeFlags) =>
+      perform(flags, (context) => addNode(context, slot, flags)),
+    );
+}
+
+const STOP_HELP = `
+The node stays stopped until \`skep nodes start\`, for as long as it has its disk. Healing, a new spec and \`skep down\` do not
+start it. Its machine keeps running, so \`skep cp\` and \`skep exec\` work. It raises no alarm, but counts towards maxUnavailable.
+`;
+
+export function stopNodeCommand(perform: Perform): Command {
+  return clusterCommand('stop', STOP_HELP)
+    .description('Stop the program of a node gracefully, until you start it again')
+    .argument('<node>', 'node name, such as db-1')
+    .addOption(timeOption('--timeout', 'maximum time to wait for the stop'))
+    .action((slot: string, flags: StopFlags) => perform(flags, (context) => stopNode(context, slot, flags)));
+}
+
+export function startNodeCommand(perform: Perform): Command {
+  return clusterCommand('start')
+    .description('Start a stopped program with the current version, and wait until it is ready')
+    .argument('<node>', 'node name, such as db-1')
+    .addOption(timeOption('--timeout', 'maximum time to wait for the node (default: as for `skep up`)'))
+    .action((slot: string, flags: StopFlags) => perform(flags, (context) => startNode(context, slot, flags)));
 }
 
 export function removeNodeCommand(perform: Perform): Command {

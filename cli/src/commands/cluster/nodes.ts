@@ -5,6 +5,7 @@ import type { Perform } from '../../basics/context.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../../basics/terminal/format.ts';
 import {
   activeFaults,
+  describeAbsent,
   describeMetrics,
   describeOutdated,
   describeTroubles,
@@ -13,7 +14,7 @@ import {
 } from '../../operations/cluster/live-state.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
-import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
+import { addNodeCommand, removeNodeCommand, startNodeCommand, stopNodeCommand } from './nodes-changes.ts';
 import { redeployCommand } from './redeploy.ts';
 import { redeploymentsCommand } from './redeployments.ts';
 import { reputationCommand } from './reputation.ts';
@@ -22,9 +23,11 @@ import { testCommand } from './test.ts';
 export function nodesCommand(perform: Perform): Command {
   return (
     clusterCommand('nodes')
-      .description('List, inspect, test, add, remove or redeploy the nodes of a cluster')
+      .description('List, inspect, test, stop, start, add, remove or redeploy the nodes of a cluster')
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
+      .addCommand(stopNodeCommand(perform))
+      .addCommand(startNodeCommand(perform))
       .addCommand(addNodeCommand(perform))
       .addCommand(removeNodeCommand(perform))
       .addCommand(redeployCommand(perform))
@@ -50,7 +53,8 @@ export function nodesCommand(perform: Perform): Command {
             rows.map((row) => row.filter(isShown)),
           );
           for (const line of table) context.output.line(line);
-          for (const line of describeTroubles(cluster.nodes)) context.output.note(line);
+          for (const line of [...describeTroubles(cluster.nodes), ...describeAbsent(cluster, flags)])
+            context.output.note(line);
           const outdated = describeOutdated(cluster, flags);
           if (outdated !== undefined) context.output.note(outdated);
         }),
@@ -116,11 +120,19 @@ function addressOf({ slot, address }: NodeView): string {
 }
 
 function stateOf(node: NodeView): string {
-  const { reason, held, silent, program, health } = node;
+  const { reason, held, silent, program, health, stop } = node;
   // The machine of a failed program still runs, but the node does not serve.
-  const state = node.state === 'serving' && health === program?.state ? 'running' : node.state;
-  const why = [held ? 'held' : [], silent ? 'silent' : [], reason === undefined ? [] : printable(reason)]
-    .flat()
+  const state =
+    node.state === 'serving' && program && health !== 'healthy' && !silent ? 'running' : node.state;
+  const isHidden = (health === 'crashing' || health === 'unready') && health !== program?.state;
+  const why = [
+    held && 'held',
+    silent && 'silent',
+    isHidden && health,
+    stop === 'pending' && 'stop requested',
+    reason && printable(reason),
+  ]
+    .filter(Boolean)
     .join(', ');
   return why === '' ? state : `${state} (${why})`;
 }

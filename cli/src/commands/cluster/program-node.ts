@@ -16,11 +16,12 @@ export function instanceOf(cluster: ClusterView, slot: string): string | undefin
 export const notAProgram = (slot: string): CliError =>
   usageError(`${slot} runs no program of yours. To run a script on it, use \`skep nodes test\`.`);
 
-/** Throws `CliError` unless the node has started a user's program. */
+/** Throws `CliError` unless the node has started a user's program, or keeps it stopped. */
 export function programTarget(cluster: ClusterView, slot: string): ExecTarget {
   const node = nodeNamed(cluster, slot);
   if (!runsProgram(slot)) throw notAProgram(slot);
-  if (!node.program?.starts || node.machine === undefined || node.state === 'dead')
+  const isSetUp = node.program !== undefined && (node.program.starts > 0 || node.stop === 'complete');
+  if (!isSetUp || node.machine === undefined || node.state === 'dead')
     throw new CliError(
       'not-running',
       exitCodes.refused,
@@ -30,7 +31,7 @@ export function programTarget(cluster: ClusterView, slot: string): ExecTarget {
     ...node,
     machine: node.machine,
     clusterUid: cluster.uid,
-    container: node.revision?.groupImage && (node.program.container ?? programContainer()),
+    container: node.revision?.groupImage && (node.program!.container ?? programContainer()),
     isTerminal: Boolean(process.stdin.isTTY && process.stdout.isTTY),
   };
 }

@@ -1,6 +1,13 @@
 import { existsSync, statfsSync } from 'node:fs';
-import { type ClusterView, clusterKindOf, type NodeView, type RedeploymentView } from '@skep/contract';
-import { countOf } from '@skep/contract/words';
+import {
+  type ClusterView,
+  clusterKindOf,
+  isNearlyFull,
+  isTroubled,
+  type NodeView,
+  type RedeploymentView,
+} from '@skep/contract';
+import { countOf, shortList } from '@skep/contract/words';
 import { sleep } from '@skep/host/timing';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -8,6 +15,7 @@ import { stateDirectory } from '../../basics/state-directory.ts';
 import { formatBytes } from '../../basics/terminal/format.ts';
 import {
   activeFaults,
+  describeAbsent,
   describeFault,
   describeMetrics,
   describeOutdated,
@@ -29,7 +37,7 @@ const MAX_NODES_WITH_METRICS = 12;
 
 export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
-    .description('Show the nodes, the leader, the faults and the metrics of each cluster')
+    .description('Say whether each cluster is well, and show its nodes, leader, faults and metrics')
     .option('-c, --cluster <name>', 'show only this cluster')
     .action((flags: ClusterFlags) =>
       perform(flags, async (context) => {
@@ -54,27 +62,34 @@ export function statusCommand(perform: Perform): Command {
           return [];
         });
         const page = await pageAddress(connection, clusters[0]?.name);
+        const verdicts = clusters.map(verdictOn);
+        const unknown = describeUnknownMachines(disks);
         context.output.result({
           api: url,
           page: readOnlyAddress(page),
-          clusters: clusters.map((each, index) => ({ ...each, faults: faults[index] })),
+          clusters: clusters.map((each, index) => ({
+            ...each,
+            isWell: verdicts[index]!.isWell,
+            faults: faults[index],
+          })),
           disks,
         });
-        context.output.line(`control API  ${url}`);
-        context.output.line(`dashboard    ${page}`);
-        const unknown = describeUnknownMachines(disks);
+        const worstFirst = verdicts.toSorted((one, other) => Number(one.isWell) - Number(other.isWell));
+        for (const line of [...unknown, ...worstFirst.map(({ text }) => text)]) context.output.line(line);
         if (clusters.length + unknown.length === 0)
           context.output.line('No clusters. Create one with `skep up`.');
-        for (const [index, cluster] of clusters.entries()) {
-          for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);
-          const outdated = describeOutdated(cluster, flags);
-          if (outdated !== undefined) context.output.line(`  update  ${outdated}`);
-          for (const fault of faults[index]!)
-            context.output.line(
-              `  fault   ${describeFault(fault)}, ${timeLeft(fault, context.host.clock.wallTime())}`,
-            );
-        }
-        for (const line of [...unknown, describeUnusedDisks(disks) ?? []].flat()) context.output.line(line);
+        context.output.line(`control API  ${url}`);
+        context.output.line(`dashboard    ${page}`);
+        const nowMs = context.host.clock.wallTime();
+        const lines = clusters.flatMap((cluster, index) => [
+          ...describeCluster(cluster, healing[index]!),
+          ...describeAbsent(cluster, flags).map((line) => `  absent  ${line}`),
+          ...[describeOutdated(cluster, flags) ?? []].flat().map((line) => `  update  ${line}`),
+          ...faults[index]!.map((fault) => `  fault   ${describeFault(fault)}, ${timeLeft(fault, nowMs)}`),
+        ]);
+        for (const line of lines) context.output.line(line);
+        const unused = describeUnusedDisks(disks);
+        if (unused !== undefined) context.output.line(unused);
       }),
     );
 }
@@ -92,6 +107,34 @@ function warnIfDiskIsFull({ env, output }: Context): void {
     `skep: The disk of ${directory} has only ${formatBytes(bavail * bsize)} free. ` +
       'Free some space, because a cluster cannot heal on a full disk.',
   );
+}
+
+/** A cluster is well if every node is healthy or stopped on request, and nothing needs an operator. */
+function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: ClusterView) {
+  if (state === 'deleting') return { isWell: false, text: `Cluster ${name} is being deleted.` };
+  const say = (slots: readonly string[], word: string) =>
+    slots.length === 0 ? [] : [`${shortList(slots)} ${slots.length === 1 ? 'is' : 'are'} ${word}`];
+  const slotsOf = (some: readonly NodeView[]) => some.map(({ slot }) => slot);
+  const byHealth = (some: readonly NodeView[]) =>
+    [...Map.groupBy(some, ({ health }) => health)].flatMap(([health, own]) => say(slotsOf(own), health));
+  const problems = [
+    ...byHealth(nodes.filter(isTroubled)),
+    ...say(missing, 'missing'),
+    ...say(slotsOf(nodes.filter(({ program }) => isNearlyFull(program?.disk))), 'nearly out of disk space'),
+    ...(update?.state === 'failed' ? ['the latest update has failed'] : []),
+    ...(clusterKindOf(spec).electsLeader && !lease.held ? ['it has no leader'] : []),
+  ];
+  if (problems.length > 0)
+    return { isWell: false, text: `Cluster ${name} is not well: ${problems.join('; ')}.` };
+  const changes = [
+    ...byHealth(nodes.filter(({ health, stop }) => health !== 'healthy' && !stop)),
+    ...say(slotsOf(nodes.filter(({ stop }) => stop === 'pending')), 'being stopped'),
+  ];
+  if (changes.length > 0)
+    return { isWell: false, text: `Cluster ${name} is changing: ${changes.join('; ')}.` };
+  const stopped = say(slotsOf(nodes.filter(({ stop }) => stop)), 'stopped on request');
+  const remarks = nodes.length === 0 ? ['it has no nodes'] : stopped;
+  return { isWell: true, text: `Cluster ${name} is well${remarks.map((each) => `, and ${each}`).join('')}.` };
 }
 
 function describeCluster(

@@ -1,12 +1,10 @@
 /** The work of `skep nodes add`. */
-import { obstacleAmong, programTimesOf, runnerAbilities } from '@skep/contract';
-import { isRefused, obstacleNotes, refusalError } from '../../api/refusals.ts';
+import { prefixOf } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
-import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError, isTransient, notFoundError } from '../../basics/failure.ts';
-import { until } from '../../basics/timing.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
-import { requireReadyInTime, START_MS } from './up.ts';
+import { awaitStart } from './await-node.ts';
+import { advisedCommand } from './update.ts';
 
 export interface AddNodeFlags extends ClusterFlags {
   readonly group?: string;
@@ -15,45 +13,34 @@ export interface AddNodeFlags extends ClusterFlags {
 }
 
 /** Adds a slot, and waits until its node serves. Removes the slot again if the runner refuses its machine. */
-export async function addNode(context: Context, flags: AddNodeFlags): Promise<void> {
-  const { host, interrupts, output } = context;
+export async function addNode(
+  context: Context,
+  name: string | undefined,
+  flags: AddNodeFlags,
+): Promise<void> {
+  const { output } = context;
+  if (name !== undefined && flags.group !== undefined)
+    throw usageError('Either name a missing node, or use --group.');
   const { api, cluster } = await connectToCluster(context, flags);
-  const { runner = '' } = await api.getSession({});
-  const { startMs = START_MS } = runnerAbilities[runner] ?? {};
   const params = { cluster };
-  const { spec } = await api.getCluster({ params });
-  const { slot } = await api.addNode({ params, body: { group: flags.group } });
-  const advice = `Check \`skep logs ${slot}\`, or remove it with \`skep nodes remove ${slot}\``;
-  const showObstacle = obstacleNotes((text) => output.note(text));
-  const wait = {
-    clock: host.clock,
-    signal: interrupts.signal,
-    timeoutMs: flags.timeout ?? startMs + programTimesOf(spec).readyMs,
-    everyMs: 500,
-    awaited: () => `${slot} to start. ${advice}`,
-  };
-  let shownState = '';
-  const serving = await until(wait, async () => {
-    const nodes = await api
-      .listNodes({ params })
-      .catch((error) => (isTransient(error) ? undefined : Promise.reject(error)));
-    if (nodes === undefined) return undefined;
-    const node = nodes.find((each) => each.slot === slot);
-    if (node === undefined) throw notFoundError(`${slot} was removed before it served. Add a node again.`);
-    if (node.health === 'healthy') return node;
-    requireReadyInTime(spec, node);
-    if (isRefused(node)) {
-      await api.removeNode({ params: { cluster, slot } });
-      throw refusalError(node, ` Skep has removed ${slot}. Correct the cause, and run this command again.`);
-    }
-    if (node.program?.state === 'failed')
-      throw new CliError('program-failed', exitCodes.failed, `The program of ${slot} failed. ${advice}.`);
-    if (node.state !== shownState) output.note(`Waiting for ${slot} (${node.state})`);
-    shownState = node.state;
-    showObstacle(obstacleAmong([node]));
-    return undefined;
-  });
-  output.result(serving);
-  const votes = serving.moving === 'joining' ? " It can vote once it has the ring's configuration." : '';
-  output.line(`${slot} is serving.${votes}`);
+  const { missing = [] } = await api.getCluster({ params });
+  const wanted = flags.group === undefined ? (name ?? missing[0]) : undefined;
+  const body = wanted === undefined ? { group: flags.group } : { group: prefixOf(wanted), slot: wanted };
+  const { slot } = await api.addNode({ params, body });
+  const node = await awaitStart(context, { api, cluster, slot, timeoutMs: flags.timeout }).catch(
+    async (error) => {
+      if (error instanceof CliError && error.code === 'launch-refused') {
+        await api.removeNode({ params: { cluster, slot } });
+        output.note(`Skep has removed ${slot}.`);
+      }
+      throw error;
+    },
+  );
+  output.result(node);
+  const votes = node.moving === 'joining' ? " It can vote once it has the ring's configuration." : '';
+  output.line(
+    node.stop
+      ? `${slot} is back, and still stopped. Start it with \`${advisedCommand(['nodes', 'start', slot], flags)}\`.`
+      : `${slot} is serving.${votes}`,
+  );
 }

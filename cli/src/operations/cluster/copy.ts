@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { type ApiClient, COPY_STALL_MS, copyHeaders, isProcessFault, type NodeView } from '@skep/contract';
+import { type ApiClient, COPY_STALL_MS, copyHeaders, type NodeView } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { HostError } from '@skep/host';
 import type { Context } from '../../basics/context.ts';
@@ -39,22 +39,16 @@ const statOf = (path: string) => fs.statSync(path, { throwIfNoEntry: false });
 
 /** A new instance can need minutes, and so can a program that saves its data. */
 const waiting = { timeoutMs: 1_200_000, everyMs: 250 };
-/** A node hears of a fault within this time. A fault that it has not begun by then was for an earlier machine. */
-const FAULT_ARRIVAL_MS = 3_000;
 
 /**
- * Returns the node when its machine runs, and a stop that was just injected is complete. Otherwise the program's last writes
+ * Returns the node when its machine runs, and a stop that was just requested is complete. Otherwise the program's last writes
  * could be missing in a backup, or overwrite a restored one.
  */
 export async function awaitNode(
   { host: { clock }, interrupts, output }: Context,
   { api, cluster, slot }: Pick<NodeFile, 'api' | 'cluster' | 'slot'>,
 ): Promise<NodeView> {
-  const faults = await api.listFaults({ params: { cluster } });
-  const latest = faults.find(({ fault }) => isProcessFault(fault) && fault.nodes.includes(slot));
-  const stop = latest?.fault.kind === 'stop' && latest.fault.forMs === undefined ? latest.id : undefined;
   let awaited = '';
-  let runsSinceMs = Infinity;
   const waitFor = (what: string): undefined => {
     if (what !== awaited) output.note(`Waiting for ${what}.`);
     awaited = what;
@@ -62,13 +56,10 @@ export async function awaitNode(
   return until({ ...waiting, clock, signal: interrupts.signal, awaited: () => awaited }, async () => {
     const node = (await api.listNodes({ params: { cluster } })).find((each) => each.slot === slot);
     if (node === undefined) throw notFoundError(`${slot} has left the cluster.`);
-    const { state, program } = node;
-    if (state === 'launching' && !node.held) return waitFor(`the new machine of ${slot}`);
-    if (stop === undefined || program?.appliedFaults.includes(stop) || node.silent) return node;
-    runsSinceMs = Math.min(runsSinceMs, clock.now());
-    const isStopping = program?.state === 'stopped' || (state === 'joined' && program === undefined);
-    const mayStop = isStopping || clock.now() < runsSinceMs + FAULT_ARRIVAL_MS;
-    return mayStop ? waitFor(`the program of ${slot} to stop`) : node;
+    if (node.state === 'launching' && !node.held) return waitFor(`the new machine of ${slot}`);
+    return node.stop === 'pending' && !node.silent && !node.held
+      ? waitFor(`the program of ${slot} to stop`)
+      : node;
   });
 }
 

@@ -56,10 +56,27 @@ export function describeOutdated({ name, nodes, update }: ClusterView, flags: Ap
     return `Rolling update ${update.id} has failed. ${printable(update.message ?? '')} Correct the cause and repeat it, or apply the earlier spec.`;
   if (update !== undefined)
     return `Rolling update ${update.id} is ${update.state}: ${printable(describeProgress(update))}`;
-  const outdated = nodes.filter((node) => node.outdated);
+  const outdated = nodes.filter((node) => node.outdated && !node.stop);
   if (outdated.length === 0) return undefined;
   const parts = describeParts(outdated.flatMap((node) => node.outdated ?? []));
   return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${advisedCommand(['nodes', 'redeploy', '--outdated'], { ...flags, cluster: name })}\`.`;
+}
+
+/** One sentence for the missing nodes and one for the stopped ones, each with the command that brings them back. */
+export function describeAbsent({ name, nodes, missing = [] }: ClusterView, flags: ApiFlags): string[] {
+  const command = (verb: string, slot: string) =>
+    advisedCommand(['nodes', verb, slot], { ...flags, cluster: name });
+  const stopped = nodes.filter(({ stop }) => stop);
+  const names = stopped.map(({ slot, stop, outdated }) => {
+    if (stop === 'pending') return `${slot} (not confirmed yet)`;
+    return outdated ? `${slot} (outdated)` : slot;
+  });
+  return [
+    missing[0] &&
+      `Missing: ${shortList(missing)}. \`${command('add', missing[0])}\` brings a node back with its disk.`,
+    stopped[0] &&
+      `Stopped: ${shortList(names)}. \`${command('start', stopped[0].slot)}\` starts a node again.`,
+  ].filter((line) => line !== undefined);
 }
 
 /** For example `12% of 9.7 GiB`. */
@@ -103,10 +120,14 @@ const RECENT_MS = 3_600_000;
 /** Describes the first few problems of the nodes, the most serious one first. */
 export function describeTroubles(nodes: readonly NodeView[]): string[] {
   const unready = nodes
-    .filter(({ health, program }) => health !== 'healthy' && health === program?.state && program.waitsFor)
+    .filter(
+      ({ health, program }) => program?.waitsFor && [program.state, 'unready', 'crashing'].includes(health),
+    )
     .map(({ slot, program }) => `${slot}: ${printable(program!.waitsFor!.replace(/\s+/g, ' '))}`);
   const recovered = nodes.flatMap(({ slot, health, program }) => {
     const { count = 0, lastAgoMs = Infinity } = program?.failures ?? {};
+    if (health === 'crashing')
+      return `${slot} keeps crashing. See \`skep events\` and \`skep logs ${slot}\`.`;
     if (health !== 'healthy' || lastAgoMs > RECENT_MS) return [];
     return `${slot}: ${countOf(count, 'failure')}, the last one ${formatDuration(lastAgoMs)} ago. See \`skep events\`.`;
   });

@@ -9,6 +9,7 @@ import {
   emptyPlan,
   groupsWithDisks,
   hasPrograms,
+  healthOf,
   type NodeView,
   prefixOf,
   programTimesOf,
@@ -48,7 +49,7 @@ import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
 import { checkOtherRunners } from './disks.ts';
-import { describeTroubles } from './live-state.ts';
+import { describeAbsent, describeTroubles } from './live-state.ts';
 import { advisedCommand, failUpdate, followUpdate } from './update.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
@@ -132,7 +133,8 @@ export async function applyAndReport(context: Context, target: Target, request: 
     return;
   }
   const { name } = cluster;
-  for (const trouble of describeTroubles(cluster.nodes)) context.output.note(`skep: ${trouble}`);
+  for (const trouble of [...describeTroubles(cluster.nodes), ...describeAbsent(cluster, request.flags)])
+    context.output.note(`skep: ${trouble}`);
   const page = await pageAddress(connection, name);
   context.output.result({ api: connection.url, page: readOnlyAddress(page), plan, cluster });
   context.output.line(
@@ -357,7 +359,7 @@ async function awaitServing(
       async () => {
         const cluster = await api.getCluster({ params: { cluster: name } });
         waiting = cluster.nodes
-          .filter((node) => !node.held && !isServing(node))
+          .filter((node) => !node.held && (node.stop ? node.stop === 'pending' : !isServing(node)))
           .map((node) => `${node.slot} (${node.health})`);
         board.show(servingRows(cluster));
         const request = { params: { cluster: name }, query: { after, limit: 1_000 } };
@@ -392,11 +394,13 @@ export function requireReadyInTime(spec: ClusterSpec, { slot, group, program }: 
   );
 }
 
-const isServing = ({ health }: NodeView): boolean => health === 'healthy';
+/** Crashes in the past do not count, or this command would have to wait until they are forgotten. */
+const isServing = (node: NodeView): boolean => healthOf(node) === 'healthy';
 
 /** Returns one progress row for each role and each group of programs. */
 function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {
-  return [...Map.groupBy(nodes, ({ slot }) => prefixOf(slot))].map(([label, members]) => {
+  const wanted = nodes.filter(({ stop }) => !stop);
+  return [...Map.groupBy(wanted, ({ slot }) => prefixOf(slot))].map(([label, members]) => {
     const serving = members.filter(isServing).length;
     return { label, fraction: serving / members.length, detail: `${serving} of ${members.length} serving` };
   });

@@ -28,12 +28,14 @@ import {
   type MachineId,
   type NewNode,
   Numbering,
+  prefixOf,
   type Report,
   type RingConfiguration,
   roleOf,
   roleOfGroup,
   runsProgram,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
 import { isKept, keptRingAddress } from '../addresses.ts';
 import { firstMachine } from '../cluster-creation.ts';
@@ -53,6 +55,7 @@ import {
 } from '../decision.ts';
 import { getsDisk } from '../disks.ts';
 import { stopGraceOf } from '../groups.ts';
+import { missingSlots } from '../programs.ts';
 import { machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
 import { rewire } from '../topology.ts';
 import { inPhase, recordsOf } from '../updates/records.ts';
@@ -67,7 +70,7 @@ export type RingReports = (
 
 const nothing: Decided<undefined> = { answer: undefined };
 
-/** Adds a slot that the spec does not count. It gets a name that no slot has had. */
+/** Brings back a slot that is missing. Otherwise adds one that the spec does not count, with a name that no slot has had. */
 export function decideAddNode(
   state: ClusterState,
   node: NewNode,
@@ -98,13 +101,22 @@ export function decideAddNode(
       'node-not-found',
       `Only peers and programs can start with another node of ${about.name}. Check startsWith.`,
     );
+  const slot = nameToAdd(state, node);
+  const isMissing = missingSlots(state).includes(slot) && prefixOf(slot) === group;
+  if (node.slot !== undefined && !isMissing)
+    return refuse(
+      'bad-request',
+      `${slot} is not a missing node of ${group}. To add a new node, name only its group.`,
+    );
+  if (state.slots.has(slot))
+    return refuse('held', `${slot} is still being removed. Try again when it has left.`);
   const upgrade = about.upgrades?.find((each) => each.group === group);
   const fields = {
-    slot: unusedName(state, group),
+    slot,
     group,
     addresses,
     batch: companion?.batch ?? about.lastBatch + 1,
-    isAddedByHand: true as const,
+    ...(!isMissing && { isAddedByHand: true as const }),
     ...(upgrade && { program: upgrade.program }),
     ...(node.bootstrap && { bootstrap: node.bootstrap }),
   };
@@ -112,7 +124,10 @@ export function decideAddNode(
 }
 
 /** The name of the next node that an operator adds. It avoids the names that a running update will add. */
-export function unusedName({ about, update }: ClusterState, group: string): string {
+export function nameToAdd(state: ClusterState, { slot, group }: NewNode): string {
+  const { about, update } = state;
+  const wanted = slot ?? missingSlots(state).find((each) => prefixOf(each) === group);
+  if (wanted !== undefined) return wanted;
   const numbering = new Numbering(about.lastNumbers);
   for (const planned of isUpdating(update) ? inPhase(recordsOf(update), 'to-add') : [])
     numbering.add(planned.slot, planned.group);
@@ -132,8 +147,16 @@ export function decideAddSlot(state: ClusterState, fields: NewSlotFields, now: n
   const role = roleOf(name);
   const numbering = new Numbering(about.lastNumbers);
   const { numberInGroup } = numbering.add(name, group);
-  const generation = (state.removedSlots.get(name)?.generation ?? 0) + 1;
-  const slot: SlotRow = { ...fields, role, numberInGroup, generation, specVersion: about.specVersion };
+  const { generation: earlier = 0, desired } = state.removedSlots.get(name) ?? {};
+  const generation = earlier + 1;
+  const slot: SlotRow = {
+    ...fields,
+    ...(desired && { desired }),
+    role,
+    numberInGroup,
+    generation,
+    specVersion: about.specVersion,
+  };
   const rewired = rewire(state, name, edgesForJoin);
   const grown = { ...about, lastNumbers: numbering.lastNumbers, lastBatch: Math.max(about.lastBatch, batch) };
   const changes = [
@@ -323,7 +346,10 @@ function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow)
   return true;
 }
 
-function deleteSlot(state: ClusterState, { slot, generation, addresses }: SlotRow): Decided<undefined> {
+function deleteSlot(
+  state: ClusterState,
+  { slot, generation, addresses, desired }: SlotRow,
+): Decided<undefined> {
   const machines = [...state.machines].filter(([, machine]) => machine.slot === slot);
   if (machines.length + 4 > MAX_CHANGES) {
     const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, MAX_CHANGES);
@@ -331,7 +357,8 @@ function deleteSlot(state: ClusterState, { slot, generation, addresses }: SlotRo
   }
   const changes = [remove('slots', slot), ...machines.map(([key]) => remove('machines', key))];
   const keepsDisk = state.disks.has(slot);
-  if (runsProgram(slot)) changes.push(put.removedSlot({ slot, generation, ...(keepsDisk && { addresses }) }));
+  if (runsProgram(slot))
+    changes.push(put.removedSlot({ slot, generation, ...(keepsDisk && defined({ addresses, desired })) }));
   return { answer: undefined, changes, events: [{ kind: 'node-removed', slot, generation, data: {} }] };
 }
 

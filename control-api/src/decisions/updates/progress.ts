@@ -13,23 +13,15 @@
  *
  * The steps in step.ts and resize.ts make the moves with a star. This file follows the changes that the update has
  * not made itself. A newer revision also sends a starting or done node back to pending. A node that an operator
- * removes becomes idle.
+ * removes or stops becomes idle.
  */
 
-import {
-  formatMachineId,
-  formatTime,
-  isUpdating,
-  MAX_STARTING,
-  programGroups,
-  programTimesOf,
-  runsProgram,
-} from '@skep/contract';
+import { formatMachineId, formatTime, isUpdating, MAX_STARTING, runsProgram } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { firstLineOf } from '@skep/contract/words';
 import { type Change, type ClusterState, type DecidedEvent, put } from '../decision.ts';
-import { declaredSpec, policyOf, stopGraceOf } from '../groups.ts';
-import type { MachineRow, NodeRecord, SlotRow, UpdateFailure, UpdateRow } from '../rows.ts';
+import { policyOf, startTimeOf, stopGraceOf } from '../groups.ts';
+import type { MachineRow, NodeRecord, UpdateFailure, UpdateRow } from '../rows.ts';
 import { isFailing, isWellSince, type JudgedNode } from './health.ts';
 import { enter, inPhase, pack, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { remedyOf, slotChanges, staysEmpty, stopped } from './update-row.ts';
@@ -66,10 +58,12 @@ export function withProgress(
   const records = [...absent.map(nextOfAbsent), ...present, ...unwatched];
   const fail = (failure: UpdateFailure) => stopped({ ...update, nodes: pack(records) }, failure, now);
 
-  // Otherwise the removal of a node with a bad version would let that version reach the next one.
-  const lost = inPhase(absent, 'starting').find((entry) => isSuspect(entry, timing));
-  if (lost !== undefined) {
-    const message = `${formatMachineId(lost)} was removed while it was not ready, so its version may be bad.`;
+  // Otherwise the removal or the stop of a node with a bad version would let that version reach the next one.
+  for (const entry of inPhase(recordsOf(update), 'starting').filter((each) => isSuspect(each, timing))) {
+    const node = bySlot.get(entry.slot);
+    const { isStopped, atMs = 0 } = node?.slot.desired ?? {};
+    if (node !== undefined && !(isStopped && atMs > entry.sinceMs)) continue;
+    const message = `${formatMachineId(entry)} was ${node ? 'stopped' : 'removed'} while it was not ready, so its version may be bad.`;
     return fail({ cause: 'removal', message });
   }
   const judged: NodeRecord[] = [];
@@ -102,6 +96,7 @@ function nextRecord(seen: Observation): NodeRecord {
   const { state, update, node } = seen;
   const record = recordOf(update, node.slot.slot);
   if (record.phase === 'to-remove') return record;
+  if (node.slot.desired?.isStopped) return record.phase === 'done' ? record : idle(record);
   if (remedyOf(state, update, node.machine) !== undefined) return pending(record, node);
   if (record.phase === 'pending') return nextOfPending(record, seen);
   if (record.phase === 'starting') return nextOfStarting(record, seen);
@@ -270,13 +265,6 @@ function failureOf(
   const limit = { ...timing, deadlineMs: timing.deadlineMs + programMs };
   if (node.health === 'ready' || !isLate(entry.sinceMs, limit)) return undefined;
   return ofMachine(`did not become healthy within ${formatTime(limit.deadlineMs)}. It ${node.status}.`);
-}
-
-/** A group with `after` may have to wait for each other group. */
-function startTimeOf(state: ClusterState, slot: SlotRow): number {
-  const { after, readyWithinMs } = policyOf(state, slot);
-  if (after.length === 0) return readyWithinMs;
-  return programGroups(state.about.spec).length * programTimesOf(declaredSpec(state.about.spec)).readyMs;
 }
 
 function programFailure(

@@ -1,4 +1,5 @@
 /** Starts and cancels rolling updates. A cluster has one update at a time. */
+
 import {
   isUpdating,
   MAX_STARTING,
@@ -6,8 +7,10 @@ import {
   planOutdated,
   prefixOf,
   runsProgram,
+  stoppedRefusal,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
+import { shortList } from '@skep/contract/words';
 import {
   type ClusterState,
   currentMachine,
@@ -37,8 +40,9 @@ export function decideUpdateOutdated(
   const running = runningCluster(state);
   const { spec } = running;
   const nodes = running.nodes.map((node) => withUndoneOverride(state, node));
-  const { replace, restart } = planOutdated({ ...running, nodes }, { spec, base: state.baseRevision });
-  return begin(state, slotsOf([...replace, ...restart]), { request, takesOutdated: true }, now);
+  const work = planOutdated({ ...running, nodes }, { spec, base: state.baseRevision });
+  const slots = slotsOf([...work.replace, ...work.restart, ...work.stayOutdated]);
+  return beginOnRequest(state, slots, { request, takesOutdated: true }, now);
 }
 
 /** Replaces the machines of `slots`, which the request's selector has chosen. */
@@ -55,7 +59,31 @@ export function decideUpdateSelected(
     if (row === undefined) return refuse('node-not-found', `${state.about.name} has no slot ${slot}`);
     if (row.leaving) return refuse('held', `${slot} is being removed and cannot be redeployed`);
   }
-  return begin(state, slots, { request }, now);
+  const [first] = slots;
+  if (first !== undefined && slots.every((slot) => state.slots.get(slot)!.desired?.isStopped))
+    return refuse(
+      'update-not-possible',
+      `${first} is stopped, so an update could not tell whether a new machine works. Start it, or redeploy it with --force.`,
+    );
+  return beginOnRequest(state, slots, { request }, now);
+}
+
+/** Leaves the stopped ones among `slots` alone, and says so. */
+function beginOnRequest(
+  state: ClusterState,
+  slots: readonly string[],
+  work: Work,
+  now: number,
+): Decision<UpdateRow> {
+  const running = runningCluster(state);
+  const { updated = [], stopped = [] } = Object.groupBy(slots, (slot) =>
+    running.stopped.includes(slot) ? 'stopped' : 'updated',
+  );
+  const refusal = stoppedRefusal(running, running.spec, { updated }, work.request?.maxUnavailable);
+  if (refusal !== undefined) return refuse('update-not-possible', refusal);
+  const warnings =
+    stopped.length > 0 ? [`The update leaves these stopped nodes alone: ${shortList(stopped)}.`] : [];
+  return begin(state, updated, { ...work, warnings }, now);
 }
 
 /** Refuses a second update. A request for the work of the running one gets that, so a client can repeat its request. */
@@ -72,7 +100,9 @@ function conflictOf({ about, update }: ClusterState, request: NewUpdate): Decisi
 }
 
 export interface Work
-  extends Partial<Pick<UpdateRow, 'takesOutdated' | 'request' | 'batch' | 'firstGroups' | 'shrinkingGroup'>> {
+  extends Partial<
+    Pick<UpdateRow, 'takesOutdated' | 'request' | 'warnings' | 'batch' | 'firstGroups' | 'shrinkingGroup'>
+  > {
   /** The nodes to add, to watch and to remove. */
   readonly others?: readonly NodeRecord[];
   /** The slots that start with each of these facts. */

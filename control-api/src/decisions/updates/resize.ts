@@ -1,6 +1,6 @@
 /** The steps of a rolling update that add, adopt and remove nodes. step.ts decides their order. */
 
-import { batchSize, MAX_STARTING, roleOf, runsProgram } from '@skep/contract';
+import { MAX_STARTING, roleOf, runsProgram } from '@skep/contract';
 import { type ClusterState, type Decision, put } from '../decision.ts';
 import { groupOf } from '../groups.ts';
 import { decideAddSlot, decideRemoveNode, type RingReports } from '../healing/ring-change.ts';
@@ -8,7 +8,7 @@ import type { NodeFacts, SlotPlace } from '../rows.ts';
 import { describeNode, hasNothingToLose, isWell, isWellSince, type JudgedNode } from './health.ts';
 import { enter, inPhase, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { riskToTorrents } from './safety.ts';
-import { type Addition, firstStep, MACHINES_START, type Situation, type Step } from './situation.ts';
+import { type Addition, firstStep, limitOf, MACHINES_START, type Situation, type Step } from './situation.ts';
 import { groupNameOf, isAdded, save, slotsOf, staysEmpty } from './update-row.ts';
 
 /** Asks for the next slot of a group. */
@@ -81,9 +81,9 @@ export function removeNext(situation: Situation): Step {
   const byGroup = Map.groupBy(inOrder, ({ slot }) => slot.group);
   const step = firstStep(byGroup, ([name, candidates]) => {
     const size = members.filter(({ group }) => group === name).length;
-    const isBatchFull =
-      removalBatch(situation).length >= batchSize(groupOf(state, candidates[0]!.slot), size);
-    if ((shrinkingGroup ?? name) !== name || isBatchFull) return undefined;
+    const limit = limitOf(situation, groupOf(state, candidates[0]!.slot), size);
+    if (typeof limit === 'string') return limit;
+    if ((shrinkingGroup ?? name) !== name || removalBatch(situation).length >= limit) return undefined;
     const inGroup = { ...situation, update: { ...update, shrinkingGroup: name } };
     return (
       troubleOfSurvivors(situation, name) ??

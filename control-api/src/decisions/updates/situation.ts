@@ -1,6 +1,8 @@
 /** The facts from which a rolling update chooses its next step. */
-import type { Abilities } from '@skep/contract';
+
+import { type Abilities, batchSize, describeStoppedObstacle } from '@skep/contract';
 import type { ClusterState, Decided } from '../decision.ts';
+import type { CurrentGroup } from '../groups.ts';
 import type { NodeRecord, UpdateRow } from '../rows.ts';
 import type { JudgedNode, Reports } from './health.ts';
 import type { Timing } from './progress.ts';
@@ -22,6 +24,8 @@ export interface Situation {
   readonly nodes: readonly JudgedNode[];
   /** The nodes that the update must remove. */
   readonly surplus: readonly JudgedNode[];
+  /** The nodes that stay, and that an operator has stopped. Each counts towards `maxUnavailable`, but nothing waits for it. */
+  readonly stopped: readonly JudgedNode[];
   /** All other nodes. */
   readonly staying: readonly JudgedNode[];
   readonly copies: readonly Copies[];
@@ -51,4 +55,17 @@ export function firstStep<Item>(items: Iterable<Item>, stepOf: (item: Item) => S
     obstacle ??= step;
   }
   return obstacle;
+}
+
+/** How many of a group's nodes may be down beside its stopped ones. With none left, it returns the reason to wait. */
+export function limitOf(
+  { state, update, stopped }: Situation,
+  group: CurrentGroup,
+  size: number,
+): number | string {
+  const limit = batchSize(group, size, update.request?.maxUnavailable);
+  const slots = stopped.filter(({ slot }) => slot.group === group.name).map(({ slot }) => slot.slot);
+  return slots.length < limit
+    ? limit - slots.length
+    : describeStoppedObstacle(state.about.name, slots, limit);
 }

@@ -10,7 +10,6 @@
  */
 
 import {
-  batchSize,
   clusterKindOf,
   formatTime,
   isUpdating,
@@ -43,6 +42,7 @@ import { addNext, adoptNext, growNext, removeNext, removeUseless, withFinishedRe
 import { countCopies, lastCopyRefusal, riskToRing, riskToTorrents } from './safety.ts';
 import {
   firstStep,
+  limitOf,
   MACHINES_START,
   type Next,
   type Situation,
@@ -60,10 +60,11 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const sorted = withProgress(state, stored, nodes, timing);
   if (sorted.failure) return save(state, sorted);
   const copies = input.abilities?.losesDisks ? countCopies(state, nodes, sorted) : [];
-  const { surplus = [], staying = [] } = Object.groupBy(nodes, ({ slot }) =>
-    recordOf(sorted, slot.slot).phase === 'to-remove' ? 'surplus' : 'staying',
-  );
-  const facts = { state, nodes, surplus, staying, copies, input, now };
+  const parts = Object.groupBy(nodes, ({ slot }) => {
+    if (recordOf(sorted, slot.slot).phase === 'to-remove') return 'surplus';
+    return slot.desired?.isStopped ? 'stopped' : 'staying';
+  });
+  const facts = { state, nodes, surplus: [], stopped: [], staying: [], ...parts, copies, input, now };
   const situation = withFinishedRemovals({ ...facts, update: sorted, records: recordsOf(sorted) });
   const { update, records } = situation;
   const isRunning = update.state === 'running';
@@ -173,6 +174,8 @@ function updateInGroup(situation: Situation, candidates: readonly JudgedNode[]):
   const mustWait = inPhase(records, 'starting').some((entry) =>
     groupNameOf(state, entry) === group.name ? isAdded(state, update, entry) : !entry.wasDown,
   );
+  const limit = limitIn(situation, group);
+  if (typeof limit === 'string') return limit;
   if (mustWait || roomIn(situation, group) < 1) return MACHINES_START;
   const trouble = troubleOf(situation, group.name);
   if (trouble !== undefined) return trouble;
@@ -183,15 +186,20 @@ function updateInGroup(situation: Situation, candidates: readonly JudgedNode[]):
   return next === undefined ? riskOf(situation, inTurn[0]!) : updateNode(situation, next);
 }
 
+function limitIn(situation: Situation, group: CurrentGroup): number | string {
+  return limitOf(situation, group, situation.nodes.filter(({ slot }) => slot.group === group.name).length);
+}
+
 /** How many more machines of a group the update may replace now. */
-function roomIn({ state, update, records, nodes }: Situation, group: CurrentGroup): number {
-  const size = nodes.filter(({ slot }) => slot.group === group.name).length;
+function roomIn(situation: Situation, group: CurrentGroup): number {
+  const { state, update, records } = situation;
+  const limit = limitIn(situation, group);
+  if (typeof limit === 'string') return 0;
   // A node that the update has added was never available, and it may need the old nodes to become ready.
   const counts = (record: { slot: string }) =>
     groupNameOf(state, record) === group.name && !isAdded(state, update, record);
   const isProven = inPhase(records, 'done').some(counts);
-  const limit = isProven ? batchSize(group, size, update.request?.maxUnavailable) : 1;
-  return limit - inPhase(records, 'starting').filter(counts).length;
+  return (isProven ? limit : 1) - inPhase(records, 'starting').filter(counts).length;
 }
 
 /** Explains why the healthy machines of a group must wait. They do not wait for one of Skep's slots that is empty on purpose. */

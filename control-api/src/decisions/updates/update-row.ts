@@ -33,6 +33,7 @@ function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): R
     isDeclared: !slot.isAddedByHand,
     machine: staysEmpty(state, slot, machine) ? 'none' : unlessEmpty,
     hasOverride: slot.program !== undefined,
+    hasOldSecrets: machine.hasOldSecrets,
     diskGiB: askedGiBOf(state, slot, machine),
     emptyData: isUp(machine) ? machine.emptyData : undefined,
   };
@@ -141,6 +142,11 @@ export function runningCluster(state: ClusterState): RunningCluster {
     orphanMs: about.orphanMs,
     lastNumbers: about.lastNumbers,
     disks: [...state.disks.keys()],
+    stopped: slotsOf(
+      [...new Map([...state.removedSlots, ...state.slots]).values()].filter(
+        ({ desired }) => desired?.isStopped,
+      ),
+    ),
     nodes: slots.map((slot) => runningNode(state, slot, currentMachine(state, slot))),
   };
 }

@@ -9,7 +9,7 @@
 
 import { spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { closeSync, existsSync, lstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, lstatSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism, userInfo } from 'node:os';
 import { join } from 'node:path';
@@ -157,8 +157,21 @@ export class ProcessLauncher implements Launcher {
       if (claim !== 'called-off') await this.#terminate(claim, graceMs);
       // Also stop duplicate child processes, which found the token already claimed.
       for (const child of this.#children.get(machine.token) ?? []) await this.#terminate(child, graceMs);
+      this.#removeUnusedSecrets(machine);
       this.#watched.exited(machine, 'stopped');
     });
+  }
+
+  /** All machines of a slot use one folder. This is synchronous, so a new machine cannot fill it after the check. */
+  #removeUnusedSecrets(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): void {
+    const folder = this.#directories.secrets(slot);
+    if (!existsSync(folder)) return;
+    const isUsed = this.#directories.machines(slot.clusterUid).some((name) => {
+      const claim =
+        name.slot === slot.slot && this.#directories.readClaim(machineRef(this.#host.compute, name));
+      return typeof claim === 'object' && isAlive(claim);
+    });
+    if (!isUsed) rmSync(folder, { recursive: true, force: true });
   }
 
   async kill(machine: MachineRef): Promise<void> {

@@ -40,6 +40,8 @@ export const outagesAt = cached(({ timeMs, nodes }: Moment, recording: Recording
   for (const { slot, state } of nodes) {
     // A removed node can return.
     if ((outages.get(slot) ?? 'gone') === 'gone') outages.set(slot, outageByState[state]);
+    // No event tells that a start is overdue, or that the new machine keeps its program stopped.
+    if (outages.get(slot) === 'starting') outages.set(slot, outageByState[state] ?? 'starting');
   }
   return outages;
 });
@@ -75,6 +77,10 @@ function listOf(slots: readonly string[]): string {
   return slots.length > 3 ? `${slots.length} nodes` : new Intl.ListFormat('en').format(slots);
 }
 
+function say(slots: readonly string[], verb: readonly [one: string, many: string], state: string): string[] {
+  return slots.length === 0 ? [] : [`${listOf(slots)} ${verb[Number(slots.length > 1)]} ${state}.`];
+}
+
 /** The counts of all nodes, including those that have left. */
 function workloadWords({ workload }: Recording, timeMs: number): string[] {
   const total = (name: keyof WorkloadCounts) =>
@@ -96,12 +102,16 @@ export function wordsOf(moment: Moment, recording: Recording): Words {
   const outages = outagesAt(moment, recording);
   const sentence = (outage: Outage) => {
     const slots = nodes.map(({ slot }) => slot).filter((slot) => outages.get(slot) === outage);
-    const verb = outage === 'finished' ? ['has', 'have'] : ['is', 'are'];
-    return slots.length === 0 ? [] : `${listOf(slots)} ${verb[Number(slots.length > 1)]} ${outage}.`;
+    return say(slots, outage === 'finished' ? ['has', 'have'] : ['is', 'are'], outage);
   };
-  const troubles = (
-    ['down', 'not ready', 'cut off', 'paused', 'slowed down', 'starting', 'finished'] as const
-  ).flatMap(sentence);
+  const crashing = nodes.filter(({ state }) => state === 'crashing').map(({ slot }) => slot);
+  const troubles = [
+    ...say(moment.missing, ['is', 'are'], 'missing'),
+    ...say(crashing, ['keeps', 'keep'], 'crashing'),
+    ...(['down', 'not ready', 'cut off', 'paused', 'slowed down', 'starting', 'finished'] as const).flatMap(
+      sentence,
+    ),
+  ];
   const state =
     troubles.join(' ') ||
     `${nodes.length === 1 ? 'The program runs' : `All ${countOf(nodes.length, 'program')} run`}.`;

@@ -1,0 +1,98 @@
+/** Waits for the result of a request about one node, so that a command reports only what has happened. */
+import {
+  describeKills,
+  healthOf,
+  type NodeView,
+  obstacleAmong,
+  programTimesOf,
+  runnerAbilities,
+} from '@skep/contract';
+import { eventsAfter } from '../../api/event-stream.ts';
+import { isRefused, obstacleNotes, refusalError } from '../../api/refusals.ts';
+import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError, isTransient, notFoundError } from '../../basics/failure.ts';
+import { until } from '../../basics/timing.ts';
+import { requireReadyInTime, START_MS } from './up.ts';
+import type { UpdateTarget } from './update.ts';
+
+export interface NodeWait extends UpdateTarget {
+  readonly slot: string;
+  /** By default, the time for a new machine and for its program. */
+  readonly timeoutMs?: number;
+}
+
+/**
+ * Returns the node once it is healthy. `before` is the node before a request to start it. Without that, a node that returns as
+ * stopped counts too. Throws `CliError` if the program fails, or after the timeout.
+ */
+export async function awaitStart(context: Context, wait: NodeWait, before?: NodeView): Promise<NodeView> {
+  const { api, cluster, slot } = wait;
+  const { spec } = await api.getCluster({ params: { cluster } });
+  const advice = `Check \`skep logs ${slot}\``;
+  const limits = { programMs: programTimesOf(spec).readyMs, awaited: `${slot} to start. ${advice}` };
+  return watchNode(context, wait, limits, (node) => {
+    if (node.stop && before) throw overruled(`stopped ${slot}`);
+    if (node.stop) return node.stop === 'complete';
+    requireReadyInTime(spec, node);
+    const hasStarted =
+      node.generation !== before?.generation || node.program?.starts !== before.program?.starts;
+    if (node.program?.state === 'failed' && hasStarted)
+      throw new CliError('program-failed', exitCodes.failed, `The program of ${slot} failed. ${advice}.`);
+    return healthOf(node) === 'healthy';
+  });
+}
+
+/** Returns the node once no process of its program is left. Warns if Skep had to kill it. Throws `CliError` after the timeout. */
+export async function awaitStop(context: Context, wait: NodeWait): Promise<NodeView> {
+  const { api, cluster, slot } = wait;
+  const { spec } = await api.getCluster({ params: { cluster } });
+  const awaited = `${slot} to confirm the stop. Skep keeps the request, but the program may still run`;
+  const node = await watchNode(context, wait, { programMs: programTimesOf(spec).stopMs, awaited }, (each) => {
+    if (each.stop === undefined) throw overruled(`started ${slot}`);
+    return each.stop === 'complete' || isRefused(each);
+  });
+  let wasKilled = false;
+  for await (const event of eventsAfter(api, cluster, 0))
+    if (event.slot === slot && (event.kind === 'stop-requested' || event.kind === 'program-killed'))
+      wasKilled = event.kind === 'program-killed';
+  if (wasKilled) context.output.note(describeKills([slot]));
+  return node;
+}
+
+const overruled = (action: string) =>
+  new CliError('overruled', exitCodes.refused, `Another request has ${action} again. See \`skep events\`.`);
+
+async function watchNode(
+  { host: { clock }, interrupts: { signal }, output }: Context,
+  { api, cluster, slot, timeoutMs }: NodeWait,
+  { programMs, awaited }: { programMs: number; awaited: string },
+  isDone: (node: NodeView) => boolean,
+): Promise<NodeView> {
+  const { runner = '' } = await api.getSession({});
+  const { startMs = START_MS } = runnerAbilities[runner] ?? {};
+  const wait = {
+    clock,
+    signal,
+    timeoutMs: timeoutMs ?? startMs + programMs,
+    everyMs: 250,
+    awaited: () => awaited,
+  };
+  const showObstacle = obstacleNotes((text) => output.note(text));
+  let shown = '';
+  return until(wait, async () => {
+    const nodes = await api
+      .listNodes({ params: { cluster } })
+      .catch((error) => (isTransient(error) ? undefined : Promise.reject(error)));
+    if (nodes === undefined) return undefined;
+    const node = nodes.find((each) => each.slot === slot);
+    if (node === undefined) throw notFoundError(`${slot} has left the cluster.`);
+    if (isDone(node)) return node;
+    if (isRefused(node)) throw refusalError(node, ' Correct the cause, and run this command again.');
+    const state = node.stop && node.state === 'serving' && !node.silent ? 'stopping' : node.health;
+    if (state !== shown) output.note(`Waiting for ${slot} (${state})`);
+    shown = state;
+    showObstacle(obstacleAmong([node]));
+    return undefined;
+  });
+}
