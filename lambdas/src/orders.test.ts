@@ -105,6 +105,14 @@ describe('createCluster', () => {
     expect(answer.slots).toContainEqual({ slot: 'peer-1', generation: 2, state: 'serving' });
   });
 
+  it('reports a cluster without nodes as complete only if its spec has none', async () => {
+    const { components, runToCompletion } = world(() => ({ state: 'done', clusterUid: uid }));
+    const empty = ClusterSpec.parse({ name: 'bees', groups: { db: { count: 0, image: 'db:1' } } });
+    const isComplete = async (wanted: ClusterSpec) =>
+      (await runToCompletion(createCluster(components, { spec: wanted }, 60_000))).complete;
+    expect([await isComplete(empty), await isComplete(spec)]).toEqual([true, false]);
+  });
+
   it.each([
     [true, { hasStarted: true }, false],
     [false, {}, false],

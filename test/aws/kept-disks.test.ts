@@ -1,4 +1,5 @@
 /** The disks of a stack outlive it, and its table. The account is emulated (see README.md). */
+
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -15,6 +16,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { clientOf, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { root } from '../../tools/current-build.ts';
 import { patiently, withEtcd } from '../cli/kept-data.ts';
+import { expectStopToLast } from '../cli/stopped-node.ts';
 import { etcdImage } from './redis-image.ts';
 
 async function emptyTable(dynamo: DynamoDBClient, TableName: string): Promise<void> {
@@ -27,9 +29,8 @@ async function emptyTable(dynamo: DynamoDBClient, TableName: string): Promise<vo
     }
 }
 
-it('etcd keeps its keys through a destroy, an emptied table and `skep down`', {
-  timeout: 1_800_000,
-}, async () => {
+/** An account, with a tunnel to the latest deployment. */
+async function openAccount() {
   const user = await emulatedUser();
   let tunnel: Running | undefined;
   async function disconnect(): Promise<void> {
@@ -45,10 +46,29 @@ it('etcd keeps its keys through a destroy, an emptied table and `skep down`', {
   async function deploy(...args: string[]) {
     const finished = await skep('aws', 'deploy', ...args, ...user.settings);
     expect(finished.code, finished.stderr).toBe(0);
+    await disconnect();
     tunnel = start('aws', 'connect', '--json');
     await tunnel.line();
     return finished;
   }
+  await user.bootstrap();
+  return { user, skep, deploy, disconnect };
+}
+
+it('a stack stops for the night, and its stopped member stays stopped', { timeout: 1_800_000 }, async () => {
+  const { user, skep, deploy } = await openAccount();
+  await expectStopToLast({ deploy, skep, image: etcdImage() }, async ({ run, check }) => {
+    expect(await run('down', '--yes')).toMatch(/exit 0$/);
+    expect(await run('aws', 'up')).toMatch(/Stopped: db-1.*exit 0$/s);
+    await check();
+  });
+  expect(user.account.front.permissions.denials).toEqual([]);
+});
+
+it('etcd keeps its keys through a destroy, an emptied table and `skep down`', {
+  timeout: 1_800_000,
+}, async () => {
+  const { user, skep, deploy, disconnect } = await openAccount();
   async function cdkDestroy(): Promise<void> {
     await disconnect();
     const options = [...user.context, '--output', join(user.environment.HOME!, 'assembly')];
@@ -66,7 +86,6 @@ it('etcd keeps its keys through a destroy, an emptied table and `skep down`', {
   const table = async () => (await dynamo.send(new ListTablesCommand({}))).TableNames![0]!;
   const volumes = () => user.account.front.volumes.all();
 
-  await user.bootstrap();
   await withEtcd({ deploy, skep, image: etcdImage() }, async ({ run, up, expectKeys, disks }) => {
     await cdkDestroy();
     expect(await disks('--runner', 'aws')).toMatchObject(Array(3).fill({ cluster: 'lab', state: 'unused' }));

@@ -179,13 +179,17 @@ export function expectEtcdToOutlastDown(runner: DiskRunner): Promise<void> {
 }
 
 /** The control API dies and loses its store. `state` is the state folder of a local runner. */
+export async function destroyStore(state: string): Promise<void> {
+  const { pid } = JSON.parse(readFileSync(join(state, 'control-api.json'), 'utf8'));
+  process.kill(pid, 'SIGKILL');
+  await expect.poll(() => existsSync(`/proc/${pid}/fd/0`)).toBe(false);
+  for (const path of globSync(join(state, 'control-api/*.sqlite*'))) rmSync(path);
+}
+
 export function expectEtcdToOutlastItsStore(runner: DiskRunner, state: string): Promise<void> {
   return withEtcd(runner, async ({ run, up, expectKeys, disks }) => {
     async function loseStore(): Promise<void> {
-      const { pid } = JSON.parse(readFileSync(join(state, 'control-api.json'), 'utf8'));
-      process.kill(pid, 'SIGKILL');
-      await expect.poll(() => existsSync(`/proc/${pid}/fd/0`)).toBe(false);
-      for (const path of globSync(join(state, 'control-api/*.sqlite*'))) rmSync(path);
+      await destroyStore(state);
       expect(await run('status')).toMatch(/does not list.*db-1, db-2, db-3/s);
     }
     await loseStore();

@@ -1,10 +1,18 @@
 /** An operator's slips on the process runner. None of them may cost data. */
+
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { COUNTER, expectEtcdToOutlastDown, expectEtcdToOutlastItsStore, patiently } from './kept-data.ts';
+import {
+  COUNTER,
+  destroyStore,
+  expectEtcdToOutlastDown,
+  expectEtcdToOutlastItsStore,
+  patiently,
+} from './kept-data.ts';
+import { expectStopToLast } from './stopped-node.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -34,6 +42,19 @@ it('etcd keeps its keys through `skep down`', () => expectEtcdToOutlastDown(newS
 it('etcd keeps its keys through the loss of the store', () => {
   const runner = newState();
   return expectEtcdToOutlastItsStore(runner, runner.place.state);
+});
+
+it('a stopped member of etcd stays stopped for as long as it has its disk', () => {
+  const runner = newState();
+  return expectStopToLast(runner, async ({ run, up, check }) => {
+    for (const losesStore of [false, true]) {
+      if (losesStore) await destroyStore(runner.place.state);
+      else expect(await run('down', '--yes')).toMatch(/exit 0$/);
+      expect(await up()).toMatch(/Stopped: db-1.*exit 0$/s);
+      await check();
+    }
+    expect(await run('exec', 'db-1', 'ls $SKEP_DATA')).toMatch(/etcd.*exit 0$/s);
+  });
 });
 
 it('Ctrl-C in the first `skep up` only ends the waiting', async () => {

@@ -129,6 +129,25 @@ it('a copy uses the program’s user, keeps links, and changes nothing if it fai
   ]).toEqual(['new', []]);
 });
 
+it('a changed secret makes its nodes outdated, and `skep up` brings the value', async () => {
+  const { write, up, run, at } = openBench();
+  write('keys/app-1', 'same');
+  write('keys/app-2', 'first');
+  const app = { count: 2, secrets: { key: 'keys/$SKEP_SLOT' }, minReady: '1s' };
+  expect(await up(app)).toMatch(/exit 0$/);
+  write('keys/app-2', 'second');
+  await expect
+    .poll(() => run('status'), { timeout: 90_000, interval: 2_000 })
+    .toMatch(/1 outdated machine.*secret/);
+  expect(await up(app)).toMatch(/replace +app-2 \(.*exit 0$/s);
+  expect(await run('exec', 'app-2', 'cat $SKEP_SECRETS/key')).toBe('secondexit 0');
+  expect(await run('status')).not.toContain('outdated');
+  const folder = (await run('exec', 'app-2', 'echo $SKEP_SECRETS')).split('\n')[0]!;
+  await run('nodes', 'remove', 'app-2');
+  await expect.poll(() => fs.existsSync(folder)).toBe(false);
+  expect(textBelow(at('state'))).not.toMatch(/secretsFingerprint/);
+});
+
 it('the commands of a restore can follow each other at once', async () => {
   const { write, up, run, at } = openBench();
   const command = "trap 'sleep 3; echo saved >$SKEP_DATA/state; exit' TERM; sleep 1d & wait";
@@ -136,9 +155,9 @@ it('the commands of a restore can follow each other at once', async () => {
   write('backup/state', 'restored');
   for (const emptiesDisk of [false, true]) {
     if (emptiesDisk) await run('nodes', 'redeploy', 'app-1', '--empty-disk', '--yes');
-    await run('fault', '{kind: stop, nodes: app-1}');
+    await run('nodes', 'stop', 'app-1');
     expect(await run('cp', '--replace', '--yes', `${at('backup')}/.`, 'app-1:.')).toMatch(/exit 0$/);
-    await run('fault', '{kind: restart, nodes: app-1, disk: keep}');
+    await run('nodes', 'start', 'app-1');
     expect(await run('exec', 'app-1', 'sleep 4; cat $SKEP_DATA/state')).toBe('restoredexit 0');
   }
 });

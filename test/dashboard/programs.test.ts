@@ -58,6 +58,13 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   expect(table).toMatch(/^app-2 .* app +ready +1 +\d+% of .* delayMs 11 ms, open 7, isFirst 0, sentBytes /m);
   expect(table + (await skep('status')).replace(/^dashboard.*/m, '')).not.toMatch(RING_WORDS);
   expect(await skep('events')).not.toMatch(RING_WORDS);
+  await tab.click('Stop');
+  await tab.click('Stop it');
+  await tab.sees('h1', 'app-2 is down.');
+  await tab.click('app-2');
+  await tab.sees('.card', 'An operator has stopped it.');
+  await tab.click('Start');
+  await tab.sees('h1', 'All 2 programs run.');
   await tab.click('Kill');
   await tab.sees('dialog', 'It stays down until you restart it.');
   await tab.click('Kill it');

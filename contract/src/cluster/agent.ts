@@ -203,7 +203,7 @@ export const Report = z
     client: RunningClient.optional(),
     strategy: StrategyStatus.optional(),
     program: ProgramStatus.optional(),
-    /** See `secretsFingerprint`. The control API neither stores nor shows it. */
+    /** The result of `secretsFingerprint`, in hex. The control API neither stores nor shows it. */
     secretsFingerprint: z.string().max(64).optional(),
     /** All tags of the node, once its program has printed one on this machine. */
     tags: Tags.optional(),

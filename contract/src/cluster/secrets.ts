@@ -1,7 +1,6 @@
 /** The secrets of programs. A spec has only their names. See docs/how-to/give-nodes-secrets.md. */
 
 import type { Compute } from '@skep/host';
-import { toHex } from '@skep/host/bytes';
 import * as z from 'zod';
 
 export const secretLimits = { perGroup: 20, bytes: 2 ** 20 } as const;
@@ -43,10 +42,10 @@ export function secretsFingerprint(
   compute: Compute,
   joinSecret: string,
   files: z.infer<typeof SecretFiles>,
-): string {
+): Uint8Array {
   const encoder = new TextEncoder();
   const text = JSON.stringify(files, Object.keys(files).sort());
-  return toHex(compute.hmacSha256(encoder.encode(joinSecret), encoder.encode(text)));
+  return compute.hmacSha256(encoder.encode(joinSecret), encoder.encode(text));
 }
 
 /** The secret that a source means for one node. */

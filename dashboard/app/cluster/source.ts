@@ -6,7 +6,6 @@ import { EventStreamParser } from '@skep/contract/api/server-sent-events';
 import { effectiveSpec } from '@skep/contract/cluster/effective-spec';
 import { measuredGroupOf } from '@skep/contract/cluster/members';
 import { ownMetricsOf, sendersAmong } from '@skep/contract/cluster/node-figures';
-import { rulesOf } from '@skep/contract/cluster/owner';
 import { faultEventOf } from '@skep/contract/events/story';
 import { unpackDetail } from '@skep/contract/study/recorded-detail';
 import { Recording } from '../model/recording.ts';
@@ -156,7 +155,7 @@ export class LiveSource implements Source {
   async #readSpec(): Promise<void> {
     const view = await api.getCluster({ params: this.#params });
     this.recording.spec = effectiveSpec(view);
-    this.recording.isLasting = rulesOf(view).protectsNodes;
+    this.recording.isLasting = view.owner !== 'run';
     this.#specVersion = view.specVersion;
     this.#redrawSoon();
   }

@@ -386,7 +386,16 @@ describe('a rolling update', () => {
         { ...event, OldResourceProperties: check({}), ResourceProperties: check(after) },
         () => ({
           baseRevision,
-          cluster: { spec, ...settings, specVersion: 1, earlierSpecs: {}, lastNumbers: {}, disks: [], nodes },
+          cluster: {
+            spec,
+            ...settings,
+            specVersion: 1,
+            earlierSpecs: {},
+            lastNumbers: {},
+            disks: [],
+            stopped: [],
+            nodes,
+          },
         }),
         {
           parts: {

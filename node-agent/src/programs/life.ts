@@ -172,6 +172,11 @@ export class ProgramLife {
     return phase.name === 'running' && phase.pausedAtMs !== undefined ? 'paused' : phase.state;
   }
 
+  /** Whether nothing needs to wait for this machine: its program has been ready, or an operator keeps it stopped. */
+  get hasStartedUp(): boolean {
+    return this.hasBeenReady || (this.state === 'stopped' && this.#isStopped);
+  }
+
   get #isStopped(): boolean {
     return this.#command?.desired?.isStopped ?? false;
   }

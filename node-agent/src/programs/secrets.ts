@@ -1,7 +1,7 @@
 /** Fetches the secrets of a machine once. They stay in memory, so the program can restart without the control API. */
 import { secretsFingerprint } from '@skep/contract/cluster/secrets';
 import { messageOf } from '@skep/contract/unknown-values';
-import { fromBase64 } from '@skep/host/bytes';
+import { fromBase64, toHex } from '@skep/host/bytes';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type { MachineContext } from '../ports/service.ts';
 
@@ -28,7 +28,7 @@ export async function fetchSecrets(
       });
     if (files) {
       await writeSecrets!(new Map(Object.entries(files).map(([name, value]) => [name, fromBase64(value)])));
-      return secretsFingerprint(host.compute, config.joinSecret, files);
+      return toHex(secretsFingerprint(host.compute, config.joinSecret, files));
     }
     await sleep(host.clock, backoffMs(retry, failures), signal);
   }

@@ -28,6 +28,10 @@ export class Lab {
   surplus: readonly string[] = [];
   /** Called just before the control API stops a program that is ready. */
   onReadyStop: ((slot: string) => void) | undefined;
+  /** Called when a program starts. */
+  onLaunch: ((slot: string) => void) | undefined;
+  /** Counts the seconds in which the machines have acted. */
+  seconds = 0;
   /** The slots whose reports do not arrive. */
   isCutOff: (slot: string) => boolean = () => false;
   /** The disk as each program reports it. */
@@ -72,6 +76,7 @@ export class Lab {
     const { launcher, host } = this.world;
     for (let second = 0; second < seconds; second++) {
       await this.world.advance(1_000);
+      this.seconds += 1;
       for (const [token, { request }] of launcher.machines)
         if (!this.#machines.has(token))
           this.#machines.set(token, this.#newMachine(new FakeAgent(this.world, request)));
@@ -112,6 +117,7 @@ export class Lab {
       group: () => this.membersOf(prefixOf(slot)),
       usageOf: (machine) => this.usageOf(machine),
       onReadyStop: () => this.onReadyStop?.(slot),
+      onLaunch: () => this.onLaunch?.(slot),
     });
   }
 

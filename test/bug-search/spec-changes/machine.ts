@@ -16,6 +16,8 @@ export interface Surroundings {
   group(): Machine[];
   /** Called just before the control API stops a program that is ready. */
   onReadyStop(): void;
+  /** Called when the program starts. */
+  onLaunch(): void;
   usageOf(machine: Machine): DiskUsage | undefined;
 }
 
@@ -65,7 +67,7 @@ export class Machine {
     const fields: Partial<Report> = this.#isProgram
       ? { program: { ...this.#life.status(nowMs), metrics: {}, disk: this.#surroundings.usageOf(this) } }
       : {};
-    const state = this.#isProgram && !this.#life.hasBeenReady ? 'joined' : 'serving';
+    const state = this.#isProgram && !this.#life.hasStartedUp ? 'joined' : 'serving';
     const { commands = [], eventsTaken } = await this.agent.report(state, {
       term: 1,
       ringVersion: 1_000,
@@ -79,7 +81,8 @@ export class Machine {
       const stops =
         command.kind === 'stop' ||
         (command.kind === 'run-program' && command.specVersion !== this.started?.specVersion);
-      if (stops && wasReady && this.#isProgram) this.#surroundings.onReadyStop();
+      const isByOperator = command.kind === 'run-program' && command.desired?.isStopped;
+      if (stops && wasReady && this.#isProgram && !isByOperator) this.#surroundings.onReadyStop();
       if (command.kind !== 'run-program') continue;
       this.#command = command;
       this.#step({ kind: 'command', command });
@@ -142,6 +145,7 @@ export class Machine {
     if (output.task.kind === 'launch') {
       this.started = { ...this.#command!, image: this.agent.launched.config.image };
       this.#startedAtMs = this.#nowMs;
+      this.#surroundings.onLaunch();
       this.#endIfDue();
     }
     this.#step({ kind: 'task-done' });

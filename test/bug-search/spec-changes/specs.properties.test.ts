@@ -1,5 +1,6 @@
 /** Applies random sequences of specs, and compares the machines with a plain model of what a spec means. */
 import {
+  type ApiError,
   type ClusterPlan,
   ClusterSpec,
   diskGiBOf,
@@ -33,7 +34,7 @@ const wish = fc.record({
   torrentPeers: fc.nat(2),
 });
 const interference = fc.record({
-  kind: fc.constantFrom('kill', 'add', 'remove', 'set', 'restart control API'),
+  kind: fc.constantFrom('kill', 'add', 'remove', 'set', 'stop', 'stop', 'start', 'restart control API'),
   node: fc.nat(20),
   second: fc.nat(40),
 });
@@ -90,16 +91,26 @@ class Operator {
   readonly #set = new Set<string>();
   /** By slot: the disk with which its program has first started. */
   readonly #disks = new Map<string, string>();
+  /** By slot: the second in which the user has stopped it. */
+  readonly #stopped = new Map<string, number>();
+  /** The nodes that the user has started since the last spec. */
+  readonly #started = new Set<string>();
 
   constructor(lab: Lab, first: ClusterSpec) {
     this.#lab = lab;
     this.specs = [first];
+    // A machine hears of the stop in its next report.
+    lab.onLaunch = (slot) =>
+      expect(lab.seconds, `${slot} stays stopped`).toBeLessThanOrEqual(
+        (this.#stopped.get(slot) ?? Infinity) + 1,
+      );
   }
 
   async interfere({ kind, node }: Interference): Promise<void> {
     const { api, world } = this.#lab;
     const programs = [...this.#lab.living().keys()].filter(runsProgram);
-    const slot = programs[node % programs.length];
+    const choices = kind === 'start' ? programs.filter((each) => this.#stopped.has(each)) : programs;
+    const slot = choices[node % choices.length];
     if (kind === 'restart control API') return world.restart(5_000);
     if (slot === undefined) return;
     const call = { params: { ...params, slot } };
@@ -107,7 +118,44 @@ class Operator {
     else if (kind === 'remove') this.#removed.add((await api.removeNode(call)).slot);
     else if (kind === 'set')
       this.#set.add((await api.changeProgram({ ...call, body: { env: { HAND: 1 } } })).slot);
-    else this.#added.add((await api.addNode({ params, body: { group: prefixOf(slot) } })).slot);
+    else if (kind === 'stop')
+      this.#stopped.set((await api.stopNode(call)).slot, this.#stopped.get(slot) ?? this.#lab.seconds);
+    else if (kind === 'start') {
+      this.#started.add((await api.startNode(call)).slot);
+      this.#stopped.delete(slot);
+    } else await this.#add(prefixOf(slot));
+  }
+
+  /** A declared node that was removed comes back first. */
+  async #add(group: string): Promise<void> {
+    const { slot } = await this.#lab.api.addNode({ params, body: { group } });
+    if (numberOf(slot) > Number(this.specs.at(-1)!.groups![group]!.count)) this.#added.add(slot);
+    else this.#added.delete(slot);
+    this.#removed.delete(slot);
+  }
+
+  /** The stopped nodes of a group that a spec keeps or brings back. */
+  #stoppedIn({ groups }: ClusterSpec, name: string): string[] {
+    const stays = (slot: string) => numberOf(slot) <= Number(groups![name]?.count) || this.#added.has(slot);
+    return [...this.#stopped.keys()].filter((slot) => prefixOf(slot) === name && stays(slot));
+  }
+
+  /** Resolves with undefined if the spec is refused, which only stopped nodes justify. */
+  async #preview(body: ClusterSpec) {
+    const { api } = this.#lab;
+    const dryRun = await api
+      .applySpec({ params, body, query: { dryRun: 'true' } })
+      .catch((error) => error as ApiError);
+    if (!(dryRun instanceof Error)) return dryRun;
+    const [, name] = /stopped, and maxUnavailable of (\w+)/.exec(dryRun.message) ?? [];
+    if (name === undefined) throw dryRun;
+    expect(this.#stoppedIn(body, name).length).toBeGreaterThanOrEqual(
+      Number(body.groups![name]!.maxUnavailable),
+    );
+    const { specVersion } = await api.getCluster({ params });
+    await expect(api.applySpec({ params, body })).rejects.toThrow('skep nodes start');
+    expect(await api.getCluster({ params }), 'a refusal changes nothing').toMatchObject({ specVersion });
+    return undefined;
   }
 
   /** Between two updates, nothing may change the settings of a node. */
@@ -116,14 +164,15 @@ class Operator {
     for (const action of actions) await this.interfere(action).catch(ignoreRefusal);
     await this.#lab.pass(20);
     for (const [slot, { started }] of this.#lab.living()) {
-      if (started && before.get(slot))
+      if (started && before.get(slot) && !this.#started.has(slot))
         expect(settingsOf(started), 'healing keeps the settings').toEqual(settingsOf(before.get(slot)));
     }
   }
 
   async apply(body: ClusterSpec, during: readonly Interference[]): Promise<void> {
     const lab = this.#lab;
-    const dryRun = await lab.api.applySpec({ params, body, query: { dryRun: 'true' } });
+    const dryRun = await this.#preview(body);
+    if (dryRun === undefined) return;
     const before = this.#identities();
     const { plan, update, cluster } = await lab.api.applySpec({ params, body });
     expect(plan).toEqual(dryRun.plan);
@@ -132,6 +181,7 @@ class Operator {
     for (const slot of this.#removed) this.#added.delete(slot);
     this.#removed.clear();
     this.#set.clear();
+    this.#started.clear();
     const isQuiet = during.length === 0;
     lab.surplus = plan.remove;
     lab.onReadyStop = (slot) => this.#expectAvailability(slot);
@@ -150,7 +200,11 @@ class Operator {
       }));
     for (const slot of ended?.removed ?? []) this.#added.delete(slot);
     const { state = 'complete', message } = ended ?? {};
-    if (isQuiet && isGood(body)) expect(state, `a good spec succeeds: ${message}`).toBe('complete');
+    const lacksQuorum = Object.entries(body.groups!).some(
+      ([name, { command }]) => command === 'quorum' && this.#stoppedIn(body, name).length > 0,
+    );
+    if (isQuiet && isGood(body) && !lacksQuorum)
+      expect(state, `a good spec succeeds: ${message}`).toBe('complete');
     for (const name of isQuiet ? healthyGroups : []) {
       const reached = lab
         .membersOf(name)
@@ -203,7 +257,9 @@ class Operator {
 
   #expectTouched(before: Map<string, string | undefined>, plan: ClusterPlan): void {
     const after = this.#identities();
-    const isKnown = (slot: string) => !before.has(slot) || before.get(slot) !== undefined;
+    // A stopped program that returns has no start to show.
+    const isKnown = (slot: string) =>
+      before.has(slot) ? before.get(slot) !== undefined : !this.#stopped.has(slot);
     const touched = [...new Set([...before.keys(), ...after.keys()])].filter(
       (slot) => before.get(slot) !== after.get(slot),
     );
@@ -224,9 +280,11 @@ class Operator {
           (slot) => prefixOf(slot) === name && !remove.includes(slot),
         );
         expect(
-          [...survivors, ...add].filter(
-            (slot) => (living.get(slot)?.notReadySinceMs ?? 0) < this.#lab.world.host.clock.now() - 1_000,
-          ),
+          [...survivors, ...add]
+            .filter((slot) => !this.#stopped.has(slot))
+            .filter(
+              (slot) => (living.get(slot)?.notReadySinceMs ?? 0) < this.#lab.world.host.clock.now() - 1_000,
+            ),
           'ready nodes leave last',
         ).toEqual([]);
         expect(length).toBeLessThanOrEqual(Number(this.specs.at(-1)!.groups![name]?.maxUnavailable ?? 2));
@@ -247,14 +305,17 @@ class Operator {
     );
     expect([...living.keys()].filter((slot) => prefixOf(slot) === 'peer')).toHaveLength(peers!);
     for (const slot of wanted) {
-      const { started } = living.get(slot)!;
+      const { started, isReady } = living.get(slot)!;
+      if (this.#stopped.has(slot)) expect(isReady, `${slot} stays stopped`).toBe(false);
+      // A node that starts during an update keeps its version.
+      if (this.#stopped.has(slot) || this.#started.has(slot)) continue;
       const { launcher } = this.#lab.world;
       if ((launcher as Launcher).abilities!.hasVolumes)
         expect(this.#lab.diskOf(slot)!.sizeGiB, `the disk of ${slot} has grown`).toBeGreaterThanOrEqual(
           diskGiBOf(groups[prefixOf(slot)]!),
         );
-      // A bad version that no update has touched can keep a group with `after` waiting.
-      if (started === undefined && !isGood(this.specs.at(-1)!)) continue;
+      // A bad version that no update has touched can keep a group with `after` waiting. So can a stop that takes a quorum.
+      if (started === undefined && (!isGood(this.specs.at(-1)!) || this.#stopped.size > 0)) continue;
       expect(settingsOf(started), `${slot} has the settings of the spec`).toEqual(
         settingsOf(groups[prefixOf(slot)]),
       );
@@ -315,7 +376,12 @@ const forgetRemovals: Bug = ({ update }) => {
   Object.assign(update, withRecords(update, forgotten));
 };
 
+const healWithoutStop: Bug = ({ slots, redeployments }) => {
+  if (slots && redeployments) Object.assign(slots, { desired: undefined });
+};
+
 it.each([
+  ['healing starts a stopped node', healWithoutStop, 'stays stopped'],
   ['healing spreads a bad version', healWithNewestSpec, 'healing keeps the settings'],
   ['an update removes only one node', forgetRemovals, 'the nodes are those of the spec'],
 ])('finds the planted bug that %s', async (_, bug, promise) => {
