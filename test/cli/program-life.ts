@@ -41,11 +41,14 @@ const fetchWeb = `fetch('http://web-1/').then((answer) => answer.text()).then(co
 
 /**
  * Prints the incarnations that have beaten, in order and without repeats, and whether one still beats. It fails
- * the run if a name does not resolve, also on the node that is cut off. app-7 joins later than the others.
+ * the run if a name does not resolve, also on the node that is cut off, or if an orphan stays a zombie. app-7 joins
+ * later than the others.
  */
 const listBeats = `getent hosts app-2 app-7 web-1 >/dev/null || exit
+orphan=$(sh -c 'sleep 0.1 >/dev/null & echo $!')
 cd "$SKEP_DATA"; before=$(wc -l <beats); sleep 1.5
 [ "$(wc -l <beats)" = "$before" ] && now=silent || now=beating
+! grep -s zombie /proc/$orphan/status || exit
 echo $(uniq beats) $now`;
 
 function scenarioOf(image: string | undefined, isRestricted = false) {

@@ -13,6 +13,15 @@ check(-s "$ENV{SKEP_FILES}/src/report.pl", 'its files are missing');
 # Bit 12 is NET_ADMIN, and bit 13 is NET_RAW.
 my ($capabilities) = text_of('/proc/self/status') =~ /CapBnd:\s*\w{8}(\w{8})/;
 check((hex($capabilities) & 0x3000) == 0, 'it can change or bypass the network rules');
+# Each job that Skep starts could reap an orphan by chance, so several must go in a row.
+for (1 .. 10) {
+    my $parent = open(my $pipe, '-|');
+    if (!$parent) { if (my $child = fork) { print $child } else { select(undef, undef, undef, 0.05) } exit }
+    my $orphan = <$pipe>;
+    close $pipe;
+    for (1 .. 100) { select(undef, undef, undef, 0.02) if -e "/proc/$orphan" }
+    check(!-e "/proc/$orphan", 'an orphan stays a zombie');
+}
 if ($ENV{IS_ON_AWS}) {
     my ($internet, $stream) = (2, 1);
     socket(my $socket, $internet, $stream, 0);
