@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeView } from '@skep/contract';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { withEtcd } from '../cli/kept-data.ts';
 import { openLab, patiently } from './lab.ts';
 
 vi.setConfig({ testTimeout: 600_000 });
@@ -69,4 +70,42 @@ it('starts no program on a disk that another pod still uses', async () => {
   expect(starts()).toBe('1\n');
   holder.stdin.end();
   await expect.poll(starts, patiently).toBe('1\n2\n');
+});
+
+it('replaces no pod that has vanished unseen, and still uses its disk', async () => {
+  const { up, addDisks, kubectl, node } = await openCluster();
+  const [volume] = await addDisks(1);
+  await up('1GiB');
+  const { machine } = await node();
+  // As above, this process stands for a pod that still runs.
+  const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
+  onTestFinished(() => void holder.stdin.end());
+  await kubectl('scale', 'deployment/skep', '--replicas=0');
+  await kubectl('delete', 'pods', '--selector=app.kubernetes.io/component=control-api');
+  await kubectl('delete', 'pod', machine!);
+  await kubectl('scale', 'deployment/skep', '--replicas=1');
+  await expect
+    .poll(node, patiently)
+    .toMatchObject({ reason: expect.stringMatching(/may still run.*--force/) });
+  expect(await kubectl('get', 'pods', '--selector=skep.slot', '--output=name')).toBe(
+    `pod/${machine}-end-check`,
+  );
+  holder.stdin.end();
+  await expect.poll(node, patiently).toMatchObject({ generation: 2, health: 'healthy' });
+});
+
+it('brings three etcd members back after all pods were deleted, and in a new installation', async () => {
+  const { skep, flags, write, addDisks, kubectl, helm } = await openCluster();
+  await addDisks(3);
+  const values = write('values.yaml', 'oldClusters: resume');
+  const deploy = (...args: string[]) => skep('up', ...args, ...flags, '--values', values);
+  await withEtcd({ deploy, skep }, async ({ up, expectKeys }) => {
+    await kubectl('delete', 'pods', '--all');
+    await expectKeys();
+
+    await helm('uninstall', 'skep');
+    await expect.poll(() => kubectl('get', 'pods', '--output=name'), patiently).toBe('');
+    expect(await up()).toMatch(/exit 0$/);
+    await expectKeys();
+  });
 });

@@ -148,7 +148,7 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
     expect(await world.launcher.logs(machine, 8)).toBe('SIGTERM\n');
   });
 
-  it('fences the pods of a Kubernetes node that does not respond', async () => {
+  it('fences the pods of a Kubernetes node that does not respond', { timeout: 300_000 }, async () => {
     // This node has no kubelet. Its taint keeps other pods away.
     const labels = { dead: namespace.name };
     const capacity = { cpu: '4', memory: '4Gi', pods: '9' };
@@ -156,7 +156,9 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
     const metadata = { name: namespace.name, labels };
     const node = { apiVersion: 'v1', kind: 'Node', metadata, spec, status: { capacity } };
     await run('kubectl', ['create', '--filename', '-'], JSON.stringify(node));
-    onTestFinished(async () => void (await namespace.kubectl('delete', 'node', namespace.name)));
+    onTestFinished(
+      async () => void (await namespace.kubectl('delete', 'node', namespace.name, '--ignore-not-found')),
+    );
     const pod = { resources, nodeSelector: labels, tolerations: [{ operator: 'Exists' }] };
     const world = await worldOfTest({ pod, fenceMs: 2_000 });
     const request = await requestFor(world);
@@ -182,6 +184,24 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
     await launcher.stop(second.machine, { graceMs: 0 });
     expect(await namespace.kubectl('get', 'pods', '--output', 'name')).toBe('');
     await expect(stopWithProof()).rejects.toThrow('deleted by force');
+
+    // The next control API has not seen that deletion. Its end check must not outlast a deletion either.
+    const trace = JSON.stringify({ cluster: 'lab', node: namespace.name, shutdownMs: 0 });
+    const next = world.restart();
+    const stopUnseen = () => next.stop(second.machine, { graceMs: 0, needsProof: true, trace });
+    await expect(stopUnseen()).rejects.toThrow(`${namespace.name} does not confirm the end`);
+    expect(await namespace.kubectl('delete', 'pods', '--all', '--timeout=30s')).toContain('end-check');
+    await namespace.kubectl('delete', 'node', namespace.name);
+    await expect.poll(stopUnseen, patiently).toBeUndefined();
+  });
+
+  it('has proof of the end of a pod that was deleted while the control API was away', async () => {
+    const world = await worldOfTest();
+    const { machine, name, trace } = await world.launcher.launch(await requestFor(world));
+    world.launcher.close();
+    await namespace.kubectl('delete', 'pod', name);
+    await world.restart().stop(machine, { graceMs: 1_000, needsProof: true, trace });
+    expect(await namespace.kubectl('get', 'pods', '--output', 'name')).toBe('');
   });
 
   it.each(['Skep', 'kubectl'])('has proof of the end after a graceful deletion by %s', async (who) => {

@@ -80,8 +80,16 @@ it.each(['the runner confirms its end', '--force'])(
       reason: expect.stringContaining('redeploy db-1 --force'),
     });
     expect(lab.world.launcher.machines.size).toBe(4);
+    // The error must not stay until the launch returns, which can take minutes.
+    const launch = launcher.launch.bind(launcher);
+    const slow = Promise.withResolvers<void>();
+    launcher.launch = (request) => slow.promise.then(() => launch(request));
     if (way === '--force') await lab.api.redeployNode({ params: { ...params, slot: 'db-1' } });
     else launcher.stop = stop;
+    await lab.pass(way === '--force' ? 0 : 20);
+    const { state, reason } = (await lab.world.node('lab', 'db-1'))!;
+    expect([state, reason]).toEqual(['launching', undefined]);
+    slow.resolve();
     await lab.pass(60);
     expect(await generations(lab)).toBe('2 healthy, 1 healthy, 1 healthy, 1 healthy');
   },

@@ -35,6 +35,7 @@ export function decideLaunched(
     placement,
     revision,
     volume,
+    trace,
     askedGiB = 0,
   }: Omit<LaunchedMachine, 'machine'> & { askedGiB?: number | undefined },
   now: number,
@@ -52,6 +53,7 @@ export function decideLaunched(
     ...(host !== undefined && { host }),
     ...(placement && { placement }),
     ...(revision && { revision }),
+    ...(trace && { trace }),
     sinceMs: now,
   };
   changes.push(put.machine(launched), ...completeRing(state, launched));
@@ -175,7 +177,14 @@ export function decideNextAttempt(
   const redeployment = state.redeployments.get(machineKey(slot, generation));
   const row = state.slots.get(slot)!;
   const placement = placementFor(templateOf(state, row), row, attempt + 1);
-  const { name: _name, host: _host, revision: _revision, placement: failed, ...kept } = machine;
+  const {
+    name: _name,
+    host: _host,
+    revision: _revision,
+    trace: _trace,
+    placement: failed,
+    ...kept
+  } = machine;
   return {
     answer: undefined,
     changes: [
@@ -231,14 +240,17 @@ export function decideStopped(state: ClusterState, effect: EffectRow, now: numbe
   const { changes, events } = reached(state, slot, generation + 1, milestones, now);
   const kind = state.about.state === 'deleting' ? 'node-stopped' : 'generation-gone';
   // A refused launch stays `failed`, because the commands that wait for the node look for that state.
+  const { reason, ...withoutReason } = machine;
   const stopped: MachineRow = {
-    ...machine,
+    ...(reason?.startsWith(doubtAbout(effect)) ? withoutReason : machine),
     state: machine.state === 'failed' ? 'failed' : 'stopped',
     gone: true,
   };
+  const isReplaced = state.slots.get(slot)?.generation !== generation;
+  const ofReplacement = isReplaced ? clearDoubt(state, effect) : [];
   return {
     answer: undefined,
-    changes: [remove('effects', key), put.machine(stopped), ...changes],
+    changes: [remove('effects', key), put.machine(stopped), ...ofReplacement, ...changes],
     events: [{ kind, slot, generation, data: {} }, ...events],
   };
 }
@@ -278,18 +290,29 @@ export function needsProofOfEnd(
 export function forceStops(state: ClusterState, slot: string): Change[] {
   return [...state.effects.values()]
     .filter((effect) => effect.slot === slot && needsProofOfEnd(state, effect))
-    .map((stop) => put.effect({ ...stop, isForced: true }));
+    .flatMap((stop) => [put.effect({ ...stop, isForced: true }), ...clearDoubt(state, stop)]);
+}
+
+const doubtAbout = ({ slot, generation }: EffectRow) => `${slot}@${generation} may still run.`;
+
+/** Undoes `decideUnconfirmed`. */
+function clearDoubt(state: ClusterState, stop: EffectRow): Change[] {
+  const slot = state.slots.get(stop.slot);
+  if (slot === undefined) return [];
+  const { reason, ...machine } = currentMachine(state, slot);
+  if (!reason?.startsWith(doubtAbout(stop))) return [];
+  const awaitsLaunch = state.effects.has(effectKey({ ...machine, kind: 'launch' }));
+  return [put.machine(awaitsLaunch ? { ...machine, state: 'launching' } : machine)];
 }
 
 /** Shows on the slot that the end of its old machine is not confirmed. */
-export function decideUnconfirmed(
-  state: ClusterState,
-  { slot, generation }: EffectRow,
-  why: string,
-): Decided<undefined> {
+export function decideUnconfirmed(state: ClusterState, stop: EffectRow, why: string): Decided<undefined> {
+  const { slot } = stop;
+  // The user may have forced the stop while the launcher waited for the proof.
+  if (state.effects.get(effectKey(stop))?.isForced) return nothing;
   const command = state.slots.get(slot)?.leaving ? 'remove' : 'redeploy';
   const advice = `If you are sure that it has ended, run \`skep nodes ${command} ${slot} --force\`.`;
-  return decideWaiting(state, slot, `${slot}@${generation} may still run. ${why} ${advice}`);
+  return decideWaiting(state, slot, `${doubtAbout(stop)} ${why} ${advice}`);
 }
 
 /** Shows on a slot's current machine why an earlier effect of the slot does not end. */

@@ -135,6 +135,8 @@ export interface MachineRow {
   readonly name?: string;
   /** The IP address that the launch of the current attempt returned, if the slot has none. */
   readonly host?: string;
+  /** The launcher's own record of the current attempt. See `LaunchedMachine`. */
+  readonly trace?: string;
   /** When the current attempt was created, launched or joined, whichever happened last. */
   readonly sinceMs: number;
   /** Sequence number of the last event accepted from this machine. */

@@ -49,6 +49,7 @@ import {
   type LaunchRequest,
   type MachineExit,
   type MachineRef,
+  type StopOptions,
 } from '../ports/launcher.ts';
 
 export interface ReconcilerComponents {
@@ -295,8 +296,10 @@ export class Reconciler {
     } finally {
       unwatch();
     }
+    const trace = record.machines.get(machineKey(effect.slot, effect.generation))?.trace;
+    const proof = needsProofOfEnd(record, effect) ? { needsProof: true, trace } : {};
     try {
-      await this.#limited(() => this.#stopMachine(machine, programMs, needsProofOfEnd(record, effect)));
+      await this.#limited(() => this.#stopMachine(machine, programMs, proof));
     } catch (error) {
       if (error instanceof EndUnconfirmed)
         await this.#transact(record, (state) => decideUnconfirmed(state, effect, error.message));
@@ -339,9 +342,9 @@ export class Reconciler {
     await this.#transact(record, (state) => decideDone(state, effect));
   }
 
-  #stopMachine(machine: MachineRef, programMs: number, needsProof = false): Promise<void> {
+  #stopMachine(machine: MachineRef, programMs: number, proof?: Omit<StopOptions, 'graceMs'>): Promise<void> {
     const graceMs = this.#options.stopGraceMs + programMs;
-    return this.#components.launcher.stop(machine, { graceMs, needsProof });
+    return this.#components.launcher.stop(machine, { graceMs, ...proof });
   }
 
   /**

@@ -116,6 +116,15 @@ export interface LaunchedMachine {
   readonly revision?: Revision;
   /** The slot's disk, on a runner with `hasVolumes`. */
   readonly volume?: Volume;
+  /** Text that the control API stores for the launcher, which needs it to prove the end of a machine that has vanished. */
+  readonly trace?: string;
+}
+
+export interface StopOptions {
+  readonly graceMs: number;
+  readonly needsProof?: boolean;
+  /** See `LaunchedMachine`. */
+  readonly trace?: string | undefined;
 }
 
 /** Confirmation that a machine is gone. */
@@ -203,7 +212,7 @@ export interface Launcher {
    * A launcher whose generations share nothing may give up on a machine that it cannot reach. With `needsProof`, it rejects
    * with `EndUnconfirmed` instead.
    */
-  stop(machine: MachineRef, options: { graceMs: number; needsProof?: boolean }): Promise<void>;
+  stop(machine: MachineRef, options: StopOptions): Promise<void>;
   /**
    * Kills the machine to simulate a crash, without waiting for its exit. With `power`, unsynced writes are
    * lost too, if the runner supports that. Does nothing if the machine does not exist.

@@ -68,6 +68,12 @@ export class Claims {
     return defined({ id, sizeGiB, problem });
   }
 
+  /** Whether a new pod can use the claim. */
+  async isMountable(id: string): Promise<boolean> {
+    const claim = await this.#api.get<Claim>(pathOf(id));
+    return claim?.status.phase === 'Bound' && claim.metadata.deletionTimestamp === undefined;
+  }
+
   /** Says what to do if the claim has no volume, and no provisioner will make one. */
   async lackOfStorage(id: string): Promise<string | undefined> {
     const claim = await this.#api.get<Claim>(pathOf(id));

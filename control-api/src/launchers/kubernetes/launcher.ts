@@ -22,6 +22,7 @@ import {
   type LaunchRequest,
   type MachineExit,
   type MachineRef,
+  type StopOptions,
 } from '../../ports/launcher.ts';
 import type { SecretStore } from '../../ports/secret-store.ts';
 import { containerName, labels, machineOf } from '../docker/naming.ts';
@@ -29,6 +30,7 @@ import { WatchedMachines } from '../watched-machines.ts';
 import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
 import { ClaimStore } from './claim-store.ts';
 import { Claims } from './claims.ts';
+import { endCheckName, endCheckPod, type PodTrace } from './end-check.ts';
 import {
   BUSYBOX,
   memoryBytesOf,
@@ -37,6 +39,7 @@ import {
   type PodRequest,
   podOf,
   secretDataOf,
+  shutdownMsOf,
 } from './manifests.ts';
 import { BLOCKED, NETWORK_TEST, NETWORK_TEST_MS, networkTestPod } from './network-test.ts';
 import { PodWatch } from './pod-watch.ts';
@@ -83,6 +86,8 @@ const DEFAULT_FENCE_MS = 10_000;
 const OBSTACLE_MS = 3_000;
 /** This long after the fence deadline, a launch says that it is slow. The next call continues it. */
 const START_MS = 10_000;
+/** An end check gets this many fence deadlines to start. Kubernetes may have to pull its image and to attach its volume. */
+const END_CHECK_FENCES = 6;
 const CHECK_MS = 1_000;
 /** Kubernetes looks for a free volume every 15 s. */
 const BIND_MS = 18_000;
@@ -177,7 +182,10 @@ export class KubernetesLauncher implements Launcher {
     }
     const claim = pod && claimNameOf(pod);
     const volume = disk && claim && (await this.#claims.volumeOf(claim, disk));
-    return { ...this.#adopt(machine), ...(volume && { volume }) };
+    const node = this.#pods.get(name)?.spec.nodeName;
+    const facts = { cluster: request.config.cluster, claim, shutdownMs: shutdownMsOf(request) };
+    const trace = node && JSON.stringify({ ...facts, node } satisfies PodTrace);
+    return { ...this.#adopt(machine), ...(volume && { volume }), ...(trace && { trace }) };
   }
 
   /** The launches of a cluster share one test. A cluster that has machines passed it before a restart. */
@@ -282,28 +290,53 @@ export class KubernetesLauncher implements Launcher {
       : new LaunchError('refused', obstacle);
   }
 
-  stop(
-    machine: MachineRef,
-    { graceMs, needsProof }: { graceMs: number; needsProof?: boolean },
-  ): Promise<void> {
+  stop(machine: MachineRef, { graceMs, needsProof, trace }: StopOptions): Promise<void> {
     return this.#queue.run(machine.token, () =>
-      needsProof ? this.#stopWithProof(machine, graceMs) : this.#stop(machine, graceMs),
+      needsProof ? this.#stopWithProof(machine, graceMs, trace) : this.#stop(machine, graceMs),
     );
   }
 
   /** Never deletes by force, so the kubelet can still confirm the end when it returns. */
-  async #stopWithProof(machine: MachineRef, graceMs: number): Promise<void> {
+  async #stopWithProof(machine: MachineRef, graceMs: number, trace: string | undefined): Promise<void> {
     const name = containerName(machine);
     await this.start();
     const pod = this.#pods.get(name);
     if (pod !== undefined && !hasEnded(pod)) await this.#deleteGracefully(machine, pod, graceMs);
-    if (!this.#pods.hasSeenEnd(name))
-      throw new EndUnconfirmed(
-        this.#pods.get(name)
-          ? `The Kubernetes node ${pod?.spec.nodeName} does not confirm the end of its pod.`
-          : 'Its pod was deleted by force, or while the control API was away.',
-      );
+    if (!this.#pods.hasSeenEnd(name)) {
+      if (this.#pods.get(name)) throw new EndUnconfirmed(noConfirmationBy(pod?.spec.nodeName));
+      if (this.#pods.wasForced(name)) throw new EndUnconfirmed('Its pod was deleted by force.');
+      if (trace === undefined)
+        throw new EndUnconfirmed('Its pod is gone, and Skep does not know where it ran.');
+      await this.#requireEndCheck(machine, JSON.parse(trace));
+    }
     this.#watched.exited(machine, 'stopped');
+  }
+
+  /** Rejects with `EndUnconfirmed` unless an end check confirms the end. A slow check stays for the next call. */
+  async #requireEndCheck(machine: MachineRef, trace: PodTrace): Promise<void> {
+    const name = endCheckName(machine);
+    const claim = trace.claim && (await this.#claims.isMountable(trace.claim)) ? trace.claim : undefined;
+    if (!this.#pods.get(name) && !this.#pods.hasSeenEnd(name)) {
+      const manifest = endCheckPod(this.#options, machine, this.#ownerUid!, { ...trace, claim });
+      await this.#api.create('pods', manifest).catch((error: KubernetesError) => {
+        if (!isRefusal(error)) throw error;
+        throw new EndUnconfirmed(`Skep cannot start the pod that checks this: ${withAdvice(error.message)}`);
+      });
+      await this.#pods.until(name, Boolean, this.#fenceMs);
+      await this.#pods.until(name, hasEnded, END_CHECK_FENCES * this.#fenceMs + trace.shutdownMs);
+    }
+    const check = this.#pods.get(name);
+    const isConfirmed = this.#pods.hasSeenEnd(name);
+    // An end check would keep its claim from being deleted.
+    if (check && (hasEnded(check) || claimNameOf(check) !== claim)) await this.#removeEndCheck(machine);
+    if (isConfirmed) return;
+    const obstacle = check && (obstacleOf(check) ?? check.status.message);
+    throw new EndUnconfirmed(`${noConfirmationBy(trace.node)} ${obstacle ?? ''}`.trim());
+  }
+
+  async #removeEndCheck(machine: MachineRef): Promise<void> {
+    const name = endCheckName(machine);
+    if (this.#pods.get(name)) await this.#api.delete(`pods/${name}?gracePeriodSeconds=0`);
   }
 
   async #stop(machine: MachineRef, graceMs: number): Promise<void> {
@@ -318,6 +351,7 @@ export class KubernetesLauncher implements Launcher {
       });
     }
     if (pod !== undefined && !hasEnded(pod)) await this.#delete(machine, pod, graceMs);
+    await this.#removeEndCheck(machine);
     this.#watched.exited(machine, 'stopped');
   }
 
@@ -486,6 +520,9 @@ export class KubernetesLauncher implements Launcher {
     return endingOf(pod, memoryBytesOf(this.#options));
   }
 }
+
+const noConfirmationBy = (node: string | undefined) =>
+  `The Kubernetes node ${node} does not confirm the end of its pod.`;
 
 const isRefusal = ({ status = 0 }: KubernetesError) => [400, 403, 422].includes(status);
 

@@ -49,11 +49,12 @@ export const BUSYBOX = `${TOOLS_DIRECTORY}/busybox`;
 const CONFIG = `${VOLUME_DIRECTORY}/agent.json`;
 /** Kubernetes' own /etc/hosts belongs to root. The pod of a program has a copy, to which the agent adds names. */
 const hostsMount = { name: 'hosts', mountPath: '/etc/hosts', subPath: 'hosts' };
+export const DISK_LOCK = `${DISK_MOUNT}/lock`;
 /**
  * After a deletion by force, the old pod may still run, and some storage lets both pods mount the claim. The agent holds this lock
  * until it ends. A file system without locks gives another exit code, and the agent then starts anyway.
  */
-const LOCK_DISK = `exec 9>>${DISK_MOUNT}/lock; flock --nonblock --conflict-exit-code 75 9
+const LOCK_DISK = `exec 9>>${DISK_LOCK}; flock --nonblock --conflict-exit-code 75 9
 [ $? != 75 ] || { printf 'an earlier pod still uses its disk' >/dev/termination-log; exit 1; }
 `;
 const confined = {
@@ -76,6 +77,9 @@ const silentNodeTolerations = ({ config, rules }: LaunchRequest) =>
     effect: 'NoExecute',
     ...((!rules.protectsNodes || config.role !== 'program') && { tolerationSeconds: 0 }),
   }));
+
+/** The grace period of a machine's pod. */
+export const shutdownMsOf = ({ config }: LaunchRequest): number => config.shutdownMs ?? 5_000;
 
 export const networkRequests = { cpu: '10m', memory: '16Mi' };
 
@@ -233,7 +237,7 @@ export function podOf(
       tolerations: [...tolerations, ...silentNodeTolerations(request)],
       hostname: hostName(machine),
       restartPolicy: 'Never',
-      terminationGracePeriodSeconds: Math.ceil((config.shutdownMs ?? 5_000) / 1_000),
+      terminationGracePeriodSeconds: Math.ceil(shutdownMsOf(request) / 1_000),
       automountServiceAccountToken: false,
       enableServiceLinks: false,
       securityContext: {

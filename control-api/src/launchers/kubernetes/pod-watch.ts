@@ -4,12 +4,13 @@ import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { Wakeups } from '../../basics/wakeups.ts';
 import { labels } from '../docker/naming.ts';
 import type { KubernetesApi } from './api.ts';
-import { containersOf, hasEnded, type Pod } from './status.ts';
+import { provesEnd } from './end-check.ts';
+import { containersOf, type Pod } from './status.ts';
 
 const retry: Backoff = { firstMs: 100, maxMs: 5_000 };
 /** Kubernetes itself finds a dead node within this time. */
 const SILENT_NODE_MS = 60_000;
-const MAX_ENDED = 10_000;
+const MAX_DELETED = 10_000;
 
 export class PodWatch {
   readonly #clock: Clock;
@@ -18,8 +19,8 @@ export class PodWatch {
   readonly #onChange: (token: string, pod: Pod | undefined) => void;
   readonly #wakeups: Wakeups;
   readonly #pods = new Map<string, Pod>();
-  /** The latest pods that had ended when they were deleted. A forced deletion does not wait for that. */
-  readonly #ended = new Set<string>();
+  /** The last state of the latest deleted pods. A forced deletion does not wait for their end. */
+  readonly #deleted = new Map<string, 'ended' | 'forced' | 'unknown'>();
   readonly #closed = new AbortController();
   /** The time of each Kubernetes node's last status update. */
   readonly #heardAtMs = new Map<string, number>();
@@ -61,7 +62,13 @@ export class PodWatch {
 
   /** Whether this process has seen the end of the pod's containers. */
   hasSeenEnd(name: string): boolean {
-    return this.#pods.has(name) ? hasEnded(this.#pods.get(name)) : this.#ended.has(name);
+    const pod = this.#pods.get(name);
+    return pod ? provesEnd(pod) : this.#deleted.get(name) === 'ended';
+  }
+
+  /** Whether this process has seen the pod go before its containers had ended. */
+  wasForced(name: string): boolean {
+    return this.#deleted.get(name) === 'forced';
   }
 
   all(): Pod[] {
@@ -95,7 +102,7 @@ export class PodWatch {
       this.#path,
     ))!;
     const names = new Set(items.map((pod) => pod.metadata.name));
-    for (const [name, pod] of this.#pods) if (!names.has(name)) this.#remove(pod);
+    for (const [name, pod] of this.#pods) if (!names.has(name)) this.#remove(pod, 'unknown');
     for (const pod of items) this.#update(pod);
     this.#version = metadata.resourceVersion;
   }
@@ -104,7 +111,7 @@ export class PodWatch {
     const { signal } = this.#closed;
     const onEvent = (type: string, pod: Pod) => {
       this.#update(pod);
-      if (type === 'DELETED') this.#remove(pod);
+      if (type === 'DELETED') this.#remove(pod, 'forced');
       this.#version = pod.metadata.resourceVersion;
     };
     for (let failures = 0; !signal.aborted; ) {
@@ -133,9 +140,9 @@ export class PodWatch {
     this.#onChange(metadata.annotations?.[labels.token] ?? '', pod);
   }
 
-  #remove({ metadata: { name, annotations } }: Pod): void {
-    if (this.hasSeenEnd(name)) this.#ended.add(name);
-    if (this.#ended.size > MAX_ENDED) this.#ended.delete(this.#ended.keys().next().value!);
+  #remove({ metadata: { name, annotations } }: Pod, unlessEnded: 'forced' | 'unknown'): void {
+    this.#deleted.set(name, this.hasSeenEnd(name) ? 'ended' : unlessEnded);
+    if (this.#deleted.size > MAX_DELETED) this.#deleted.delete(this.#deleted.keys().next().value!);
     this.#pods.delete(name);
     this.#wakeups.wake(name);
     this.#onChange(annotations?.[labels.token] ?? '', undefined);
