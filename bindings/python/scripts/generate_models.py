@@ -15,7 +15,7 @@ TARGET = PROJECT / "src/skep_swarm/models.pyi"
 
 # The schemas that the bindings use. The rest of the document is mostly the protocol of the agents.
 ROOTS = """
-    AppliedSpec Cluster ClusterEvent ClusterFile Download FaultView Redeployment RunEvent RunRecord
+    AppliedSpec Cluster ClusterEvent ClusterFile Disk Download FaultView Redeployment RunEvent RunRecord
     RunSample SearchAnswer Torrent
 """.split()
 

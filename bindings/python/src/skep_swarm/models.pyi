@@ -1719,6 +1719,58 @@ class ClusterSpecGroups(TypedDict):
     """
 
 
+class Disk(TypedDict):
+    """
+    The disk of a program, as its runner records it.
+    """
+
+    id: str
+    """
+    The ID of the EBS volume, or the name of the claim, the volume or the folder.
+    """
+    deployment: str
+    cluster: ClusterName
+    slot: SlotName
+    state: Literal['in-use', 'unused', 'unknown-machine', 'deleting']
+    """
+    With `unknown-machine`, a machine runs on the disk, but the store does not list that machine.
+    """
+    machine: NotRequired[str]
+    """
+    The runner’s name for the machine that has the disk now.
+    """
+    createdAtMs: float
+    createdBy: str
+    """
+    The uid of the cluster that has created it.
+    """
+    mayHaveData: bool
+    """
+    False only if the runner knows that no program has had the disk.
+    """
+    address: NotRequired[Address]
+    """
+    The first address of its node, which gets it again if it is free.
+    """
+    project: NotRequired[str]
+    """
+    On a local runner, the folder of the spec that has created it.
+    """
+    folder: NotRequired[str]
+    """
+    Its place on the process runner.
+    """
+    zone: NotRequired[str]
+    sizeGiB: NotRequired[float]
+    """
+    Missing on a local runner.
+    """
+    damage: NotRequired[str]
+    """
+    Why no machine can use the disk.
+    """
+
+
 class Download(TypedDict):
     """
     A torrent of the seedbox.
