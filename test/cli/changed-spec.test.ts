@@ -1,9 +1,10 @@
 /** `skep up` on a cluster of processes that already runs. */
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeView } from '@skep/contract';
-import { runCli } from 'skep/testing';
+import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { expectToFollowItsSpec } from './changed-spec.ts';
 import { expectToManageDisks } from './kept-data.ts';
@@ -26,7 +27,8 @@ function newState() {
     writeFileSync(join(folder, 'lab.yaml'), JSON.stringify({ groups }));
     return join(folder, 'lab.yaml');
   }
-  return { skep, json, fileWith };
+  const start = (...args: string[]) => startCli(args, join(folder, 'state'));
+  return { skep, start, json, fileWith };
 }
 
 it('a cluster follows its spec', () => {
@@ -147,5 +149,18 @@ it('each command that stops a program says if it had to kill it', async () => {
   for (const [at, words] of commands.entries()) {
     await json('up');
     expect((await skep('nodes', ...words)).stderr).toContain(`Skep killed the program of app-1@${at + 1}`);
+  }
+});
+
+it('Redis in protected mode accepts a forwarded port, at whichever address it listens', async () => {
+  const { skep, start, json, fileWith } = newState();
+  const redis = (options: string) => ({ command: `redis-server ${options}`, ready: { tcp: 6379 } });
+  await json('up', fileWith({ any: redis(''), own: redis('--bind $SKEP_ADDRESS') }));
+  await skep('fault', '{kind: partition, nodes: own-1, for: 5m}');
+  for (const node of ['any-1', 'own-1']) {
+    const forward = start('port-forward', node, ':6379', '--json');
+    onTestFinished(() => void forward.child.kill('SIGINT'));
+    const { port } = JSON.parse(await forward.line());
+    expect(execFileSync('redis-cli', ['-p', String(port), 'ping'], { encoding: 'utf8' })).toBe('PONG\n');
   }
 });

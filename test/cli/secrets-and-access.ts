@@ -25,12 +25,16 @@ export const textBelow = (...paths: string[]): string =>
     stdio: 'pipe',
   });
 
-/** Publishes a hash of its secrets, and answers with its name. It does not listen at the loopback address. */
+/**
+ * Publishes a hash of its secrets, and answers with its name. It does not listen at the loopback address.
+ * Like Redis in protected mode, it serves only clients with that address.
+ */
 const SERVER = `const { SKEP_SECRETS, SKEP_SLOT, SKEP_ADDRESS } = process.env;
 const files = fs.readdirSync(SKEP_SECRETS).sort().map((name) => fs.readFileSync(SKEP_SECRETS + '/' + name));
 console.log(JSON.stringify({ tags: { secrets: require('crypto').hash('sha256', Buffer.concat(files)) } }));
 fs.appendFileSync(process.env.SKEP_DATA + '/starts', 'x');
-http.createServer((_, response) => response.end(SKEP_SLOT.padEnd(300000))).listen(8000, SKEP_ADDRESS);`;
+const answerTo = ({ remoteAddress }) => remoteAddress === '127.0.0.1' ? SKEP_SLOT.padEnd(300000) : 'denied';
+http.createServer(({ socket }, response) => response.end(answerTo(socket))).listen(8000, SKEP_ADDRESS);`;
 
 /** Passes if the secrets are in memory, and in none of the node's files. The program's image sets IN_IMAGE. */
 const CHECK = `set -e

@@ -21,8 +21,8 @@ import { chosenRunner } from '../../runners/registry.ts';
 import { instanceOf, notAProgram, programTarget } from './program-node.ts';
 
 const HELP = `
-It listens only on 127.0.0.1, and runs until Ctrl-C or until the cluster ends. It also reaches a program that listens
-only on its own 127.0.0.1. Faults of the network do not apply to these connections.
+It listens only on 127.0.0.1, and runs until Ctrl-C or until the cluster ends. The connections come from the node's
+loopback address, so they also reach a program that listens only there. Faults of the network do not apply to them.
 On AWS, it opens a tunnel with Session Manager, which carries about 0.7 MB/s. Keep \`skep aws connect\` running meanwhile.
 
   skep port-forward web-1 8080:80    # http://127.0.0.1:8080 is port 80 of web-1
@@ -33,14 +33,17 @@ const CHECK_MS = 1_000;
 
 /**
  * Runs in the node's network, and connects its stdin and stdout to a port there. Its arguments are the port and the hosts
- * to try. Without hosts, it tries all addresses of the node.
+ * to try. Without hosts, it tries all addresses of the node. It always connects from the loopback address, because Redis in
+ * protected mode refuses other clients.
  */
 const RELAY = `
 const [port, ...given] = process.argv.slice(1);
 const own = Object.values(require('os').networkInterfaces()).flat().filter((each) => !each.scopeid);
-const hosts = given.length > 0 ? given : own.map((each) => each.address).reverse();
+const hosts = given.length > 0 ? given : own.map((each) => each.address);
 function tryNextHost() {
-  const socket = require('net').connect({ host: hosts.shift(), port: Number(port), allowHalfOpen: true });
+  const host = hosts.shift();
+  const localAddress = host.includes(':') ? '::1' : '127.0.0.1';
+  const socket = require('net').connect({ host, port: Number(port), localAddress, allowHalfOpen: true });
   socket.once('error', () => {
     if (hosts.length > 0) return tryNextHost();
     console.error('nothing listens at port ' + port);
