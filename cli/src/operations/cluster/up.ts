@@ -22,6 +22,7 @@ import { countOf, shortList } from '@skep/contract/words';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { isRefused, refusalCheck } from '../../api/refusals.ts';
 import { buildRemotely } from '../../api/remote-build.ts';
+import { readSharedApis } from '../../api/shared-apis.ts';
 import { sendPacks } from '../../api/upload.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -38,6 +39,7 @@ import { chosenRunner, runnersFor } from '../../runners/registry.ts';
 import {
   type ClusterFlags,
   type Connection,
+  connect,
   isOwnApi,
   pageAddress,
   readOnlyAddress,
@@ -70,6 +72,7 @@ export interface UpFlags extends ClusterFlags, RunnerFlags {
 
 /** Starts or updates a cluster, with a control API if needed, and prints their addresses. */
 export async function up(context: Context, specPath: string | undefined, flags: UpFlags): Promise<void> {
+  if (flags.api === undefined && flags.runner === undefined) await refuseBesideTunnel(context);
   // A new control API starts only after the build, so that a failed build leaves nothing behind.
   const given = flags.api === undefined ? undefined : await connectOrStart(context, flags);
   const session = await given?.connection.api.getSession({});
@@ -116,6 +119,16 @@ export async function up(context: Context, specPath: string | undefined, flags: 
     hasFile: specPath !== undefined,
     query: defined({ project }),
   });
+}
+
+/** Beside `skep aws connect`, other commands act on AWS. Local nodes would be a surprise then, and so would nodes that cost money. */
+async function refuseBesideTunnel(context: Context): Promise<void> {
+  if (readSharedApis(stateDirectory(context.env), ['connect']).length === 0) return;
+  // If a local control API runs too, this asks the user to choose one.
+  const { url } = await connect(context, {});
+  throw usageError(
+    `\`skep aws connect\` is running, so other commands act on AWS. To do that here too, add --api ${url}. For nodes on this computer, add --runner process. To update the stack's own cluster, use \`skep aws deploy\`.`,
+  );
 }
 
 /** Makes the cluster meet the spec, waits until all its nodes serve, and prints its addresses. */
