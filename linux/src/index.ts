@@ -8,6 +8,7 @@ export { findData } from './programs/find-data.ts';
 export type {
   ArchivePlace,
   Archives,
+  CommandLine,
   GuardedMark,
   ProcessLoad,
   ProcessUsage,
@@ -15,5 +16,6 @@ export type {
   ProgramExit,
   ProgramSpec,
   Programs,
+  RunCommand,
 } from './programs/programs.ts';
 export { execScript } from './programs/shell.ts';

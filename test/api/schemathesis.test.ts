@@ -2,7 +2,17 @@ import { describe, expect, it } from 'vitest';
 import { fuzz } from './fuzz.ts';
 
 /** A copy needs an admin and a node at the same time, but the fuzzer sends one request after another. See copy-handlers.test.ts. */
-const copies = ['copyFromNode', 'copyToNode', 'endCopy', 'getCopy', 'receiveCopy', 'sendCopy'];
+const copies = [
+  'copyFromNode',
+  'copyToNode',
+  'endCopy',
+  'getCopy',
+  'receiveCopy',
+  'runCommand',
+  'scrapeNode',
+  'sendCommandInput',
+  'sendCopy',
+];
 
 describe('Schemathesis', { timeout: 240_000 }, () => {
   it('reaches every operation, and finds no server error and no undocumented response', async () => {

@@ -1,9 +1,10 @@
 /** Tests `skep aws connect` with moto and a real control API. fake-tunnel.js replaces Session Manager. */
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createOutputsStack } from './outputs-stack.ts';
+import { expectToRunCommands } from './remote-commands.ts';
 import { isRunning, STACK, TunnelledDeployment, token, vpc } from './tunnelled-deployment.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
@@ -32,6 +33,24 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
     running.push(started);
     return started;
   };
+
+  it('refuses a `skep up` that would start local nodes beside the tunnel', async () => {
+    const { api } = JSON.parse(await connect('--json').line());
+    expect(await runCli(['up', '--dry-run'], state)).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(`--api ${api}.*--runner process`),
+    });
+    expect(await runCli(['up', '--dry-run', '--api', api], state)).toMatchObject({ code: 0 });
+    expect(await runCli(['up', '--dry-run', '--runner', 'process'], state)).toMatchObject({ code: 0 });
+  });
+
+  it('runs commands through the control API', { timeout: 300_000 }, async () => {
+    const { api } = JSON.parse(await connect('--json').line());
+    writeFileSync(join(directory, 'app.yaml'), JSON.stringify({ groups: { app: { command: 'sleep 1d' } } }));
+    expect(await runCli(['up', join(directory, 'app.yaml'), '--api', api], state)).toMatchObject({ code: 0 });
+    await expectToRunCommands((line) => startCli([], state, {}, ['sh', '-c', line, '-']), 'app-1');
+    await runCli(['down', '--delete-disks', '--yes'], state);
+  });
 
   it('routes other commands to the deployment, reconnects and cleans up on Ctrl-C', async () => {
     const connected = connect('--json');
@@ -90,7 +109,10 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
 
   it('makes other commands require --api if a local control API also runs', async () => {
     const connection = JSON.parse(await connect('--json').line());
-    const up = await runCli(['up', '--bootstrap', '1', '--peers', '0', '--json'], state);
+    const up = await runCli(
+      ['up', '--runner', 'process', '--bootstrap', '1', '--peers', '0', '--json'],
+      state,
+    );
     try {
       const { api } = JSON.parse(up.stdout);
       const unclear = await runCli(['status'], state);
@@ -98,6 +120,7 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
         code: 2,
         stderr: expect.stringContaining(`--api ${api} or --api ${connection.api}`),
       });
+      expect(await runCli(['up'], state)).toEqual(unclear);
       const clear = await runCli(['status', '--json', '--api', connection.api], state);
       expect(JSON.parse(clear.stdout).clusters).toEqual([]);
     } finally {

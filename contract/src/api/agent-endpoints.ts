@@ -1,7 +1,7 @@
 /** The endpoints that agents call. They have their own table so that an agent loads no other schemas. */
 import * as z from 'zod';
 import { JoinAnswer, JoinRequest, Report, ReportAnswer } from '../cluster/agent.ts';
-import { CopyId, CopyResult, TAR } from '../cluster/copies.ts';
+import { BYTES, CopyId, CopyResult } from '../cluster/copies.ts';
 import { ClusterName, Sha256 } from '../cluster/identity.ts';
 import { NodeListParts, NodeListVersion } from '../cluster/node-list.ts';
 import { RedeploymentView } from '../cluster/redeployment.ts';
@@ -84,18 +84,18 @@ export const agentEndpoints = {
   sendCopy: endpoint({
     ...ofCopy,
     method: 'PUT',
-    summary: 'Passes an archive on to the admin who has asked this node for it.',
+    summary: 'Passes an archive, metrics or a command’s output on to the caller that has asked for it.',
     query: z.object({ bytes: z.coerce.number().min(0).describe('The approximate size of the files.') }),
-    body: TAR,
+    body: BYTES,
     status: 204,
     response: 'none',
   }),
   receiveCopy: endpoint({
     ...ofCopy,
     method: 'GET',
-    summary: 'Returns the archive that an admin is sending to this node.',
+    summary: 'Returns the archive or the command’s input that an admin is sending to this node.',
     status: 200,
-    response: TAR,
+    response: BYTES,
   }),
   endCopy: endpoint({
     ...ofCopy,

@@ -8,7 +8,7 @@ import type { Problem } from './problem.ts';
 /** A body with a media type instead of a schema is sent as bytes. A tar archive may be too large for the memory. */
 type Input<T> = T extends z.ZodType
   ? z.input<T>
-  : T extends 'application/x-tar'
+  : T extends 'application/x-tar' | 'application/octet-stream'
     ? AsyncIterable<Uint8Array>
     : Uint8Array<ArrayBuffer>;
 
@@ -65,7 +65,7 @@ export interface Parser<T = unknown> {
 }
 
 /** The part of an `Endpoint` that the client needs. */
-export interface Route extends Pick<Endpoint, 'method' | 'path'> {
+export interface Route extends Pick<Endpoint, 'method' | 'path' | 'body'> {
   readonly response: string | Parser;
 }
 
@@ -99,7 +99,7 @@ async function call(
 ): Promise<unknown> {
   const headers: Record<string, string> = {};
   if (options.token !== undefined) headers.authorization = `Bearer ${options.token}`;
-  const { type, ...body } = encodeBody(input.body);
+  const { type, ...body } = encodeBody(input.body, endpoint.body);
   if (type !== undefined) headers['content-type'] = type;
   const response = await options.fetch(options.baseUrl + pathOf(endpoint.path, input), {
     method: endpoint.method,
@@ -123,11 +123,17 @@ async function call(
   );
 }
 
-function encodeBody(body: unknown): { type?: string } & Pick<Parameters<Fetch>[1], 'body' | 'bodyStream'> {
+function encodeBody(
+  body: unknown,
+  declared: Route['body'],
+): { type?: string } & Pick<Parameters<Fetch>[1], 'body' | 'bodyStream'> {
   if (body === undefined) return {};
   if (body instanceof Uint8Array) return { type: 'application/gzip', body: body as Uint8Array<ArrayBuffer> };
   if (Symbol.asyncIterator in Object(body))
-    return { type: 'application/x-tar', bodyStream: body as AsyncIterable<Uint8Array> };
+    return {
+      type: typeof declared === 'string' ? declared : 'application/octet-stream',
+      bodyStream: body as AsyncIterable<Uint8Array>,
+    };
   return { type: 'application/json', body: JSON.stringify(body) };
 }
 

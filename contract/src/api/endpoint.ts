@@ -20,7 +20,7 @@ export interface Endpoint {
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;
   /** The schema of a JSON body, or the media type of a body that the handler reads as a stream. */
-  readonly body?: z.ZodType | 'application/gzip' | 'application/x-tar';
+  readonly body?: z.ZodType | 'application/gzip' | 'application/x-tar' | 'application/octet-stream';
   /** The same body with the field names and units of scenario files. The control API accepts both forms. */
   readonly bodyWithUnits?: z.ZodType;
   readonly status: 200 | 201 | 202 | 204;

@@ -45,6 +45,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'budget-exhausted': [429, 'Too many redeployments'],
   internal: [500, 'Internal error'],
   'store-unavailable': [503, 'The store is unavailable'],
+  'scrape-failed': [502, 'The program gave no metrics'],
   'node-silent': [504, 'The node did not answer'],
   'index-unavailable': [503, 'The index is unavailable'],
   'disks-unavailable': [503, 'The runner cannot reach its disks'],

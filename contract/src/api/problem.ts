@@ -20,6 +20,7 @@ export const ProblemCode = z.enum([
   'no-index',
   'secret-unavailable',
   'copy-failed',
+  'scrape-failed',
   'index-unavailable',
   'fault-not-possible',
   'role-vacant',

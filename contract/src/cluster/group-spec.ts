@@ -190,7 +190,6 @@ const GroupSpec = z
             'only a program has this: remove it',
           ] as const,
       ),
-      [scrape && !metrics, 'scrape', 'name the series to keep, such as metrics: { open: process_open_fds }'],
       [metrics && !scrape, 'metrics', 'these come from Prometheus: add scrape, or remove this field'],
       [
         hasOneAddress && group.identities,

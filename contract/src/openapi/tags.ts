@@ -21,7 +21,7 @@ export const tags = [
   {
     name: 'Monitoring',
     description: 'Read events and measurements.',
-    resources: ['events', 'samples', 'metrics', 'healthz'],
+    resources: ['events', 'samples', 'metrics', 'scrape-targets', 'healthz'],
   },
   {
     name: 'Files and search',

@@ -1,33 +1,51 @@
-/** Passes the archive of a copy between an admin and a node. It stores nothing, so the slower end sets the pace. */
+/** Passes the bytes of a copy between a caller and a node. It stores nothing, so the slower end sets the pace. */
 import type { CopyOrder, CopyResult, MachineId } from '@skep/contract';
+import { MAX_SCRAPE_BYTES } from '@skep/contract/cluster/copies';
 import type { Clock } from '@skep/host';
+import { readAtMost } from '@skep/host/bytes';
 import { machineTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { machineKey } from '../decisions/rows.ts';
 
-type Archive = ReadableStream<Uint8Array>;
+type Bytes = ReadableStream<Uint8Array>;
+/** The three requests that can join a copy: the node's two, and the admin's with the input of a command. */
+type Part = 'send' | 'receive' | 'input';
 
 interface Copy {
   readonly order: CopyOrder;
   readonly record: ClusterRecord;
   readonly machine: MachineId;
-  readonly archive: PromiseWithResolvers<{ readonly body: Archive; readonly bytes?: number }>;
+  readonly fromNode: PromiseWithResolvers<{ readonly body: Bytes; readonly bytes: number }>;
+  readonly toNode: PromiseWithResolvers<Bytes>;
+  /** The requests that have not come yet. */
+  readonly awaited: Set<Part>;
   readonly result: PromiseWithResolvers<CopyResult>;
   /** `new`: no answer has named it. `offered`: the node has not begun it. */
   state: 'new' | 'offered' | 'begun' | 'ended';
 }
 
+const partsOf: Record<CopyOrder['direction'], readonly Part[]> = {
+  'from-node': ['send'],
+  'to-node': ['receive'],
+  scrape: ['send'],
+  command: ['send', 'receive', 'input'],
+};
+
 /** The time in which a node must begin. It first adds up the sizes of all files. */
 const BEGIN_MS = 120_000;
 const REASON_MS = 10_000;
 const KEEP_RESULT_MS = 60_000;
+/** The default timeout of Prometheus. */
+const SCRAPE_MS = 10_000;
 
 export class Copies {
   readonly #clock: Clock;
   readonly #wakeups: Wakeups;
   readonly #copies = new Map<string, Copy>();
+  /** By the machine's topic. Callers share a scrape, so that many of them need no more memory than one. */
+  readonly #scrapes = new Map<string, Promise<Uint8Array>>();
 
   constructor({ clock, wakeups, clusters }: { clock: Clock; wakeups: Wakeups; clusters: Clusters }) {
     this.#clock = clock;
@@ -47,8 +65,25 @@ export class Copies {
   /** Resolves when the node has begun to send. Rejects with ProblemError `copy-failed`. */
   async download(record: ClusterRecord, machine: MachineId, order: CopyOrder, signal: AbortSignal) {
     const copy = this.#open(record, machine, order, signal);
-    const sent = await Promise.race([copy.archive.promise, this.#succeeded(copy)]);
-    return sent ?? Promise.reject(failure(copy, 'It has sent nothing.'));
+    return this.#beforeEnd(copy, copy.fromNode.promise);
+  }
+
+  /** Returns the metrics of the machine's program. Rejects with ProblemError `scrape-failed`. */
+  scrape(record: ClusterRecord, machine: MachineId, id: string): Promise<Uint8Array> {
+    const topic = machineTopic(record.uid, machine);
+    const running = this.#scrapes.get(topic);
+    if (running !== undefined) return running;
+    const copy = this.#open(record, machine, { direction: 'scrape', id });
+    const scrape = this.#readScrape(copy).finally(() => this.#scrapes.delete(topic));
+    this.#scrapes.set(topic, scrape);
+    return scrape;
+  }
+
+  /** Resolves when the command has ended. Rejects with ProblemError `not-found` or `copy-failed`. */
+  sendInput(record: ClusterRecord, id: string, body: Bytes): Promise<undefined> {
+    const copy = this.#join(this.#find(record, id), 'input');
+    copy.toNode.resolve(untilFailure(copy, body));
+    return this.#succeeded(copy);
   }
 
   /** Resolves when the node has saved the files. Rejects with ProblemError `copy-failed`. */
@@ -56,11 +91,11 @@ export class Copies {
     record: ClusterRecord,
     machine: MachineId,
     order: CopyOrder,
-    body: Archive,
+    body: Bytes,
     signal: AbortSignal,
   ): Promise<undefined> {
     const copy = this.#open(record, machine, order, signal);
-    copy.archive.resolve({ body: untilFailure(copy, body) });
+    copy.toNode.resolve(untilFailure(copy, body));
     return this.#succeeded(copy);
   }
 
@@ -87,29 +122,32 @@ export class Copies {
     record: ClusterRecord,
     machine: MachineId,
     id: string,
-    body: Archive,
+    body: Bytes,
     bytes: number,
   ): Promise<void> {
-    const copy = this.#begin(record, machine, id, 'from-node');
+    const copy = this.#join(this.#find(record, id, machine), 'send');
     const flush = () => this.#end(copy, undefined);
-    copy.archive.resolve({ body: untilFailure(copy, body, flush), bytes });
+    copy.fromNode.resolve({ body: untilFailure(copy, body, flush), bytes });
     await copy.result.promise;
   }
 
-  async receive(record: ClusterRecord, machine: MachineId, id: string): Promise<Archive> {
-    return (await this.#begin(record, machine, id, 'to-node').archive.promise).body;
+  async receive(record: ClusterRecord, machine: MachineId, id: string): Promise<Bytes> {
+    const copy = this.#join(this.#find(record, id, machine), 'receive');
+    return this.#beforeEnd(copy, copy.toNode.promise);
   }
 
   finish(record: ClusterRecord, machine: MachineId, id: string, { problem }: CopyResult): void {
     this.#end(this.#find(record, id, machine), problem);
   }
 
-  #open(record: ClusterRecord, machine: MachineId, order: CopyOrder, signal: AbortSignal): Copy {
+  #open(record: ClusterRecord, machine: MachineId, order: CopyOrder, signal?: AbortSignal): Copy {
     const copy: Copy = {
       order,
       record,
       machine,
-      archive: Promise.withResolvers(),
+      fromNode: Promise.withResolvers(),
+      toNode: Promise.withResolvers(),
+      awaited: new Set(partsOf[order.direction]),
       result: Promise.withResolvers(),
       state: 'new',
     };
@@ -119,7 +157,7 @@ export class Copies {
     });
     void copy.result.promise.then(() => timer.cancel());
     // If the node has broken the copy off, its own reason is on the way.
-    signal.addEventListener('abort', () => {
+    signal?.addEventListener('abort', () => {
       const waitMs = copy.state === 'begun' ? REASON_MS : 0;
       if (copy.state !== 'ended')
         this.#clock.setTimer(waitMs, () => this.#end(copy, 'The connection has broken off.'));
@@ -128,19 +166,43 @@ export class Copies {
     return copy;
   }
 
-  #begin(record: ClusterRecord, machine: MachineId, id: string, direction: CopyOrder['direction']): Copy {
-    const copy = this.#find(record, id, machine);
-    if (copy.order.direction !== direction || copy.state === 'begun' || copy.state === 'ended')
-      throw unknown(id);
+  #join(copy: Copy, part: Part): Copy {
+    if (copy.state === 'ended' || !copy.awaited.delete(part)) throw unknown(copy.order.id);
     copy.state = 'begun';
     return copy;
+  }
+
+  async #beforeEnd<T>(copy: Copy, arrival: Promise<T>): Promise<T> {
+    const arrived = await Promise.race([arrival, this.#succeeded(copy)]);
+    return arrived ?? Promise.reject(failure(copy, 'It has sent nothing.'));
+  }
+
+  async #readScrape(copy: Copy): Promise<Uint8Array> {
+    const late = `It has not answered within ${SCRAPE_MS / 1_000} s. Check \`skep nodes\`.`;
+    const timer = this.#clock.setTimer(SCRAPE_MS, () => this.#end(copy, late));
+    try {
+      const { body } = await this.#beforeEnd(copy, copy.fromNode.promise);
+      const text = await readAtMost(body, MAX_SCRAPE_BYTES);
+      if (text !== undefined) return text;
+      throw failure(copy, `Its metrics are larger than ${MAX_SCRAPE_BYTES / 2 ** 20} MiB. Publish fewer.`);
+    } catch (error) {
+      throw error instanceof ProblemError
+        ? error
+        : failure(copy, 'The connection has broken off. Try again.');
+    } finally {
+      timer.cancel();
+      this.#end(copy, 'The scrape has failed.');
+      // Each report searches the copies, and nobody asks for the result of a scrape.
+      this.#copies.delete(copy.order.id);
+    }
   }
 
   #end(copy: Copy, problem: string | undefined): void {
     if (copy.state === 'ended') return;
     copy.state = 'ended';
     copy.result.resolve(problem === undefined ? {} : { problem });
-    this.#clock.setTimer(KEEP_RESULT_MS, () => this.#copies.delete(copy.order.id));
+    if (copy.order.direction !== 'scrape')
+      this.#clock.setTimer(KEEP_RESULT_MS, () => this.#copies.delete(copy.order.id));
   }
 
   async #succeeded(copy: Copy): Promise<undefined> {
@@ -163,12 +225,15 @@ export class Copies {
 }
 
 /** The body of a request ends normally once that has its answer. The receiver must not take this for the end of the archive. */
-function untilFailure(copy: Copy, body: Archive, flush?: () => void): Archive {
+function untilFailure(copy: Copy, body: Bytes, flush?: () => void): Bytes {
   const start = (controller: TransformStreamDefaultController) =>
     void copy.result.promise.then(({ problem }) => problem && controller.error(failure(copy, problem)));
   return body.pipeThrough(new TransformStream({ start, flush }));
 }
 
 const unknown = (id: string) => new ProblemError({ code: 'not-found', detail: `there is no copy ${id}` });
-const failure = ({ machine }: Copy, problem: string) =>
-  new ProblemError({ code: 'copy-failed', detail: `${machine.slot}: ${problem}` });
+const failure = ({ machine, order }: Copy, problem: string) =>
+  new ProblemError({
+    code: order.direction === 'scrape' ? 'scrape-failed' : 'copy-failed',
+    detail: `${machine.slot}: ${problem}`,
+  });

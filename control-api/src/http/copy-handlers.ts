@@ -1,20 +1,38 @@
-/** The handlers for copies to and from the node of a program. */
-import { copyHeaders, runsProgram, TAR } from '@skep/contract';
+/** The handlers that pass files, commands and scrapes to and from the node of a program. */
+import { BYTES, copyHeaders, programNameOf, runsProgram, TAR } from '@skep/contract';
+import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
 import { toHex } from '@skep/host/bytes';
 import { nodeView } from '../agents/node-views.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import { templateOf } from '../decisions/groups.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
+import type { SlotRow } from '../decisions/rows.ts';
+import { inChunks } from '../page/pages.ts';
 import { badRequest } from '../seedbox/sources.ts';
 import type { HandlerComponents, Handlers } from './handler-types.ts';
+
+const hasScrape = (record: ClusterRecord, row: SlotRow) =>
+  templateOf(record, row).program?.scrape !== undefined;
 
 export function createCopyHandlers(
   { host, clusters, liveness, reports: { copies } }: HandlerComponents,
   find: (name: string) => ClusterRecord,
-): Pick<Handlers, 'copyFromNode' | 'copyToNode' | 'getCopy' | 'sendCopy' | 'receiveCopy' | 'endCopy'> {
+): Pick<
+  Handlers,
+  | 'copyFromNode'
+  | 'copyToNode'
+  | 'runCommand'
+  | 'sendCommandInput'
+  | 'listScrapeTargets'
+  | 'scrapeNode'
+  | 'getCopy'
+  | 'sendCopy'
+  | 'receiveCopy'
+  | 'endCopy'
+> {
   const newId = () => toHex(host.random.bytes(8));
 
-  /** Returns the slot's machine, and adds to the events that someone has entered it. */
-  async function enter(record: ClusterRecord, slot: string) {
+  function runningMachine(record: ClusterRecord, slot: string) {
     const row = record.slots.get(slot);
     if (row === undefined || !runsProgram(slot))
       throw new ProblemError({
@@ -23,15 +41,21 @@ export function createCopyHandlers(
       });
     const { state, silent, generation } = nodeView(record, row, liveness, clusters.now());
     if (silent || (state !== 'joined' && state !== 'serving')) {
-      const detail = `The machine of ${slot} is ${silent ? 'silent' : state}. A copy needs a running machine, so check \`skep nodes\`.`;
+      const detail = `The machine of ${slot} is ${silent ? 'silent' : state}. This needs a running machine, so check \`skep nodes\`.`;
       throw new ProblemError({ code: 'node-silent', detail });
     }
-    const events = [{ kind: 'exec-started' as const, slot, generation, data: { program: 'cp' } }];
+    return { slot, generation };
+  }
+
+  /** Returns the slot's machine, and adds to the events that someone has entered it. */
+  async function enter(record: ClusterRecord, slot: string, program = 'cp') {
+    const { generation } = runningMachine(record, slot);
+    const events = [{ kind: 'exec-started' as const, slot, generation, data: { program } }];
     return clusters.transact(record, () => ({ answer: { slot, generation }, events }));
   }
 
   function bodyOf({ body }: Request) {
-    if (body === null) throw badRequest('The request has no body. Send a tar archive.');
+    if (body === null) throw badRequest('The request has no body. Send the bytes in it.');
     return body;
   }
 
@@ -56,6 +80,49 @@ export function createCopyHandlers(
       return copies.upload(record, await enter(record, params.slot), order, body, request.signal);
     },
 
+    async runCommand({ params, body: line, request }) {
+      const record = find(params.cluster);
+      const order = { direction: 'command', id: newId(), ...line } as const;
+      const machine = await enter(record, params.slot, programNameOf(line.command));
+      const { body } = await copies.download(record, machine, order, request.signal);
+      return new Response(body, { headers: { 'content-type': BYTES, [copyHeaders.id]: order.id } });
+    },
+
+    async sendCommandInput({ params, request }) {
+      return copies.sendInput(find(params.cluster), params.copy, bodyOf(request));
+    },
+
+    async listScrapeTargets({ params: { cluster }, request }) {
+      const record = find(cluster);
+      // Prometheus reaches the control API at the address that it has just used, which may be that of a tunnel.
+      const targets = [new URL(request.url).host];
+      const rows = [...record.slots.values()].filter((row) => hasScrape(record, row));
+      return rows.map(({ slot, group }) => ({
+        targets,
+        labels: {
+          __metrics_path__: `/v1/clusters/${cluster}/nodes/${slot}/metrics`,
+          // By default, this would be the address, which all nodes share.
+          instance: `${cluster}/${slot}`,
+          cluster,
+          group,
+          node: slot,
+        },
+      }));
+    },
+
+    async scrapeNode({ params: { cluster, slot } }) {
+      const record = find(cluster);
+      const row = record.slots.get(slot);
+      if (row !== undefined && !hasScrape(record, row))
+        throw new ProblemError({
+          code: 'node-not-found',
+          detail: `${slot} has no metrics to scrape. Add \`scrape\` to a group of programs.`,
+        });
+      const text = await copies.scrape(record, runningMachine(record, slot), newId());
+      // The type is never the program's own, so that a browser cannot run its answer as a page of the control API.
+      return new Response(inChunks(text), { headers: { 'content-type': METRICS_CONTENT_TYPE } });
+    },
+
     async getCopy({ params }) {
       return copies.resultOf(find(params.cluster), params.copy);
     },
@@ -67,7 +134,7 @@ export function createCopyHandlers(
 
     async receiveCopy({ params, machine }) {
       const body = await copies.receive(find(params.cluster), machine!, params.copy);
-      return new Response(body, { headers: { 'content-type': TAR } });
+      return new Response(body, { headers: { 'content-type': BYTES } });
     },
 
     async endCopy({ params, body, machine }) {

@@ -1,49 +1,22 @@
-/**
- * Copies files with the `tar` of the place where a program runs. The archive passes through a named pipe in a folder that the
- * agent and the program share. Unlike a program's output, that pipe makes a fast writer wait.
- */
-import { randomUUID } from 'node:crypto';
-import { closeSync, constants, openSync, rmSync } from 'node:fs';
+/** Copies files with the `tar` of the place where a program runs. The archive passes through a named pipe. */
+import { closeSync, constants, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { isAbsolute, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { runTool } from '../computer/tools.ts';
+import { startScript, withPipe } from './named-pipes.ts';
 import type { ArchivePlace, Archives, Program, Programs } from './programs.ts';
 
 /** GNU's tar exits with 1 if a file has grown, which is normal for a log. BusyBox does not notice that. */
 const harmless = /^open|file changed as we read it$|socket ignored$|^$/;
 
-/** `folder` is the shared one. An image has its own copy of the script, and uses Skep's BusyBox. */
+/** `folder` is the shared one. */
 export function tarArchives(folder: string, isImage: boolean): Archives {
-  const [command, ...script] = isImage
-    ? ['/.skep/busybox', 'sh', '/.skep/skep-archive.sh']
-    : ['sh', join(import.meta.dirname, 'skep-archive.sh')];
-
-  /** `opened` resolves with the first line, or with undefined if the step ends before it. */
-  async function start(programs: Programs, { directory, container }: ArchivePlace, args: readonly string[]) {
-    const firstLine = Promise.withResolvers<string>();
-    const onOutput = (chunk: Uint8Array, stream: string) => {
-      if (stream === 'stdout') firstLine.resolve(Buffer.from(chunk).toString());
-    };
-    const program = await programs.start({
-      command,
-      args: [...script, ...args],
-      directory,
-      container,
-      onOutput,
-    });
-    return { program, opened: Promise.race([firstLine.promise, program.exited.then(() => undefined)]) };
-  }
-
-  async function withPipe(use: (path: string) => Promise<void>): Promise<void> {
-    const path = join(folder, `copy-${randomUUID()}`);
-    await runTool(['mkfifo', '-m', '666', path]);
-    await use(path).finally(() => rmSync(path, { force: true }));
-  }
+  const start = (programs: Programs, { directory, container }: ArchivePlace, args: readonly string[]) =>
+    startScript(programs, isImage, ['skep-archive.sh', ...args], { directory, container });
 
   return {
     pack: (programs, source, send) =>
-      withPipe(async (pipe) => {
+      withPipe(folder, async (pipe) => {
         // While this end is open, the reader does not see the end of the pipe.
         const keeper = openSync(pipe, constants.O_RDWR);
         const reader = new Socket({
@@ -75,7 +48,7 @@ export function tarArchives(folder: string, isImage: boolean): Archives {
       }),
 
     unpack: (programs, target, receive) =>
-      withPipe(async (pipe) => {
+      withPipe(folder, async (pipe) => {
         const words = [pipe, absolute(target), target.name, target.id, target.replaces ? 'replace' : ''];
         const run = (name: string) => start(programs, target, [name, ...words]);
         // With a reader of its own, the agent can open the pipe at once. It must close that, to notice if tar fails.

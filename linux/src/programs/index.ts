@@ -1,5 +1,6 @@
 /** Starts, finds and signals the processes of programs. */
 export { tarArchives } from './archives.ts';
+export { commandRunner } from './commands.ts';
 export { isStartedWith } from './environments.ts';
 export { imagePrograms } from './image-programs.ts';
 export { localPrograms, nodePrograms } from './local-programs.ts';

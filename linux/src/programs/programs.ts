@@ -137,3 +137,29 @@ export interface Archives {
     receive: () => Promise<AsyncIterable<Uint8Array>>,
   ): Promise<void>;
 }
+
+export interface CommandLine {
+  /** A program and its arguments. Empty for a shell. */
+  readonly command: readonly string[];
+  /** Needs a container. All output then arrives as `stdout`. */
+  readonly terminal?: { readonly type: string; readonly columns: number; readonly rows: number } | undefined;
+}
+
+export interface RunningCommand {
+  /** Resolves when the command's pipe has taken the data, or has closed. */
+  write(data: Uint8Array): Promise<void>;
+  endInput(): void;
+  /** The command waits while these are not read. */
+  readonly stdout: AsyncIterable<Uint8Array>;
+  readonly stderr: AsyncIterable<Uint8Array>;
+  /** As in a shell, a signal gives 128 plus its number. */
+  readonly exitCode: Promise<number>;
+}
+
+/** Starts a command with the user and the files of `programs`, and calls `use`. Afterwards, it kills all processes of the command. */
+export type RunCommand = (
+  programs: Programs,
+  place: Omit<ProgramSpec, 'command' | 'args'>,
+  line: CommandLine,
+  use: (command: RunningCommand) => Promise<void>,
+) => Promise<void>;

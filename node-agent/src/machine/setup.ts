@@ -11,7 +11,13 @@ import type { ProcessIdentity } from '@skep/host/process-identity';
 import type { KernelTarget, Nat } from '@skep/linux';
 import { computerUse, countMemoryKills } from '@skep/linux/computer';
 import { giveTo, loopDisk, separateWriters } from '@skep/linux/files';
-import { imagePrograms, localPrograms, type NodeAccess, tarArchives } from '@skep/linux/programs';
+import {
+  commandRunner,
+  imagePrograms,
+  localPrograms,
+  type NodeAccess,
+  tarArchives,
+} from '@skep/linux/programs';
 import type { MachineParts } from '../ports/service.ts';
 import { unpack } from './unpack.ts';
 
@@ -135,6 +141,7 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
     unpack,
     writeSecrets: (files: ReadonlyMap<string, Uint8Array>) => writeSecrets(config, files),
     archives: tarArchives(dataDirectory, image !== undefined),
+    runCommand: commandRunner(dataDirectory, image !== undefined),
     setHosts: hostsFile === undefined ? undefined : hostsWriter(hostsFile),
   };
   // The container of an image already runs as the group's user.

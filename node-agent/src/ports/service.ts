@@ -3,7 +3,15 @@ import type { AgentConfig, Command, DiskUsage, NodeEvent, Report, ReportAnswer }
 import type { AgentClient } from '@skep/contract/api/agent-endpoints';
 import type { Address, Host } from '@skep/host';
 import type { ShapedHost } from '@skep/host/shaped';
-import type { Archives, Disk, KernelTarget, Programs, SeparateWriters, ShareFiles } from '@skep/linux';
+import type {
+  Archives,
+  Disk,
+  KernelTarget,
+  Programs,
+  RunCommand,
+  SeparateWriters,
+  ShareFiles,
+} from '@skep/linux';
 import type { ComputerUse } from '@skep/linux/computer';
 import type { Node, NodeOptions } from '@skep/p2p-core';
 import type { LamportClock } from '@skep/p2p-core/ring';
@@ -55,6 +63,7 @@ export interface MachineParts {
   readonly writeSecrets?: (files: ReadonlyMap<string, Uint8Array>) => Promise<void>;
   /** Moves files to and from the place where the program runs. */
   readonly archives?: Archives;
+  readonly runCommand?: RunCommand;
   /** Set if many nodes can use one copy of their files. */
   readonly shareFiles?: ShareFiles;
   /** Empties the node's own folders in memory, such as /dev/shm, as a power cut does. */

@@ -1,5 +1,6 @@
 /** Asks a running program whether it is ready, and reads its Prometheus endpoint. */
 import type { RunProgram } from '@skep/contract';
+import { MAX_SCRAPE_BYTES } from '@skep/contract/cluster/copies';
 import { MIN_VALUE_AGE_MS } from '@skep/contract/cluster/programs';
 import { messageOf } from '@skep/contract/unknown-values';
 import { HostError } from '@skep/host';
@@ -12,7 +13,6 @@ import { sumOfSeries } from './output.ts';
 
 const HTTP_TIMEOUT_MS = 2_000;
 const COMMAND_TIMEOUT_MS = 10_000;
-const MAX_SCRAPE_BYTES = 8 * 2 ** 20;
 
 export interface ProbeTarget {
   readonly context: MachineContext;
@@ -26,6 +26,8 @@ export interface ProbeTarget {
   /** Receives all values of a successful scrape. They replace the earlier ones. */
   onScraped(values: Record<string, number>): void;
 }
+
+type HttpTarget = Pick<ProbeTarget, 'context' | 'command' | 'address' | 'signal'>;
 
 /** Says why the program is not ready, or returns undefined if it is. life.ts checks `ready.log` itself. */
 export async function missingSign(target: ProbeTarget): Promise<string | undefined> {
@@ -45,22 +47,26 @@ export async function missingSign(target: ProbeTarget): Promise<string | undefin
 }
 
 /** Most servers publish metrics on 127.0.0.1. A node without its own network shares that address with all others. */
-const scrapeHosts = ({ address }: ProbeTarget) =>
+const scrapeHosts = ({ address }: HttpTarget) =>
   address.startsWith('127.') ? [address] : [address, '127.0.0.1'];
 
 /** Says why the endpoint gave no metrics, or returns undefined. After a failure, the earlier values stay and get old. */
 export async function scrape(target: ProbeTarget): Promise<string | undefined> {
+  const { body, problem } = await fetchMetrics(target);
+  if (body !== undefined) target.onScraped(await valuesIn(body, target));
+  return problem;
+}
+
+/** Returns the text of the program's `scrape` endpoint, or the reason why there is none. */
+export async function fetchMetrics(target: HttpTarget): Promise<{ body?: string; problem?: string }> {
   const endpoint = target.command.scrape!;
   const problems: string[] = [];
   for (const address of scrapeHosts(target)) {
     const { body, problem } = await get({ ...target, address }, endpoint, MIN_VALUE_AGE_MS);
-    if (body !== undefined) {
-      target.onScraped(await valuesIn(body, target));
-      return undefined;
-    }
+    if (body !== undefined) return { body };
     problems.push(`${address}${endpoint} ${problem}`);
   }
-  return problems.join(', and ');
+  return { problem: problems.join(', and ') };
 }
 
 async function valuesIn(text: string, { context, command }: ProbeTarget): Promise<Record<string, number>> {
@@ -103,7 +109,7 @@ function accepts({ context, address }: ProbeTarget, port: number): Promise<boole
 
 /** Requests a port and path of this machine. `problem` continues a sentence that begins with the address. */
 async function get(
-  { context, address, signal }: ProbeTarget,
+  { context, address, signal }: HttpTarget,
   portAndPath: string,
   timeoutMs = HTTP_TIMEOUT_MS,
 ): Promise<{ body?: string; problem?: string; answer?: string }> {

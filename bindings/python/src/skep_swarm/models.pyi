@@ -818,6 +818,14 @@ class Revision(TypedDict):
     """
 
 
+class Risk(TypedDict):
+    parameter: Literal['allowEmptyMembers', 'allowOtherProject']
+    """
+    The parameter that accepts the risk.
+    """
+    text: str
+
+
 Role: TypeAlias = Literal['bootstrap', 'index', 'peer', 'program']
 
 
@@ -1231,22 +1239,6 @@ class Update(TypedDict):
     log: NotRequired[str]
     """
     The end of the log of the machine that did not become healthy.
-    """
-
-
-class Volume(TypedDict):
-    """
-    A disk on AWS or Kubernetes.
-    """
-
-    id: str
-    """
-    The ID of the EBS volume, or the name of the claim.
-    """
-    sizeGiB: float
-    problem: NotRequired[str]
-    """
-    Why the volume is smaller than the spec says.
     """
 
 
@@ -1702,18 +1694,6 @@ class ClusterSpecGroups(TypedDict):
     subnets: NotRequired[int]
     """
     /24 networks that hold the identities of each attacker. By default, 10.
-    """
-
-
-class Disk(TypedDict):
-    slot: SlotName
-    isUnused: NotRequired[Literal[True]]
-    """
-    Set if the node was removed. It gets this disk again.
-    """
-    volume: NotRequired[Volume]
-    """
-    Missing on a local runner, and before the first launch.
     """
 
 
@@ -2364,6 +2344,10 @@ class ClusterPlan(TypedDict):
     """
     Further consequences, as sentences.
     """
+    risks: list[Risk]
+    """
+    The request must accept each of these, or it changes nothing.
+    """
 
 
 class FaultCrash(TypedDict):
@@ -2714,10 +2698,6 @@ class Cluster(TypedDict):
     update: NotRequired[Update]
     """
     The latest rolling update, while it runs or if it has failed.
-    """
-    disks: NotRequired[list[Disk]]
-    """
-    The disks of the programs. Missing if there are none.
     """
     nodes: list[Node]
 

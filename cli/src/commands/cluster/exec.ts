@@ -1,20 +1,21 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
+import { programNameOf } from '@skep/contract';
 import { Command } from 'commander';
-import { connectedAwsOptions } from '../../api/shared-apis.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { stateDirectory } from '../../basics/state-directory.ts';
+import { runThroughApi } from '../../operations/cluster/remote-command.ts';
 import { findCluster, hasRunEnded } from '../../operations/daemon/find-cluster.ts';
 import { chosenRunner } from '../../runners/registry.ts';
-import { instanceOf, notAProgram, programTarget } from './program-node.ts';
+import { programTarget, refuseGroup } from './program-node.ts';
 
 const HELP = `
 The command gets the network, the variables and the files of the node's program. Faults of processes do not reach it.
 It also reaches a local run that is in progress, whose result then says so.
 Exits with the exit code of the command.
+On AWS, keep \`skep aws connect\` running. The command passes through the control API, and its background processes end with it.
 
   skep exec redis-1 redis-cli role
   skep exec redis-1 'ls $SKEP_DATA | wc -l'`;
@@ -37,21 +38,14 @@ export function execCommand(perform: Perform): Command {
 async function exec(context: Context, slot: string, words: string[], name: string | undefined) {
   const found = await findCluster(context, { cluster: name });
   const { api, cluster, runner } = found;
-  const instance = instanceOf(cluster, slot);
-  if (instance !== undefined) {
-    context.output.note(`${slot} runs on AWS. Open a shell on its instance with this command:`);
-    const options = connectedAwsOptions(stateDirectory(context.env));
-    context.output.line(['aws ssm start-session --target', instance, ...options].join(' '));
-    // A script must not take this for the success of its command.
-    return words.length === 0 ? exitCodes.ok : exitCodes.refused;
-  }
-  if (runner === undefined) throw notAProgram(slot);
+  refuseGroup(cluster, slot);
   const target = programTarget(cluster, slot);
-  const { line, env } = await chosenRunner('up', { runner: runner.name }).clusters.exec(target, runner);
-  // The other words may hold a secret, and so may a word that sets a variable.
-  const program = /^\s*([\w./-]{1,100})(\s|$)/.exec(words[0] ?? '')?.[1] ?? 'sh';
-  await api.recordExec({ params: { cluster: cluster.name, slot }, body: { program } });
   const command = words.length === 1 && /\s/.test(words[0]!) ? ['sh', '-c', words[0]!] : words;
+  const params = { cluster: cluster.name, slot };
+  if (runner === undefined)
+    return runThroughApi(context, { api, params, command, isTerminal: target.isTerminal });
+  const { line, env } = await chosenRunner('up', { runner: runner.name }).clusters.exec(target, runner);
+  await api.recordExec({ params, body: { program: programNameOf(command) } });
   const child = spawn(line[0]!, [...line.slice(1), ...command], { env, stdio: 'inherit' });
   const { signal: interrupt } = context.interrupts;
   interrupt.addEventListener('abort', () => child.kill(interrupt.reason.signalName));

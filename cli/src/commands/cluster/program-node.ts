@@ -5,10 +5,14 @@ import { CliError, usageError } from '../../basics/failure.ts';
 import type { ExecTarget } from '../../runners/interface/runner.ts';
 import { nodeNamed } from './selection.ts';
 
-/** Returns the ID of the node's EC2 instance, or undefined if it runs elsewhere. Throws `CliError` for a wrong name. */
-export function instanceOf(cluster: ClusterView, slot: string): string | undefined {
+export function refuseGroup(cluster: ClusterView, slot: string): void {
   const member = cluster.nodes.find(({ group }) => group === slot);
   if (member) throw usageError(`${slot} is a group. Name one of its nodes, such as ${member.slot}.`);
+}
+
+/** Returns the ID of the node's EC2 instance, or undefined if it runs elsewhere. Throws `CliError` for a wrong name. */
+export function instanceOf(cluster: ClusterView, slot: string): string | undefined {
+  refuseGroup(cluster, slot);
   const { machine } = nodeNamed(cluster, slot);
   return machine?.startsWith('i-') ? machine : undefined;
 }
