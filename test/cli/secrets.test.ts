@@ -170,7 +170,7 @@ it('a copy or a fault empties a disk only on request', async () => {
   fs.mkdirSync(at('empty'));
   const replace = (...args: string[]) => run('cp', '--replace', ...args);
   expect(await replace(`${at('empty')}/.`, 'app-1:.')).toMatch(/disk of app-1.*--yes.*exit 2$/s);
-  expect(await replace('--yes', `${at('empty')}/.`, 'app-1:.')).toMatch(/is empty.*exit [^0]$/s);
+  expect(await replace('--yes', `${at('empty')}/.`, 'app-1:.')).toMatch(/has no files.*exit [^0]$/s);
   expect(await replace('--yes', '/.', 'app-1:.')).toMatch(/Check your variables.*exit 2$/s);
   expect(await run('cp', 'app-1:state', at('state-copy'))).toMatch(/exit 0$/);
 });
