@@ -53,6 +53,7 @@ export class LiveSource implements Source {
     this.simulation = simulation;
     const { name, uid, createdAtMs, specVersion } = view;
     this.recording = new Recording({ name, startMs: createdAtMs, spec: effectiveSpec(view) });
+    this.recording.isLasting = view.owner !== 'run';
     this.#params = { cluster: name };
     this.#uid = uid;
     this.#specVersion = specVersion;
@@ -155,7 +156,6 @@ export class LiveSource implements Source {
   async #readSpec(): Promise<void> {
     const view = await api.getCluster({ params: this.#params });
     this.recording.spec = effectiveSpec(view);
-    this.recording.isLasting = view.owner !== 'run';
     this.#specVersion = view.specVersion;
     this.#redrawSoon();
   }
