@@ -56,6 +56,8 @@ export interface Fixture {
   readonly infoHash: string;
   readonly ticket: string;
   readonly signInCode: string;
+  /** An unused disk of `programApi`. */
+  readonly disk: string;
 }
 
 /** Refuses large clusters, which would take minutes to simulate. */
@@ -128,6 +130,8 @@ async function populate(
   });
   await clientOf(programApi).removeNode({ params: { cluster: the.cluster.name, slot: 'app-2' } });
   await sleep(host.clock, 30_000);
+  const disks = await clientOf(programApi).listDisks({});
+  const disk = disks.find(({ slot }) => slot === 'app-2')!.id;
 
   const agent = { authorization: '', join: {} };
   await host.http.serve({ host: host.address, port: PORT }, async (request, from) => {
@@ -170,7 +174,7 @@ async function populate(
   await client.runScript({ params: { ...params, test: the.testRun.id }, body: examples.runScript.body });
   await client.injectFault({ params, body: the.fault.fault });
   const { code: signInCode } = await client.createSignInCode({});
-  return { world, clusterApi, seedboxApi, programApi, agent, infoHash, ticket, signInCode };
+  return { world, clusterApi, seedboxApi, programApi, agent, infoHash, ticket, signInCode, disk };
 }
 
 function clientOf(handler: HttpHandler): ApiClient {

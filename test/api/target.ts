@@ -33,7 +33,13 @@ const harmful: readonly EndpointName[] = [
   'importTorrent',
   'report',
 ];
-const needsPrograms: readonly EndpointName[] = ['changeProgram', 'setWorkload', 'deleteDisk'];
+const needsPrograms: readonly EndpointName[] = [
+  'changeProgram',
+  'setWorkload',
+  'deleteDisk',
+  'stopNode',
+  'startNode',
+];
 /** The fuzzer removes this study instead of the example, whose results all fixtures share. */
 const SPARE_STUDY = 'spare';
 const seedboxPaths = /^\/v1\/(downloads|seedbox|files)/;
@@ -154,14 +160,14 @@ async function withRealValues(
   route: Route | undefined,
   fixture: Fixture,
 ): Promise<Request> {
-  const { agent, infoHash, ticket, signInCode } = fixture;
+  const { agent, infoHash, ticket, signInCode, disk } = fixture;
   const url = request.url
     .replace(the.TICKET, ticket)
     .replace(`/${the.study.id}/results`, `/${SPARE_STUDY}/results`)
     .replace(the.INFO_HASH, infoHash)
     .replace(parameterExamples.version, EMPTY_LIST_VERSION)
-    .replace(`/${the.node.slot}/program`, '/app-1/program')
-    .replace(`/disks/${the.node.slot}`, '/disks/app-2');
+    .replace(new RegExp(`/${the.node.slot}/(program|stop|start)`), '/app-1/$1')
+    .replace(parameterExamples.disk, disk);
   const headers = new Headers(request.headers);
   if (route?.access === 'agent' && headers.get('authorization') === `Bearer ${ADMIN_TOKEN}`)
     headers.set('authorization', agent.authorization);
