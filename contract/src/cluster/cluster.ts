@@ -332,7 +332,9 @@ export const ClusterView = z
       .describe(
         'Set while the control API is overloaded: how late the reports and the commands of the peers are.',
       ),
-    update: UpdateView.optional().describe('The latest rolling update, while it runs or if it has failed.'),
+    update: UpdateView.optional().describe(
+      'The latest rolling update, while it runs, or if it has failed and its work is not done.',
+    ),
     missing: z
       .array(SlotName)
       .optional()

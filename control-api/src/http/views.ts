@@ -6,10 +6,12 @@ import {
   isLargeCluster,
   isUpdating,
   type LeaseView,
+  type NodeView,
   type RedeploymentView,
   type SelfTestRun,
   scriptTitle,
   type TorrentView,
+  type UpdateView,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { Liveness } from '../agents/liveness.ts';
@@ -53,6 +55,7 @@ export function clusterView(
     orphanMs,
     createdAtMs,
   } = state.about;
+  const update = state.update && updateView(state.update);
   const missing = missingSlots(state);
   const reportDelayMs = isLargeCluster(spec, state.slots.size) ? liveness.delayMs : 0;
   return {
@@ -66,11 +69,22 @@ export function clusterView(
     createdAtMs,
     lease: leaseView(state.lease, now),
     ...(reportDelayMs > 0 && { reportDelayMs }),
-    ...(state.update &&
-      (isUpdating(state.update) || state.update.state === 'failed') && { update: updateView(state.update) }),
+    ...(update && (isUpdating(update) || hasLeftWork(update, nodes, missing)) && { update }),
     ...(missing.length > 0 && { missing }),
     nodes,
   };
+}
+
+/** Whether an update has failed, and nobody has completed its work since, for example by force. */
+function hasLeftWork(
+  { state, toRemove }: UpdateView,
+  nodes: readonly NodeView[],
+  missing: readonly string[],
+): boolean {
+  const isDone = ({ slot, health, outdated, stop, program }: NodeView) =>
+    !toRemove.includes(slot) &&
+    (stop !== undefined || (health === 'healthy' && !outdated && program?.state !== 'exited'));
+  return state === 'failed' && (missing.length > 0 || !nodes.every(isDone));
 }
 
 /** The view for the viewer token. A group's `env` often holds passwords. */

@@ -130,3 +130,15 @@ describe('the alarm', () => {
     expect(alarms()).toBe(0);
   });
 });
+
+it('the cluster no longer shows a failed update whose work the operator has done by force', async () => {
+  const { lab, api, put } = await start({ count: 1 });
+  lab.isCutOff = () => true;
+  await put({ command: 'new' });
+  expect(await lab.finish()).toMatchObject({ state: 'failed' });
+  expect(await api.getCluster({ params })).toMatchObject({ update: { state: 'failed' } });
+  lab.isCutOff = () => false;
+  await api.redeployNode(db1);
+  await lab.pass(30);
+  expect(await api.getCluster({ params })).not.toHaveProperty('update');
+});
