@@ -24,13 +24,14 @@ export function expectStopToLast(
     }
     expect(await run('nodes', 'stop', 'db-1')).toMatch(/^db-1 is stopped.*exit 0$/s);
     expect(await run('nodes', 'stop', 'db-1')).toMatch(/^db-1 was already stopped.*exit 0$/s);
+    expect(await run('nodes', 'stop', 'db')).toMatch(/db is a group.*exit 2$/s);
     expect(await run('nodes', 'redeploy', 'db-2')).toMatch(/skep nodes start db-1.*exit 5$/s);
     await run('kill', 'db-1');
     await expect.poll(() => node('db-1'), patiently).toMatchObject({ generation: 2 });
     await check();
     expect(await run('cp', 'db-1:etcd', folder)).toMatch(/^Copied.*exit 0$/s);
 
-    expect(await up(0)).toMatch(/exit 0$/);
+    expect(await up(0)).toMatch(/^(?!.*does not list).*exit 0$/s);
     expect(await cluster()).toMatchObject({ nodes: [] });
     expect(await up()).toMatch(/exit 0$/);
     await check();
@@ -41,7 +42,10 @@ export function expectStopToLast(
     expect(await run('nodes', 'remove', 'db-3')).toMatch(/exit 0$/);
     await expect.poll(() => node('db-3'), patiently).toBeUndefined();
     expect(await run('status')).toMatch(/^Cluster lab is not well: db-3 is missing\./);
+    expect(await run('nodes', 'start', 'db-3')).toMatch(/skep nodes add db-3.*exit 3$/s);
     expect(await run('nodes', 'add')).toMatch(/^db-3 is serving.*exit 0$/s);
     expect(await run('status')).toMatch(/^Cluster lab is well\./);
+    expect(await run('nodes', 'stop', 'db-1')).not.toContain('quorum');
+    expect(await run('nodes', 'stop', 'db-2')).toMatch(/2 of 3 nodes.*maxUnavailable.*quorum.*exit 0$/s);
   });
 }

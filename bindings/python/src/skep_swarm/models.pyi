@@ -2775,7 +2775,7 @@ class Cluster(TypedDict):
     """
     update: NotRequired[Update]
     """
-    The latest rolling update, while it runs or if it has failed.
+    The latest rolling update, while it runs, or if it has failed and its work is not done.
     """
     missing: NotRequired[list[SlotName]]
     """

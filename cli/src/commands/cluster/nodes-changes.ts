@@ -3,9 +3,9 @@ import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
-import { type StopFlags, startNode, stopNode } from '../../operations/cluster/stop-node.ts';
 import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import { type StopFlags, startNode, stopNode } from './nodes-stop.ts';
 
 export function addNodeCommand(perform: Perform): Command {
   return clusterCommand('add')

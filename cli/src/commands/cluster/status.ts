@@ -128,7 +128,7 @@ function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: Cl
     return { isWell: false, text: `Cluster ${name} is not well: ${problems.join('; ')}.` };
   const changes = [
     ...byHealth(nodes.filter(({ health, stop }) => health !== 'healthy' && !stop)),
-    ...say(slotsOf(nodes.filter(({ stop }) => stop === 'pending')), 'being stopped'),
+    ...say(slotsOf(nodes.filter(({ stop }) => stop === 'pending')), 'yet to confirm a stop'),
   ];
   if (changes.length > 0)
     return { isWell: false, text: `Cluster ${name} is changing: ${changes.join('; ')}.` };

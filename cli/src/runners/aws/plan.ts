@@ -90,12 +90,11 @@ export function withDisks(
   const { spec, deployment, hasStack } = situation;
   const isNewCluster = plan.add.length === membersOf(spec).length;
   // The running machines of a stack that has no cluster are unknown to its table.
+  const isUnknown = ({ state, slot }: Disk) =>
+    state === 'in-use' && hasStack && isNewCluster && !plan.remove.includes(slot);
   const disks = situation.disks
     .filter(({ cluster }) => cluster === spec.name)
-    .map(
-      (disk): Disk =>
-        disk.state === 'in-use' && hasStack && isNewCluster ? { ...disk, state: 'unknown-machine' } : disk,
-    );
+    .map((disk): Disk => (isUnknown(disk) ? { ...disk, state: 'unknown-machine' } : disk));
   const planned = planDisks({
     ...situation,
     disks,

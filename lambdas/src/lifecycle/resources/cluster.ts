@@ -201,5 +201,7 @@ async function listOutdated(request: ResourceRequest, deployFunction: string, na
   );
   if (running === undefined) return 'none';
   const { stayOutdated } = planOutdated(running, { spec: running.spec, base }, false);
-  return shortList(stayOutdated.map(({ slot }) => slot)) || 'none';
+  // A stopped node needs no update, because its start brings the new version.
+  const slots = stayOutdated.map(({ slot }) => slot).filter((slot) => !running.stopped.includes(slot));
+  return shortList(slots) || 'none';
 }
