@@ -150,7 +150,9 @@ export function MissingCard({ player }: { player: Player }) {
       <h2>{countOf(missing.length, 'missing node')}</h2>
       <p>The spec declares {shortList(missing)}. A node returns with its disk.</p>
       {player.allowsActions && (
-        <Action onClick={() => addNode(player, { group: prefixOf(slot), slot })}>Bring {slot} back</Action>
+        <div class="row">
+          <Action onClick={() => addNode(player, { group: prefixOf(slot), slot })}>Bring {slot} back</Action>
+        </div>
       )}
     </section>
   );

@@ -73,7 +73,7 @@ export const states: Readonly<Record<State, { word: string; sign: SignName; colo
   joining: { word: 'joining', sign: 'new', colour: 'new' },
   ending: { word: 'replaced', sign: 'new', colour: 'new' },
   unready: { word: 'not ready', sign: 'doubt', colour: 'doubt' },
-  crashing: { word: 'keeps crashing', sign: 'dead', colour: 'dead' },
+  crashing: { word: 'crashing', sign: 'dead', colour: 'dead' },
   suspected: { word: 'suspected', sign: 'doubt', colour: 'doubt' },
   silent: { word: 'silent', sign: 'doubt', colour: 'doubt' },
   paused: { word: 'paused', sign: 'cut', colour: 'doubt' },

@@ -100,11 +100,13 @@ export function wordsOf(moment: Moment, recording: Recording): Words {
   const nodes = programsOf(moment);
   if (isDeleting) return ['The cluster is shutting down.'];
   const outages = outagesAt(moment, recording);
+  const crashing = nodes.filter(({ state }) => state === 'crashing').map(({ slot }) => slot);
   const sentence = (outage: Outage) => {
-    const slots = nodes.map(({ slot }) => slot).filter((slot) => outages.get(slot) === outage);
+    const slots = nodes
+      .map(({ slot }) => slot)
+      .filter((slot) => outages.get(slot) === outage && !crashing.includes(slot));
     return say(slots, outage === 'finished' ? ['has', 'have'] : ['is', 'are'], outage);
   };
-  const crashing = nodes.filter(({ state }) => state === 'crashing').map(({ slot }) => slot);
   const troubles = [
     ...say(moment.missing, ['is', 'are'], 'missing'),
     ...say(crashing, ['keeps', 'keep'], 'crashing'),
