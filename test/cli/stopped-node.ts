@@ -33,6 +33,7 @@ export function expectStopToLast(
 
     expect(await up(0)).toMatch(/^(?!.*does not list).*exit 0$/s);
     expect(await cluster()).toMatchObject({ nodes: [] });
+    expect(await run('nodes', 'start', 'db-1')).toMatch(/count: 0.*exit 3$/s);
     expect(await up()).toMatch(/exit 0$/);
     await check();
     await endAll({ run, up, check });

@@ -29,6 +29,11 @@ function nodeOf(cluster: ClusterView, slot: string, flags: StopFlags): NodeView 
     throw notFoundError(
       `${slot} was removed. Bring it back with \`${advisedCommand(['nodes', 'add', slot], flags)}\`.`,
     );
+  if (
+    resolveGroups(cluster.spec).get(prefixOf(slot))?.count === 0 &&
+    !cluster.nodes.some((node) => node.slot === slot)
+  )
+    throw notFoundError(`${prefixOf(slot)} has \`count: 0\`. Raise it, and apply the spec.`);
   return nodeNamed(cluster, slot);
 }
 
