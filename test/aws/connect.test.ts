@@ -64,13 +64,10 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
     expect(readFileSync(connection.tokenFile, 'utf8').trim()).toBe(token);
 
     const status = await runCli(['status', '--json'], state);
-    expect(JSON.parse(status.stdout)).toEqual({ api: connection.api, page: connection.page, clusters: [] });
+    const empty = { api: connection.api, page: connection.page, clusters: [], disks: [] };
+    expect(JSON.parse(status.stdout)).toEqual(empty);
     const byHand = ['status', '--json', '--api', connection.api, '--token-file', connection.tokenFile];
-    expect(JSON.parse((await runCli(byHand, join(directory, 'elsewhere'))).stdout)).toEqual({
-      api: connection.api,
-      page: connection.page,
-      clusters: [],
-    });
+    expect(JSON.parse((await runCli(byHand, join(directory, 'elsewhere'))).stdout)).toEqual(empty);
     const page = new URL(connection.page);
     const viewer = new URLSearchParams(page.hash.slice(1)).get('token') ?? '';
     const answer = await fetch(`${page.origin}/v1/clusters`, {
