@@ -206,6 +206,7 @@ export async function scriptedRun(scripts: readonly ProgramScript[], fields: obj
         (script, at) => new ScriptedNode(`app-${at + 1}`, script, body.run, clock, journal),
       );
       clock.setTimer(TICK_MS, tick);
+      return { owner: 'run' };
     },
     async injectFault({ body }: { body: Extract<Fault, { kind: 'crash' }> }) {
       faults += 1;
