@@ -11,7 +11,7 @@ import type { Instances } from './instances.ts';
 import { launchOf } from './launch.ts';
 import { readForm } from './query-protocol.ts';
 import type { Records } from './records.ts';
-import { CreateFleet, CreateTags, CreateVolume, RunInstances, type Tag } from './requests.ts';
+import { CreateFleet, CreateSnapshot, CreateVolume, DeleteTags, RunInstances, type Tag } from './requests.ts';
 import type { Volumes } from './volumes.ts';
 
 export interface Call {
@@ -165,20 +165,25 @@ export class Actions {
       case 'ec2:GetConsoleOutput':
         return [input.InstanceId].flat().map((id) => this.#onInstance(action, id));
       case 'ec2:CreateVolume': {
-        const resource = this.arn('ec2', 'volume/*');
-        const tags = CreateVolume.parse(input).TagSpecification.flatMap(({ Tag }) => Tag);
-        return [
-          { action, resource, context: tagKeys('RequestTag', tags) },
-          { action: 'ec2:CreateTags', resource, context: { 'ec2:CreateAction': 'CreateVolume' } },
-        ];
+        const { TagSpecification, SnapshotId } = CreateVolume.parse(input);
+        const source = SnapshotId === undefined ? [] : this.#onSnapshot(action, SnapshotId);
+        return [...toCreate('CreateVolume', this.arn('ec2', 'volume/*'), TagSpecification), ...source];
       }
-      case 'ec2:CreateTags': {
-        const { ResourceId, Tag } = CreateTags.parse(input);
-        const asked = { ...tagKeys('RequestTag', Tag), 'aws:TagKeys': Tag.map(({ Key }) => Key) };
-        return ResourceId.flatMap((id) => this.#onVolume(action, id)).map((each) => ({
-          ...each,
-          context: { ...each.context, ...asked },
-        }));
+      case 'ec2:CreateSnapshot': {
+        const { TagSpecification, VolumeId } = CreateSnapshot.parse(input);
+        const source = this.#onVolume(action, VolumeId);
+        return [...toCreate('CreateSnapshot', this.#snapshotArn('*'), TagSpecification), ...source];
+      }
+      case 'ec2:DeleteSnapshot':
+        return this.#onSnapshot(action, input.SnapshotId);
+      case 'ec2:CreateTags':
+      case 'ec2:DeleteTags': {
+        const { ResourceId, Tag = [] } = DeleteTags.parse(input);
+        const tagged = ResourceId.flatMap((id) => [
+          ...this.#onVolume(action, id),
+          ...this.#onSnapshot(action, id),
+        ]);
+        return tagged.map((each) => ({ ...each, context: { ...each.context, ...requestedTags(Tag) } }));
       }
       case 'ec2:AttachVolume':
         return [...this.#onVolume(action, input.VolumeId), this.#onInstance(action, input.InstanceId)];
@@ -223,6 +228,18 @@ export class Actions {
     return [
       { action, resource: this.arn('ec2', `volume/${id}`), context: tagKeys('ResourceTag', volume.tags) },
     ];
+  }
+
+  /** A call for a missing snapshot gets the error `NotFound` instead. */
+  #onSnapshot(action: string, id: string): Request[] {
+    const snapshot = this.#sources.volumes.snapshots.all().find(({ snapshotId }) => snapshotId === id);
+    if (snapshot === undefined) return [];
+    return [{ action, resource: this.#snapshotArn(id), context: tagKeys('ResourceTag', snapshot.tags) }];
+  }
+
+  /** The ARN of a snapshot has no account. */
+  #snapshotArn(id: string): string {
+    return `arn:aws:ec2:${this.#region}::snapshot/${id}`;
   }
 
   /** A fleet needs its own permissions, and then launches with the caller's permissions for RunInstances. */
@@ -277,6 +294,24 @@ const serviceLinkedRoles: Record<string, string> = {
 
 function tagKeys(kind: 'RequestTag' | 'ResourceTag', tags: readonly Partial<Tag>[]): Record<string, string> {
   return Object.fromEntries(tags.map(({ Key, Value = '' }) => [`aws:${kind}/${Key}`, Value]));
+}
+
+/** A call without tags has no `aws:TagKeys`, and so meets every condition with `ForAllValues`. */
+function requestedTags(tags: NonNullable<DeleteTags['Tag']>): NonNullable<Request['context']> {
+  if (tags.length === 0) return {};
+  return { ...tagKeys('RequestTag', tags), 'aws:TagKeys': tags.map(({ Key }) => Key) };
+}
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/supported-iam-actions-tagging.html */
+function toCreate(operation: string, resource: string, specifications: readonly { Tag: Tag[] }[]): Request[] {
+  const context = requestedTags(specifications.flatMap(({ Tag }) => Tag));
+  const creation = { action: `ec2:${operation}`, resource, context };
+  const tagging = {
+    action: 'ec2:CreateTags',
+    resource,
+    context: { ...context, 'ec2:CreateAction': operation },
+  };
+  return specifications.length === 0 ? [creation] : [creation, tagging];
 }
 
 function recordsRequest(method: string, zone: string, xml: string): Request {

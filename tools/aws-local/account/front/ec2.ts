@@ -17,14 +17,18 @@ import {
   AnyLaunch,
   AttachVolume,
   CreateFleet,
+  CreateSnapshot,
   CreateTags,
   CreateVolume,
   DeleteNetworkInterface,
+  DeleteSnapshot,
+  DeleteTags,
   DeleteVolume,
   DescribeInstances,
   DescribeInstanceTypeOfferings,
   DescribeInstanceTypes,
   DescribeNetworkInterfaces,
+  DescribeSnapshots,
   DescribeVolumes,
   GetConsoleOutput,
   ModifyVolume,
@@ -32,6 +36,7 @@ import {
   type Tag,
   TerminateInstances,
 } from './requests.ts';
+import type { Snapshot } from './snapshots.ts';
 import type { Volume, Volumes } from './volumes.ts';
 
 export interface Ec2Options {
@@ -45,6 +50,7 @@ export interface HttpResponse {
 }
 
 type Content = { readonly [name: string]: Answer };
+type Handlers = Readonly<Record<string, (parameters: Parameters) => Content | Promise<Content>>>;
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_InstanceState.html */
 const stateCodes = {
@@ -59,7 +65,7 @@ const stateCodes = {
 export class Ec2 {
   readonly #instances: Instances;
   readonly #account: string;
-  readonly #actions: Readonly<Record<string, (parameters: Parameters) => Content | Promise<Content>>>;
+  readonly #actions: Handlers;
 
   constructor(
     { instances, volumes }: { instances: Instances; volumes?: Volumes },
@@ -70,6 +76,7 @@ export class Ec2 {
     const fleets = new Fleets({ instances });
     this.#actions = {
       ...(volumes && volumeActions(volumes)),
+      ...(volumes && snapshotActions(volumes, account)),
       CreateFleet: (parameters) => {
         this.#denyInProject('ec2:CreateFleet');
         if (read(AnyLaunch, parameters).DryRun)
@@ -200,12 +207,15 @@ export class Ec2 {
 }
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Volume.html */
-function volumeActions(volumes: Volumes): Record<string, (parameters: Parameters) => Content> {
+function volumeActions(volumes: Volumes): Handlers {
   const contentOf = (volume: Volume): Content => {
     const instanceId = volumes.userOf(volume);
     return {
       volumeId: volume.volumeId,
       size: volume.sizeGiB,
+      snapshotId: volume.request.SnapshotId ?? '',
+      encrypted: volume.keyArn !== undefined,
+      kmsKeyId: volume.keyArn,
       availabilityZone: volume.request.AvailabilityZone,
       status: volumes.stateOf(volume),
       createTime: volume.createdAt.toISOString(),
@@ -217,7 +227,11 @@ function volumeActions(volumes: Volumes): Record<string, (parameters: Parameters
     const { VolumeId, Filter } = read(DescribeVolumes, parameters);
     const named = VolumeId.length === 0 ? volumes.all() : VolumeId.map((id) => volumes.get(id));
     return named.filter((each) =>
-      matches(Filter, each.tags, { 'volume-id': each.volumeId, status: volumes.stateOf(each) }),
+      matches(Filter, each.tags, {
+        'volume-id': each.volumeId,
+        'snapshot-id': each.request.SnapshotId,
+        status: volumes.stateOf(each),
+      }),
     );
   };
   return {
@@ -245,8 +259,47 @@ function volumeActions(volumes: Volumes): Record<string, (parameters: Parameters
       for (const id of ResourceId) volumes.tag(id, Tag);
       return { return: true };
     },
+    DeleteTags(parameters) {
+      const { ResourceId, Tag } = read(DeleteTags, parameters);
+      for (const id of ResourceId) volumes.untag(id, Tag);
+      return { return: true };
+    },
     DeleteVolume(parameters) {
       volumes.delete(read(DeleteVolume, parameters).VolumeId);
+      return { return: true };
+    },
+  };
+}
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Snapshot.html */
+function snapshotActions(volumes: Volumes, account: string): Handlers {
+  const { snapshots } = volumes;
+  const contentOf = (snapshot: Snapshot): Content => ({
+    snapshotId: snapshot.snapshotId,
+    volumeId: snapshot.volumeId,
+    volumeSize: snapshot.sizeGiB,
+    ownerId: account,
+    description: snapshot.description,
+    status: snapshot.state,
+    startTime: snapshot.startedAt.toISOString(),
+    encrypted: snapshot.keyArn !== undefined,
+    kmsKeyId: snapshot.keyArn,
+    tagSet: tagSet(snapshot.tags),
+  });
+  return {
+    CreateSnapshot: async (parameters) =>
+      contentOf(await volumes.takeSnapshot(read(CreateSnapshot, parameters))),
+    DescribeSnapshots(parameters) {
+      const { SnapshotId, Filter } = read(DescribeSnapshots, parameters);
+      checkFilters(Filter);
+      const named = SnapshotId.length === 0 ? snapshots.all() : SnapshotId.map((id) => snapshots.get(id));
+      const found = named.filter(({ tags, snapshotId, volumeId, state }) =>
+        matches(Filter, tags, { 'snapshot-id': snapshotId, 'volume-id': volumeId, status: state }),
+      );
+      return { snapshotSet: found.map(contentOf) };
+    },
+    DeleteSnapshot(parameters) {
+      snapshots.delete(read(DeleteSnapshot, parameters).SnapshotId);
       return { return: true };
     },
   };

@@ -14,6 +14,9 @@ import {
 } from '@aws-sdk/client-cloudformation';
 import { BatchGetBuildsCommand, CodeBuildClient, StartBuildCommand } from '@aws-sdk/client-codebuild';
 import {
+  AttachVolumeCommand,
+  CreateSnapshotCommand,
+  CreateVolumeCommand,
   DescribeInstancesCommand,
   DescribeSecurityGroupsCommand,
   EC2Client,
@@ -149,6 +152,66 @@ runcmd:
       await printed(InstanceId!, `address ${address}`);
       await terminate(InstanceId!);
       expect(await console(InstanceId!)).toContain('hello from cloud-init');
+    },
+    TEST_MS,
+  );
+
+  /** Launches an instance that runs `script` with the device of a new volume in `$disk`. */
+  async function runWithVolume(script: string, source: { Size: number } | { SnapshotId: string }) {
+    const { volumes } = account.front;
+    const create = new CreateVolumeCommand({
+      ...source,
+      AvailabilityZone: `${account.region}b`,
+      VolumeType: 'gp3',
+    });
+    const VolumeId = (await ec2.send(create)).VolumeId!;
+    const wait = 'until disk=$(ls /dev/disk/by-id/* 2>/dev/null); do sleep 0.2; done';
+    const InstanceId = (await run(`#!/bin/sh\nset -e\n${wait}\n${script}\n`)).InstanceId!;
+    await inState(InstanceId, 'running');
+    await expect.poll(() => volumes.stateOf(volumes.get(VolumeId))).toBe('available');
+    await ec2.send(new AttachVolumeCommand({ VolumeId, InstanceId, Device: '/dev/xvdf' }));
+    return { VolumeId, InstanceId };
+  }
+
+  it(
+    'takes a consistent snapshot of a volume while its guest writes',
+    async () => {
+      const write = `mkfs.ext4 -q $disk; mount $disk /mnt; echo early >/mnt/kept; sync /mnt/kept; echo writing
+for i in $(seq 100000); do echo $i >/mnt/$i; sync /mnt/$i; done`;
+      const writer = await runWithVolume(write, { Size: 1 });
+      await printed(writer.InstanceId, 'writing');
+      const SnapshotId = (await ec2.send(new CreateSnapshotCommand({ VolumeId: writer.VolumeId })))
+        .SnapshotId!;
+      await expect.poll(() => account.front.volumes.snapshots.get(SnapshotId).state).toBe('completed');
+      await terminate(writer.InstanceId);
+
+      const read =
+        'mount $disk /mnt; kept=$(cat /mnt/kept); umount /mnt; e2fsck -fn $disk; echo "intact $kept"';
+      const reader = await runWithVolume(read, { SnapshotId });
+      await printed(reader.InstanceId, 'intact early');
+      await terminate(reader.InstanceId);
+    },
+    TEST_MS,
+  );
+
+  it(
+    'cuts off the guests of a failed zone until it recovers',
+    async () => {
+      const { instances } = account.front;
+      const ask = `fetch("${account.urlForInstances}", { signal: AbortSignal.timeout(2000) })`;
+      const { InstanceId } = await run(`#!/bin/sh
+reaches() { node -e '${ask}.then(() => process.exit(0), () => process.exit(1))'; }
+until reaches; do :; done; echo connected
+while reaches; do :; done; echo cut off
+until reaches; do :; done; echo back
+`);
+      await printed(InstanceId!, 'connected');
+      await instances.failZone(`${account.region}b`);
+      await printed(InstanceId!, 'cut off');
+      expect(await console(InstanceId!)).not.toContain('back');
+      await instances.recoverZone(`${account.region}b`);
+      await printed(InstanceId!, 'back');
+      await terminate(InstanceId!);
     },
     TEST_MS,
   );

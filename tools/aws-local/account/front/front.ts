@@ -93,14 +93,14 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
       },
     },
   );
-  const volumes = new Volumes({ instances }, { folder, onError });
+  const volumes = new Volumes({ instances }, { folder, region, account, onError });
   const linkLocal = new LinkLocal({
     instances,
     metadata: new Metadata({ region, account, nowMs: () => Date.now() }),
     names: new PrivateNames({ route53: new Route53Client(client) }),
   });
   const autoScaling = new AutoScalingClient(client);
-  const groups = new ScalingGroups({ autoScaling, instances });
+  const groups = new ScalingGroups({ autoScaling, instances, records });
   const iam = new IAMClient(client);
   const permissions = new Permissions({ iam, instances, volumes, records, autoScaling }, { region, account });
   const builds = new Builds({ work: options.build, logs: new CloudWatchLogsClient(client) });

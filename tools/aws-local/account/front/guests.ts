@@ -14,6 +14,10 @@ export interface Guest {
   output(maxBytes: number): Promise<string>;
   /** Adds the volume as a block device. */
   attach?(volumeId: string): Promise<void>;
+  /** Stops all processes until `work` has ended. */
+  whilePaused?<T>(work: () => Promise<T>): Promise<T>;
+  /** Drops all packets to and from the guest, or lets them pass again. Its processes keep running. */
+  setReachable?(isReachable: boolean): Promise<void>;
   /** Kills and removes the container. With `cutsPower`, its volume loses the unsynced writes. */
   end(cutsPower?: boolean): Promise<void>;
 }
@@ -91,19 +95,38 @@ export class DockerGuests implements Guests {
       throw error;
     }
     let hasVolume = false;
-    const runVolumeScript = async (...args: string[]) => {
-      const exec = await container.exec({
-        Cmd: ['python3', '/opt/instance/volume.py', ...args],
-        AttachStdout: true,
-        AttachStderr: true,
+    // Docker can neither pause a paused container nor run a command in it, so such calls wait for each other.
+    let latest: Promise<unknown> = Promise.resolve();
+    const enqueue = <T>(work: () => Promise<T>): Promise<T> => {
+      const result = latest.then(work);
+      latest = result.catch(() => {});
+      return result;
+    };
+    const run = (...command: string[]) =>
+      enqueue(async () => {
+        const exec = await container.exec({ Cmd: command, AttachStdout: true, AttachStderr: true });
+        const output = await text(await exec.start({}));
+        if ((await exec.inspect()).ExitCode !== 0) throw new Error(output);
       });
-      const output = await text(await exec.start({}));
-      if ((await exec.inspect()).ExitCode !== 0) throw new Error(output);
+    const runVolumeScript = (...args: string[]) => run('python3', '/opt/instance/volume.py', ...args);
+    const unlessEnded = async (error: Error) => {
+      const inspected = await container.inspect().catch(() => undefined);
+      if (inspected?.State.Running) throw error;
     };
     return {
       attach(volumeId) {
         hasVolume = true;
         return runVolumeScript('attach', volumeId);
+      },
+      whilePaused: (work) =>
+        enqueue(async () => {
+          await container.pause().catch(unlessEnded);
+          return work().finally(() => container.unpause().catch(unlessEnded));
+        }),
+      async setReachable(isReachable) {
+        const change = isReachable ? '--delete' : '--insert';
+        for (const packets of ['INPUT ! --in-interface lo', 'OUTPUT ! --out-interface lo'])
+          await run(...`iptables --wait ${change} ${packets} --jump DROP`.split(' ')).catch(unlessEnded);
       },
       exited: container.wait().then(
         () => {},

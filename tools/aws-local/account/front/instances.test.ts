@@ -160,10 +160,47 @@ describe('an instance', () => {
   });
 });
 
-describe('stopping the front proxy', () => {
-  it('waits for booting guests and removes them', async () => {
+describe('a zone', () => {
+  const zone = 'eu-central-1a';
+  const noCapacity = { code: 'InsufficientInstanceCapacity' };
+
+  it('refuses only launches while it is full', async () => {
     const { guests, instances } = world();
     const { instanceId } = await instances.run(request());
+    guests.letStart(0);
+    instances.limits.fullZones = [zone];
+    await expect(instances.run(request())).rejects.toMatchObject(noCapacity);
+    instances.terminate([instanceId]);
+    await settled();
+    expect(instances.get(instanceId).state).toBe('terminated');
+  });
+
+  it('confirms the end of no instance while it has failed', async () => {
+    const { guests, instances } = world();
+    const { instanceId, address } = await instances.run(request());
+    await instances.run(request());
+    guests.letStart(0);
+    const exit = guests.letStart(1);
+    await settled();
+    await instances.failZone(zone);
+    await expect(instances.run(request())).rejects.toMatchObject(noCapacity);
+    instances.terminate([instanceId]);
+    exit();
+    await settled();
+    expect(instances.all().map(({ state }) => state)).toEqual(['shutting-down', 'running']);
+    expect(instances.at(address)?.instanceId).toBe(instanceId);
+
+    await instances.recoverZone(zone);
+    await settled();
+    expect(instances.all().map(({ state }) => state)).toEqual(['terminated', 'terminated']);
+  });
+});
+
+describe('stopping the front proxy', () => {
+  it('waits for booting guests and removes them, also in a failed zone', async () => {
+    const { guests, instances } = world();
+    const { instanceId } = await instances.run(request());
+    await instances.failZone('eu-central-1a');
     const stopped = instances.stop();
     await settled();
     guests.letStart(0);
@@ -176,7 +213,7 @@ it('a volume has one user at a time, in its own zone', async () => {
   const { guests, instances } = world();
   const folder = mkdtempSync(join(tmpdir(), 'skep-volumes-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const volumes = new Volumes({ instances }, { folder, onError: expect.fail });
+  const volumes = new Volumes({ instances }, { folder, region: '', account: '', onError: expect.fail });
   const create = (AvailabilityZone: string) =>
     volumes.create(
       CreateVolume.parse({ ClientToken: AvailabilityZone, AvailabilityZone, Size: 1, VolumeType: 'gp3' }),

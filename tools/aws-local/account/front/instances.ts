@@ -74,6 +74,8 @@ export class Instances {
   #launching: Promise<unknown> = Promise.resolve();
   /** Boots and terminations in progress. */
   readonly #inFlight = new Set<Promise<void>>();
+  /** The outage of each failed zone, which resolves when the zone recovers. */
+  readonly #outages = new Map<string, PromiseWithResolvers<void>>();
   #isStopped = false;
 
   constructor(
@@ -123,6 +125,37 @@ export class Instances {
     });
   }
 
+  whilePaused<T>(instanceId: string, work: () => Promise<T>): Promise<T> {
+    return this.#get(instanceId).guest?.whilePaused?.(work) ?? work();
+  }
+
+  /**
+   * Starts an outage. The zone's guests keep running, but are unreachable, and EC2 confirms the end of none of them.
+   * Launches and changes of volumes fail there.
+   * https://docs.aws.amazon.com/whitepapers/latest/aws-fault-isolation-boundaries/zonal-services.html
+   */
+  async failZone(zone: string): Promise<void> {
+    if (this.hasFailed(zone)) return;
+    this.#outages.set(zone, Promise.withResolvers());
+    await this.#setReachable(zone, false);
+  }
+
+  /** Ends the outage. The terminations that have waited for that then complete. */
+  async recoverZone(zone: string): Promise<void> {
+    const outage = this.#outages.get(zone);
+    if (outage === undefined) return;
+    this.#outages.delete(zone);
+    await this.#setReachable(zone, true).finally(outage.resolve);
+  }
+
+  hasFailed(zone: string): boolean {
+    return this.#outages.has(zone);
+  }
+
+  hasCapacity(zone: string): boolean {
+    return !this.hasFailed(zone) && !this.limits.fullZones.includes(zone);
+  }
+
   async consoleOutput(instanceId: string): Promise<string> {
     const { guest, console } = this.#get(instanceId);
     return console ?? (await guest?.output(CONSOLE_BYTES)) ?? '';
@@ -133,6 +166,7 @@ export class Instances {
     this.#isStopped = true;
     await this.#launching;
     for (const instance of this.#kept.values()) this.#end(instance, userInitiated);
+    for (const outage of this.#outages.values()) outage.resolve();
     while (this.#inFlight.size > 0) await Promise.all(this.#inFlight);
   }
 
@@ -158,6 +192,7 @@ export class Instances {
     const launch = { ...ordered, instanceTags: [...ordered.instanceTags, ...extraTags] };
     this.#requireVcpus(launch.instanceType);
     const subnet = await this.#records.subnet(launch.subnetId);
+    this.#requireCapacity(subnet.zone, launch.instanceType);
     const image = await this.#records.containerImage(launch.imageId);
     const taken = new Set(
       this.all()
@@ -189,6 +224,23 @@ export class Instances {
     throw new Ec2Error('VcpuLimitExceeded', message);
   }
 
+  #requireCapacity(zone: string, instanceType: string): void {
+    if (this.hasCapacity(zone)) return;
+    const message = `We currently do not have sufficient ${instanceType} capacity in the Availability Zone you requested (${zone}).`;
+    throw new Ec2Error('InsufficientInstanceCapacity', message, 500);
+  }
+
+  async #setReachable(zone: string, isReachable: boolean): Promise<void> {
+    const inZone = [...this.#kept.values()].filter(
+      (each) => each.subnet.zone === zone && holdsItsAddress(each),
+    );
+    await Promise.all(inZone.map(({ guest }) => guest?.setReachable?.(isReachable)));
+  }
+
+  async #untilZoneWorks({ subnet }: Instance): Promise<void> {
+    await this.#outages.get(subnet.zone)?.promise;
+  }
+
   async #boot(instance: InstanceRecord, image: string): Promise<void> {
     const { instanceId, address, launch } = instance;
     try {
@@ -198,6 +250,7 @@ export class Instances {
         address,
         userData: launch.userData,
       });
+      if (this.hasFailed(instance.subnet.zone)) await instance.guest.setReachable?.(false);
     } catch (error) {
       instance.reason = { code: SERVER_ERROR, message: `${SERVER_ERROR}: ${(error as Error).message}` };
       if (instance.state === 'pending') this.#setState(instance, 'shutting-down');
@@ -208,7 +261,8 @@ export class Instances {
     void instance.guest!.exited.then(() => this.#onGuestExit(instance));
   }
 
-  #onGuestExit(instance: InstanceRecord): void {
+  async #onGuestExit(instance: InstanceRecord): Promise<void> {
+    await this.#untilZoneWorks(instance);
     if (instance.state !== 'running') return;
     if (instance.launch.shutdownBehavior === 'terminate') {
       this.#end(instance, instanceInitiated);
@@ -228,6 +282,7 @@ export class Instances {
   }
 
   async #finish(instance: InstanceRecord): Promise<void> {
+    await this.#untilZoneWorks(instance);
     instance.console = await instance.guest?.output(CONSOLE_BYTES).catch(() => '');
     await instance.guest?.end(instance.skippedShutdown);
     this.#setState(instance, 'terminated');

@@ -61,7 +61,10 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
     },
   });
   const front = new Ec2(
-    { instances, volumes: new Volumes({ instances }, { folder: '', onError: () => {} }) },
+    {
+      instances,
+      volumes: new Volumes({ instances }, { folder: '', region: '', account: '', onError: () => {} }),
+    },
     { account: '0', region: 'eu-central-1' },
   );
   const fullAtMs = new Map<string, number>();

@@ -12,6 +12,8 @@ export interface Limits {
   isOnFreePlan: boolean;
   /** The instance types that the region does not offer. */
   missingTypes: readonly string[];
+  /** The zones that have no capacity for new instances. `Instances.failZone` causes a whole outage. */
+  fullZones: readonly string[];
   /** With a KMS key that it may not use, EBS accepts a new volume and then deletes it. */
   deniesVolumeKey: boolean;
   /** EBS allows only a few changes of a volume per day. */
@@ -27,6 +29,7 @@ export const establishedAccount: Readonly<Limits> = {
   isProject: false,
   isOnFreePlan: false,
   missingTypes: [],
+  fullZones: [],
   deniesVolumeKey: false,
   refusesGrowth: false,
   tunnelBytesPerSecond: Number.POSITIVE_INFINITY,

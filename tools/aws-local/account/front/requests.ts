@@ -106,11 +106,14 @@ export const DescribeInstanceTypeOfferings = z.object({
   Filter: z.tuple([z.object({ Name: z.literal('instance-type'), Value: z.array(z.string()) })]),
 });
 
+const VolumeSize = z.coerce.number().int().min(1).max(16_384);
+
 /** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateVolume.html */
 export const CreateVolume = z.object({
   ClientToken: z.string().max(64),
   AvailabilityZone: z.string(),
-  Size: z.coerce.number().int().min(1).max(16_384),
+  Size: VolumeSize.optional(),
+  SnapshotId: z.string().optional(),
   VolumeType: z.literal('gp3'),
   Encrypted: z.stringbool().default(false),
   KmsKeyId: z.string().optional(),
@@ -121,5 +124,26 @@ export type CreateVolume = z.infer<typeof CreateVolume>;
 export const DescribeVolumes = z.object({ VolumeId: z.array(z.string()).default([]), Filter: Filters });
 export const DeleteVolume = z.object({ VolumeId: z.string() });
 export const AttachVolume = DeleteVolume.extend({ InstanceId: z.string(), Device: z.string() });
-export const ModifyVolume = DeleteVolume.extend({ Size: CreateVolume.shape.Size });
+export const ModifyVolume = DeleteVolume.extend({ Size: VolumeSize });
 export const CreateTags = z.object({ ResourceId: z.array(z.string()).min(1), Tag: z.array(Tag).min(1) });
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DeleteTags.html */
+export const DeleteTags = CreateTags.extend({
+  Tag: z.array(z.object({ Key: z.string(), Value: z.string().optional() })).optional(),
+});
+export type DeleteTags = z.infer<typeof DeleteTags>;
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_CreateSnapshot.html */
+export const CreateSnapshot = z.object({
+  VolumeId: z.string(),
+  Description: z.string().max(255).default(''),
+  TagSpecification: z.array(z.object({ ResourceType: z.literal('snapshot'), Tag: z.array(Tag) })).default([]),
+});
+export type CreateSnapshot = z.infer<typeof CreateSnapshot>;
+
+export const DescribeSnapshots = z.object({
+  SnapshotId: z.array(z.string()).default([]),
+  Owner: z.tuple([z.literal('self')]).optional(),
+  Filter: Filters,
+});
+export const DeleteSnapshot = z.object({ SnapshotId: z.string() });

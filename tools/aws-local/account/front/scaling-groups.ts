@@ -12,6 +12,7 @@ import {
   DescribeAutoScalingGroupsCommand,
 } from '@aws-sdk/client-auto-scaling';
 import type { Instance, Instances } from './instances.ts';
+import type { Records } from './records.ts';
 import { RunInstances } from './requests.ts';
 
 /** https://docs.aws.amazon.com/autoscaling/ec2/userguide/ec2-auto-scaling-tagging.html */
@@ -23,24 +24,26 @@ const instancesOfGroup =
 export class ScalingGroups {
   readonly #autoScaling: AutoScalingClient;
   readonly #instances: Instances;
+  readonly #records: Records;
   /** The launch template and version of each instance, by instance id. */
   readonly #templates = new Map<string, string>();
 
-  constructor(components: { autoScaling: AutoScalingClient; instances: Instances }) {
+  constructor(components: { autoScaling: AutoScalingClient; instances: Instances; records: Records }) {
     this.#autoScaling = components.autoScaling;
     this.#instances = components.instances;
+    this.#records = components.records;
   }
 
-  /** Launches missing instances. Terminates surplus and outdated instances, and those of deleted groups. */
+  /** Launches missing instances. Terminates surplus and outdated ones, and those of deleted groups or failed zones. */
   async reconcile(): Promise<void> {
     const { AutoScalingGroups = [] } = await this.#autoScaling.send(new DescribeAutoScalingGroupsCommand({}));
     for (const group of AutoScalingGroups) await this.#reconcileGroup(group);
     const names = new Set(AutoScalingGroups.map(({ AutoScalingGroupName }) => AutoScalingGroupName));
-    const orphans = this.#living().filter((each) => {
+    const unwanted = this.#living().filter((each) => {
       const name = groupOf(each);
-      return name !== undefined && !names.has(name);
+      return name !== undefined && (!names.has(name) || this.#instances.hasFailed(each.subnet.zone));
     });
-    this.#instances.terminate(orphans.map(({ instanceId }) => instanceId));
+    this.#instances.terminate(unwanted.map(({ instanceId }) => instanceId));
   }
 
   /** Adds each group's instances to MiniStack's DescribeAutoScalingGroups response. */
@@ -68,13 +71,16 @@ export class ScalingGroups {
   }
 
   async #launch(group: AutoScalingGroup, count: number): Promise<void> {
-    const subnets = (group.VPCZoneIdentifier ?? '').split(',');
+    const subnetIds = (group.VPCZoneIdentifier ?? '').split(',');
+    const allSubnets = await Promise.all(subnetIds.map((id) => this.#records.subnet(id)));
+    const subnets = allSubnets.filter(({ zone }) => this.#instances.hasCapacity(zone));
+    if (subnets.length === 0) return;
     const { LaunchTemplateId, Version } = group.LaunchTemplate ?? {};
     const request = RunInstances.parse({
       MinCount: '1',
       MaxCount: '1',
       LaunchTemplate: { LaunchTemplateId, Version },
-      SubnetId: subnets[count % subnets.length],
+      SubnetId: subnets[count % subnets.length]!.subnetId,
     });
     const propagated = (group.Tags ?? []).flatMap(({ Key = '', Value = '', PropagateAtLaunch }) =>
       PropagateAtLaunch === true ? [{ Key, Value }] : [],
