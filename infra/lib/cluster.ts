@@ -403,10 +403,15 @@ export class Cluster extends Construct implements ec2.IConnectable {
     const zones = new Set(spec?.placement?.zones ?? vpc.selectSubnets(nodeSubnets).availabilityZones).size;
     for (const { name, count } of this.#cluster?.groupsWithDisks ?? []) {
       const inOneZone = Math.ceil(count / zones);
-      if (count < 3 || inOneZone * 2 <= count) continue;
+      if (count < 3 || inOneZone * 2 < count) continue;
+      const moreZones =
+        "Name 3 zones before the first deployment, in `zones` or the spec's `placement.zones`.";
+      // Four is the only size that loses half of its nodes even with one of three zones.
+      const otherSize = count === 4 ? ' In 3 zones, the group also needs 3 or 5 nodes.' : '';
+      const advice = zones < 3 ? moreZones + otherSize : 'Give the group 3 or 5 nodes.';
       Annotations.of(this).addWarningV2(
         'skep:fewZones',
-        `One zone holds ${inOneZone} of the ${count} nodes of ${name}, so the group would lose its majority with that zone. Name three zones before the first deployment, in \`zones\` or the spec's \`placement.zones\`.`,
+        `One zone holds ${inOneZone} of the ${count} nodes of ${name}, so the group would lose its majority with that zone. ${advice}`,
       );
     }
   }

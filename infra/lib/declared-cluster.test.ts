@@ -157,15 +157,21 @@ describe('groups with disks', () => {
     return stack;
   }
 
-  it.each<[Partial<GroupSpec>, number, number]>([
-    [{ count: 3 }, 2, 1],
-    [{ count: 3 }, 3, 0],
-    [{ count: 2 }, 2, 0],
-    [{ count: 3, disk: 'none' }, 2, 0],
-  ])('get a warning if one zone holds most of the group: %j in %i zones', (db, count, warnings) => {
+  it.each<[Partial<GroupSpec>, number, string[]]>([
+    [{ count: 3 }, 2, ['2 of the 3 .* Name 3 zones']],
+    [{ count: 4 }, 2, ['2 of the 4 .* Name 3 zones .* also needs 3 or 5 nodes']],
+    [{ count: 4 }, 3, ['2 of the 4 .* Give the group 3 or 5 nodes']],
+    [{ count: 6 }, 2, ['3 of the 6 .* Name 3 zones']],
+    [{ count: 3 }, 3, []],
+    [{ count: 5 }, 3, []],
+    [{ count: 6 }, 3, []],
+    [{ count: 2 }, 2, []],
+    [{ count: 3, disk: 'none' }, 2, []],
+  ])('get a warning if one zone holds at least half of the group: %j in %i zones', (db, count, expected) => {
     const annotations = Annotations.fromStack(declare(db, { zones: zones.slice(0, count) }));
-    expect(annotations.findWarning('*', Match.stringLikeRegexp('One zone holds 2 of the 3'))).toHaveLength(
-      warnings,
+    const warnings = annotations.findWarning('*', Match.stringLikeRegexp('One zone holds'));
+    expect(warnings.map(({ entry }) => entry.data)).toEqual(
+      expected.map((each) => expect.stringMatching(each)),
     );
   });
 
