@@ -86,7 +86,7 @@ export interface VolumeProps {
    */
   readonly volumeThroughput?: number | undefined;
   /**
-   * The KMS key that encrypts all disks, also that of the control API.
+   * The KMS key that encrypts all disks, also that of the control API. After a change, existing disks keep their old key.
    * @default - the AWS managed key `aws/ebs`, even if the account has another default key
    */
   readonly volumeKey?: kms.IKey | undefined;

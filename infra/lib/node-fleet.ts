@@ -9,7 +9,7 @@ import { type ContainerHostProps, containerHost, rootVolume, type VolumeProps } 
 import { instanceRole } from './instance-role.ts';
 import { grantImageLookup, grantLaunch, grantTerminate } from './machine-grants.ts';
 import { type INetwork, selectNodeSubnets } from './network.ts';
-import { admitService, awsManagedKey, grantVolumeKey } from './volume-key.ts';
+import { admitService, awsManagedKey, grantVolumeKeys } from './volume-key.ts';
 
 /** Properties of a `NodeFleet`. `Cluster` sets them from its own. */
 export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
@@ -69,7 +69,6 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
   readonly #deploymentName: string;
   /** Undefined for the default AMI, whose new releases must not replace the nodes. */
   readonly #declaredAmi: string | undefined;
-  readonly #volumeKey: VolumeProps['volumeKey'];
   readonly #usesSpot: boolean;
   readonly #market: Omit<FleetSettings, 'subnets'>;
 
@@ -117,7 +116,6 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     );
     const instanceProfile = new iam.InstanceProfile(this, 'InstanceProfile', { role: this.role });
 
-    this.#volumeKey = props.volumeKey;
     if (props.volumeKey && this.#usesSpot) admitService(this, props.volumeKey, 'spot');
     const volume = rootVolume({ ...props, volumeKey: props.volumeKey ?? awsManagedKey(this) });
     this.launchTemplate = new ec2.LaunchTemplate(this, 'Template', {
@@ -176,7 +174,7 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
       instanceRole: this.role,
       usesSpot: this.#usesSpot,
     });
-    if (this.#volumeKey) grantVolumeKey(grantee, this.#volumeKey);
+    grantVolumeKeys(grantee);
     grantImageLookup(grantee, this.launchTemplate);
   }
 

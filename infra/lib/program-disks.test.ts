@@ -50,11 +50,18 @@ describe('the removal policy of disks', { tags: ['slow'] }, () => {
   });
 
   it.each([
-    [RemovalPolicy.DESTROY, 1],
-    [RemovalPolicy.RETAIN, 0],
-  ])('with a key that has the policy %s, gives %d warnings', (removalPolicy, count) => {
-    const stack = stackWith((scope) => ({ volumeKey: new kms.Key(scope, 'Key', { removalPolicy }) }));
-    const warning = Match.stringLikeRegexp('delete their volumeKey');
-    expect(Annotations.fromStack(stack).findWarning('*', warning)).toHaveLength(count);
-  });
+    [RemovalPolicy.DESTROY, RemovalPolicy.RETAIN, 1],
+    [RemovalPolicy.DESTROY, RemovalPolicy.DESTROY, 1],
+    [RemovalPolicy.RETAIN, RemovalPolicy.RETAIN, 0],
+  ])(
+    'with the policy %s for the key and %s for the disks, gives %d warnings',
+    (ofKey, removalPolicy, count) => {
+      const stack = stackWith((scope) => ({
+        removalPolicy,
+        volumeKey: new kms.Key(scope, 'Key', { removalPolicy: ofKey }),
+      }));
+      const warning = Match.stringLikeRegexp('deletes the volumeKey');
+      expect(Annotations.fromStack(stack).findWarning('*', warning)).toHaveLength(count);
+    },
+  );
 });

@@ -70,14 +70,17 @@ export class ProgramDisks extends Construct {
     ];
   }
 
-  /** An imported key has no resource, so no destroy deletes it. */
+  /**
+   * The synthesis that drops a key no longer sees it, so the warning must come while the key is still in use.
+   * An imported key has no resource, so the stack never deletes it.
+   */
   #checkKey(key: kms.IKey | undefined): void {
     const target = key && 'aliasTargetKey' in key ? ownKeyOf(key as kms.IAlias) : key;
     const resource = target?.node.defaultChild;
-    if (resource === undefined || policyOf(resource) !== 'Delete' || this.#policy() === 'Delete') return;
+    if (resource === undefined || policyOf(resource) !== 'Delete') return;
     Annotations.of(this).addWarningV2(
       'skep:keyOfKeptDisks',
-      'A destroy would keep the disks of programs, but delete their volumeKey, and the data would be unreadable. Give the key the removalPolicy RETAIN.',
+      'This stack deletes the volumeKey in a destroy, or when you replace the key. The remaining disks and snapshots with that key would be unreadable. Give the key the removalPolicy RETAIN.',
     );
   }
 }

@@ -8,6 +8,7 @@ import { Annotations, Aws } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import * as kms from 'aws-cdk-lib/aws-kms';
 import type { Construct } from 'constructs';
+import { acknowledgeWildcard } from './acknowledgements.ts';
 
 const useActions = [
   'kms:Decrypt',
@@ -26,11 +27,21 @@ export function awsManagedKey(scope: Construct): kms.IKey {
   return kms.Alias.fromAliasName(scope, 'VolumeKey', 'alias/aws/ebs');
 }
 
-/** Allows launching instances whose disks have this key. */
-export function grantVolumeKey(grantee: iam.IGrantable, key: kms.IKey): void {
+/**
+ * Allows using any key for disks, but only through EC2. A disk or a snapshot keeps its first key, which may be that of an
+ * earlier deployment, or of another account. Synthesis cannot know those keys.
+ * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
+ */
+export function grantVolumeKeys(grantee: iam.IGrantable): void {
+  const keys = `arn:${Aws.PARTITION}:kms:${Aws.REGION}:*:key/*`;
   const throughEc2 = { StringEquals: { 'kms:ViaService': `ec2.${Aws.REGION}.amazonaws.com` } };
-  for (const statement of statements({ resources: [key.keyArn] }, throughEc2))
+  for (const statement of statements({ resources: [keys] }, throughEc2))
     grantee.grantPrincipal.addToPrincipalPolicy(statement);
+  acknowledgeWildcard(
+    grantee,
+    keys,
+    'Disks keep their earlier keys. Only EC2 may use a key, and the EC2 rights limit the disks.',
+  );
 }
 
 /** Admits a service-linked role in the key's policy. Warns if the key is imported, because the app cannot change it then. */

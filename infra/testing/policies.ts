@@ -62,15 +62,17 @@ export async function isAllowed(
   identityPolicies: { name: string; policy: unknown }[],
   { action, resource = '*', context = {} }: Request,
 ): Promise<boolean> {
+  const accountId = principal.split(':')[4]!;
   const answer = await runSimulation(
     {
       request: {
         principal,
         action,
-        resource: { resource, accountId: principal.split(':')[4]! },
+        resource: { resource, accountId },
         contextVariables: context as Record<string, string | string[]>,
       },
       identityPolicies,
+      ...(action.startsWith('kms:') && { resourcePolicy: defaultKeyPolicy(accountId) }),
       serviceControlPolicies: [],
       resourceControlPolicies: [],
     },
@@ -81,6 +83,18 @@ export async function isAllowed(
     throw new Error(`${action} does not support the condition keys ${answer.result.ignoredContextKeys}`);
   }
   return answer.overallResult === 'Allowed';
+}
+
+/**
+ * IAM policies apply to a KMS key only if its own policy admits the account.
+ * https://docs.aws.amazon.com/kms/latest/developerguide/key-policy-default.html
+ */
+function defaultKeyPolicy(account: string) {
+  const Principal = { AWS: `arn:aws:iam::${account}:root` };
+  return {
+    Version: '2012-10-17',
+    Statement: [{ Effect: 'Allow', Principal, Action: 'kms:*', Resource: '*' }],
+  };
 }
 
 export class Permissions {

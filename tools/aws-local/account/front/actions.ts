@@ -12,7 +12,7 @@ import { launchOf } from './launch.ts';
 import { readForm } from './query-protocol.ts';
 import type { Records } from './records.ts';
 import { CreateFleet, CreateSnapshot, CreateVolume, DeleteTags, RunInstances, type Tag } from './requests.ts';
-import type { Volumes } from './volumes.ts';
+import { AWS_MANAGED_KEY, type Volumes } from './volumes.ts';
 
 export interface Call {
   /** The service that the call is signed for, or `registry` for a call of `docker pull`. */
@@ -164,11 +164,8 @@ export class Actions {
       case 'ec2:TerminateInstances':
       case 'ec2:GetConsoleOutput':
         return [input.InstanceId].flat().map((id) => this.#onInstance(action, id));
-      case 'ec2:CreateVolume': {
-        const { TagSpecification, SnapshotId } = CreateVolume.parse(input);
-        const source = SnapshotId === undefined ? [] : this.#onSnapshot(action, SnapshotId);
-        return [...toCreate('CreateVolume', this.arn('ec2', 'volume/*'), TagSpecification), ...source];
-      }
+      case 'ec2:CreateVolume':
+        return this.#ofNewVolume(CreateVolume.parse(input));
       case 'ec2:CreateSnapshot': {
         const { TagSpecification, VolumeId } = CreateSnapshot.parse(input);
         const source = this.#onVolume(action, VolumeId);
@@ -185,8 +182,15 @@ export class Actions {
         ]);
         return tagged.map((each) => ({ ...each, context: { ...each.context, ...requestedTags(Tag) } }));
       }
-      case 'ec2:AttachVolume':
-        return [...this.#onVolume(action, input.VolumeId), this.#onInstance(action, input.InstanceId)];
+      case 'ec2:AttachVolume': {
+        const volume = this.#sources.volumes.all().find(({ volumeId }) => volumeId === input.VolumeId);
+        const onKey = this.#onKey(['CreateGrant'], volume?.keyArn);
+        return [
+          ...this.#onVolume(action, input.VolumeId),
+          this.#onInstance(action, input.InstanceId),
+          ...onKey,
+        ];
+      }
       case 'ec2:ModifyVolume':
       case 'ec2:DeleteVolume':
         return this.#onVolume(action, input.VolumeId);
@@ -214,6 +218,41 @@ export class Actions {
       default:
         return [{ action }];
     }
+  }
+
+  #ofNewVolume(request: CreateVolume): Request[] {
+    const { volumes } = this.#sources;
+    const { TagSpecification, SnapshotId } = request;
+    const creation = toCreate('CreateVolume', this.arn('ec2', 'volume/*'), TagSpecification);
+    const snapshot = volumes.snapshots.all().find(({ snapshotId }) => snapshotId === SnapshotId);
+    if (SnapshotId !== undefined && snapshot === undefined) return creation;
+    const key = volumes.keyArnOf(request);
+    const onKey = this.#onKey(['DescribeKey', 'CreateGrant', 'GenerateDataKeyWithoutPlaintext'], key);
+    if (snapshot === undefined) return [...creation, ...onKey];
+    return [
+      ...creation,
+      ...this.#onSnapshot('ec2:CreateVolume', snapshot.snapshotId),
+      ...onKey,
+      ...this.#onKey(['DescribeKey', 'CreateGrant', 'ReEncryptFrom'], snapshot.keyArn),
+      ...this.#onKey(['ReEncryptTo'], key),
+    ];
+  }
+
+  /**
+   * EC2 calls KMS with the rights of its own caller. The policy of the AWS managed key allows that to every role.
+   * https://docs.aws.amazon.com/ebs/latest/userguide/how-ebs-encryption-works.html
+   * https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html
+   */
+  #onKey(operations: string[], keyArn: string | undefined): Request[] {
+    if (keyArn === undefined || keyArn.endsWith(AWS_MANAGED_KEY)) return [];
+    return operations.map((operation) => ({
+      action: `kms:${operation}`,
+      resource: keyArn,
+      context: {
+        'kms:ViaService': `ec2.${this.#region}.amazonaws.com`,
+        ...(operation === 'CreateGrant' && { 'kms:GrantIsForAWSResource': 'true' }),
+      },
+    }));
   }
 
   #onInstance(action: string, id: string): Request {

@@ -123,6 +123,7 @@ it('IAM judges a snapshot by its own ARN and tags', async () => {
     allow(['ec2:CreateSnapshot'], snapshots, { StringEquals: { 'aws:RequestTag/owner': 'us' } }),
     allow(['ec2:CreateTags'], '*', { Null: { 'ec2:CreateAction': 'false' } }),
     allow(['ec2:CreateVolume'], volumes),
+    allow(['kms:*'], KEY),
     allow(['ec2:CreateVolume', 'ec2:DeleteSnapshot'], snapshots, ours),
     allow(['ec2:DeleteTags'], '*', { 'ForAllValues:StringEquals': { 'aws:TagKeys': ['note'] } }),
   ]);

@@ -35,7 +35,7 @@ export interface VolumesOptions {
 }
 
 /** The id of the key `aws/ebs`, which is also the account's default key. */
-const AWS_MANAGED_KEY = 'key/00000000-0000-0000-0000-000000000eb5';
+export const AWS_MANAGED_KEY = 'key/00000000-0000-0000-0000-000000000eb5';
 const GIB = 2 ** 30;
 /** Creating and resizing take this long. */
 const WORK_MS = 1_000;
@@ -91,7 +91,7 @@ export class Volumes {
       request,
       tags,
       createdAt: new Date(),
-      keyArn: this.#keyArnOf(request),
+      keyArn: this.keyArnOf(request),
       sizeGiB,
       isCreating: true,
     };
@@ -179,6 +179,20 @@ export class Volumes {
     return join(this.#options.folder, volumeId);
   }
 
+  /**
+   * The key that a new volume gets.
+   * https://docs.aws.amazon.com/ebs/latest/userguide/encryption-examples.html
+   */
+  keyArnOf({ Encrypted, KmsKeyId, SnapshotId }: CreateVolume): string | undefined {
+    const prefix = `arn:aws:kms:${this.#options.region}:${this.#options.account}:`;
+    if (KmsKeyId?.endsWith('alias/aws/ebs')) return prefix + AWS_MANAGED_KEY;
+    if (KmsKeyId?.startsWith('arn:')) return KmsKeyId;
+    // The emulator does not resolve other aliases, and takes their names for the ids of their keys.
+    if (KmsKeyId !== undefined) return `${prefix}key/${KmsKeyId.replace('alias/', '')}`;
+    const inherited = SnapshotId === undefined ? undefined : this.snapshots.get(SnapshotId).keyArn;
+    return inherited ?? (Encrypted ? prefix + AWS_MANAGED_KEY : undefined);
+  }
+
   #sizeOf({ Size, SnapshotId }: CreateVolume): number {
     if (SnapshotId === undefined) {
       if (Size !== undefined) return Size;
@@ -190,17 +204,6 @@ export class Volumes {
     if (Size === undefined || Size >= sizeGiB) return Size ?? sizeGiB;
     const message = `Volume of ${Size}GiB is smaller than snapshot '${SnapshotId}', expect size >= ${sizeGiB}GiB`;
     throw new Ec2Error('InvalidParameterValue', message);
-  }
-
-  /** https://docs.aws.amazon.com/ebs/latest/userguide/encryption-examples.html */
-  #keyArnOf({ Encrypted, KmsKeyId, SnapshotId }: CreateVolume): string | undefined {
-    const prefix = `arn:aws:kms:${this.#options.region}:${this.#options.account}:`;
-    if (KmsKeyId?.endsWith('alias/aws/ebs')) return prefix + AWS_MANAGED_KEY;
-    if (KmsKeyId?.startsWith('arn:')) return KmsKeyId;
-    // The emulator does not resolve other aliases, and takes their names for the ids of their keys.
-    if (KmsKeyId !== undefined) return `${prefix}key/${KmsKeyId.replace('alias/', '')}`;
-    const inherited = SnapshotId === undefined ? undefined : this.snapshots.get(SnapshotId).keyArn;
-    return inherited ?? (Encrypted ? prefix + AWS_MANAGED_KEY : undefined);
   }
 
   #taggable(id: string): Volume | Snapshot {
