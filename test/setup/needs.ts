@@ -24,6 +24,10 @@ function canListenOn(host: string): Promise<boolean> {
 export const needs: Record<string, Need> = {
   'needs-bash': { isMet: () => hasProgram('bash', 'bash'), reason: 'bash is not installed.' },
   'needs-gnu-tar': { isMet: () => hasProgram('tar', 'GNU tar'), reason: 'tar is missing or is not GNU tar.' },
+  'needs-busybox': {
+    isMet: () => spawnSync('busybox', ['true']).status === 0,
+    reason: 'BusyBox is not installed.',
+  },
   'needs-python': { isMet: () => hasProgram('python3', 'Python'), reason: 'python3 is not installed.' },
   'needs-ipv6': { isMet: () => canListenOn('::1'), reason: 'The loopback interface has no IPv6 address.' },
   'needs-loopback-range': {

@@ -6,7 +6,7 @@ import * as z from 'zod';
 
 export const TAR = 'application/x-tar';
 export const BYTES = 'application/octet-stream';
-/** The headers of a download: the id of its copy, and the approximate size of its files in bytes. */
+/** The headers of a download: the id of its copy, and a limit on its size. Each entry counts as 512 bytes plus its content. */
 export const copyHeaders = { id: 'skep-copy', bytes: 'skep-bytes' } as const;
 /** Both ends give up on a copy that makes no progress for this long. A node may need minutes to sync a large one. */
 export const COPY_STALL_MS = 600_000;

@@ -122,9 +122,14 @@ export interface ArchiveTarget extends ArchivePlace {
   readonly replaces: boolean;
 }
 
-/** Runs `tar` with the user and the files of `programs`. Both methods reject with a reason that the user can read. */
+/** Runs `tar` with the user and the files of `programs`. The methods reject with a reason that the user can read. */
 export interface Archives {
-  /** Calls `send` with an archive of one file or folder, and with its approximate size. The archive throws if it is incomplete. */
+  /**
+   * Runs `task` when no copy to the node is half done. It waits for a copy in progress, and undoes one that was interrupted,
+   * also on an earlier machine. `pack` and `unpack` begin with this too.
+   */
+  whenSettled<T>(programs: Programs, place: Omit<ArchivePlace, 'path'>, task: () => Promise<T>): Promise<T>;
+  /** Calls `send` with an archive of one file or folder, and a limit on its size. The archive throws if it is incomplete, or if the source changes. */
   pack(
     programs: Programs,
     source: ArchivePlace,

@@ -2,26 +2,77 @@
 # Usage: skep-archive.sh pack PIPE PATH
 #        skep-archive.sh unpack|commit|clean PIPE PATH NAME ID [replace]
 # The steps of a copy, for GNU's tools and for BusyBox. `pack` and `unpack` print a line when they have opened the pipe.
+#
+# `commit` exchanges the content of a folder entry by entry, because the folder may be a mount point. The machine can die at any
+# time, so the name of the folder that takes the old files says how far it has come:
+#   leaving    The old files are moving out of the target.
+#   left       The new files are moving into the target.
+#   replaced   The copy is complete.
+# `clean` undoes a copy that is not complete, and deletes the temporary files. It can be interrupted and repeated.
 
 step=$1 pipe=$2 path=$3 name=$4 id=$5 replace=$6
-export LC_ALL=C
-unset TAR_OPTIONS
+# BusyBox ignores these options, and always behaves like this.
+export LC_ALL=C TAR_OPTIONS='--format=gnu --no-unquote'
 fail() {
-  echo "$*" >&2
+  printf '%s\n' "$*" >&2
   exit 2
 }
 
 if [ "$step" = pack ]; then
   [ -e "$path" ] || fail "$path does not exist, or the program's user cannot reach it."
-  source=$(readlink -f "$path")
+  # The dot keeps the shell from removing line breaks at the end of the name.
+  source=$(readlink -fn "$path" && echo .)
+  source=${source%.}
   [ -f "$source" ] || [ -d "$source" ] || fail "$path is neither a file nor a folder."
   [ -r "$source" ] || fail "The program's user cannot read $path."
   [ "$source" != / ] || fail 'Name a folder below /.'
-  cd "$(dirname "$source")" || exit 2
-  entry=./$(basename "$source")
+  cd "${source%/*}/" || exit 2
+  entry=./${source##*/}
+  special=$(find "$source" ! -type f ! -type d ! -type l -print -quit 2>/dev/null)
+  [ -z "$special" ] || fail "$special is not a file, a folder or a link. Delete it, or copy the other files."
+  # The tar of BusyBox does not notice that a file changes.
+  fingerprint() { find "$entry" -exec stat -c '%i %s %z %n' {} + 2>/dev/null | md5sum; }
+  before=$(fingerprint)
+  bytes=$(du -sb "$entry" 2>/dev/null | head -n 1 | cut -f 1)
+  count=$(find "$entry" 2>/dev/null | wc -l)
   exec 5>"$pipe"
-  echo "open $(du -sb "$entry" 2>/dev/null | cut -f 1)"
-  exec tar -cf - "$entry" >&5
+  echo "open $((bytes + 512 * count))"
+  tar -cf - "$entry" >&5
+  status=$?
+  [ "$(fingerprint)" = "$before" ] || fail "$path has changed during the copy. Stop the program, or copy a snapshot."
+  exit "$status"
+fi
+
+entries() {
+  parent=$1
+  shift
+  find "$parent/" -mindepth 1 -maxdepth 1 ! -name ".skep-copy-$id" "$@"
+}
+has_entries() { [ -n "$(entries "$1" -print -quit)" ]; }
+flush() { sync -f "$folder" 2>/dev/null || sync; }
+move_content() {
+  # shellcheck disable=SC2016 # The inner shell expands this.
+  entries "$1" -exec sh -c 'mv "$@" "$0"' "$2" {} + && ! has_entries "$1" && flush
+}
+advance() { mv "$staging/$1" "$staging/$2" && flush; }
+
+if [ "$step" = clean ]; then
+  # The copy may have created PATH, so its present state does not show where the temporary files are.
+  for folder in "$path/$name" "$path" "$(dirname "$path")"; do
+    staging=$folder/.skep-copy-$id
+    [ -d "$staging" ] || continue
+    if [ -d "$staging/left" ]; then
+      { move_content "$folder" "$staging/new/$name" && advance left leaving; } || fail "The old files are in $staging/left."
+    fi
+    if [ -d "$staging/leaving" ]; then
+      move_content "$staging/leaving" "$folder" || fail "Some old files are in $staging/leaving."
+    fi
+    # A file may have hard links outside the copy, so only folders get other modes.
+    find "$staging" -type d ! -perm -700 -exec chmod u+rwx {} \;
+    rm -rf "$staging"
+    flush
+  done
+  exit 0
 fi
 
 target=${path%/}
@@ -30,57 +81,35 @@ target=${path%/}
 if [ -d "$target" ]; then folder=$target; else folder=$(dirname "$target"); fi
 staging=$folder/.skep-copy-$id
 copy=$staging/new/$name
-entries() {
-  parent=$1
-  shift
-  find "$parent/" -mindepth 1 -maxdepth 1 ! -name '.skep-copy-*' "$@"
-}
-# shellcheck disable=SC2016 # The inner shell expands this.
-move_content() { entries "$1" -exec sh -c 'mv "$@" "$0"' "$2" {} +; }
-flush() { sync -f "$folder" 2>/dev/null || sync; }
+if [ -d "$target" ] && [ -z "$replace" ] && has_entries "$target"; then
+  fail "The folder $target has files. To delete them and put the copy in their place, add --replace."
+fi
 
 case $step in
 unpack)
   [ -d "$folder" ] || fail "The folder $folder does not exist."
   case $name:$path in .:*) ;; */) [ -d "$path" ] || fail "The folder $path does not exist." ;; esac
-  if [ -d "$target" ] && [ -z "$replace" ] && [ -n "$(entries "$target" -print -quit)" ]; then
-    fail "The folder $target has files. To delete them and put the copy in their place, add --replace."
-  fi
-  mkdir "$staging" "$staging/new" 2>/dev/null || fail "The program's user cannot write to $folder."
+  problem=$({ mkdir "$staging" && mkdir "$staging/new"; } 2>&1) || fail "The program's user cannot write to $folder:${problem##*:}."
   exec <"$pipe"
   echo open
-  tar -C "$staging/new" -xpof - || exit 2
+  cd "$staging/new" && tar -xpof - || exit 2
   # tar may stop before the padding at the end.
   exec cat >/dev/null
   ;;
 commit)
   [ -e "$copy" ] || fail "The archive has no $name."
-  flush
   if [ -d "$target" ]; then
     [ -d "$copy" ] || fail "$target is a folder, so a file cannot replace it."
     # An empty source is more likely a failed backup than a wish to lose the files.
-    if [ -n "$(entries "$target" -print -quit)" ] && [ -z "$(find "$copy/" ! -type d -print -quit)" ]; then
+    if has_entries "$target" && [ -z "$(find "$copy/" ! -type d -print -quit)" ]; then
       fail "The copy has no files, so it does not replace those in $target."
     fi
-    # The target itself stays, because it may be a mount point.
-    mkdir "$staging/old" || exit 2
-    if ! move_content "$target" "$staging/old" 2>/dev/null; then
-      move_content "$staging/old" "$target"
-      fail "The program's user cannot remove the files in $target."
-    fi
-    move_content "$copy" "$target" 2>/dev/null || fail "The copy is incomplete. The old files are in $staging/old."
-    mv "$staging/old" "$staging/replaced"
+    chmod u+rwx "$copy" && mkdir "$staging/leaving" && flush || exit 2
+    move_content "$target" "$staging/leaving" 2>/dev/null || fail "The program's user cannot remove the files in $target."
+    advance leaving left && move_content "$copy" "$target" && advance left replaced
   else
     [ ! -d "$copy" ] || [ ! -e "$target" ] || fail "$target is a file, so a folder cannot replace it."
-    mv -f "${copy%/.}" "$target" || exit 2
+    flush && mv -f "${copy%/.}" "$target" && flush
   fi
-  flush
-  ;;
-clean)
-  [ -e "$staging" ] || exit 0
-  # The old files stay unless the copy has taken their place.
-  [ ! -e "$staging/old" ] || rmdir "$staging/old" || exit
-  chmod -R u+rwX "$staging"
-  rm -rf "$staging"
   ;;
 esac

@@ -140,7 +140,7 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
     measureDisk: diskDirectory === undefined ? undefined : () => measureDisk(diskDirectory),
     unpack,
     writeSecrets: (files: ReadonlyMap<string, Uint8Array>) => writeSecrets(config, files),
-    archives: tarArchives(dataDirectory, image !== undefined),
+    archives: tarArchives(dataDirectory, image !== undefined, diskDirectory),
     runCommand: commandRunner(dataDirectory, image !== undefined),
     setHosts: hostsFile === undefined ? undefined : hostsWriter(hostsFile),
   };

@@ -20,7 +20,8 @@ program, and also works while the program is down.
 
 If DEST is a folder, the copy goes into it. Otherwise it gets the name DEST. A SOURCE that is \`.\` or ends with \`/.\` means
 the content of a folder, which becomes the content of DEST. DEST changes only when the whole copy has arrived.
-A copy replaces a file, but never mixes two folders.
+A copy replaces a file, but never mixes two folders. It fails if the source changes meanwhile, or has a socket, a named
+pipe or a device.
 
 On AWS, the data passes through the tunnel of \`skep aws connect\`. That carries about 0.7 MB/s, so 1 GB takes 24 minutes.
 

@@ -1,7 +1,6 @@
 /** Copies files between this computer and the node of a program, as a tar archive that the control API passes on. */
 import fs from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
+import { basename, dirname, join } from 'node:path';
 import { type ApiClient, COPY_STALL_MS, copyHeaders, type NodeView } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { HostError } from '@skep/host';
@@ -11,6 +10,7 @@ import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { formatBytes, formatDuration, formatRate, printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
+import { pack, type TreeSize, unpack } from './tar.ts';
 
 export interface NodeFile {
   readonly api: ApiClient;
@@ -21,10 +21,8 @@ export interface NodeFile {
   readonly mayUseTunnel: boolean;
 }
 
-export interface Copied {
+export interface Copied extends Readonly<TreeSize> {
   readonly dest: string;
-  readonly files: number;
-  readonly bytes: number;
 }
 
 /** The speed of Session Manager's tunnel. */
@@ -100,8 +98,9 @@ export async function copyFromNode(context: Context, node: NodeFile, dest: strin
       timeoutMs: COPY_STALL_MS,
       onProgress: ({ received }) => progress?.show(received),
     });
-    progress = showProgress(context, node, Number(headers.get(copyHeaders.bytes)));
-    const size = await unpack(body!, staging).catch(async (error) => {
+    const announcedBytes = Number(headers.get(copyHeaders.bytes));
+    progress = showProgress(context, node, announcedBytes);
+    const size = await unpack(body!, staging, announcedBytes).catch(async (error) => {
       context.interrupts.signal.throwIfAborted();
       const params = { cluster, copy: headers.get(copyHeaders.id)! };
       const result =
@@ -137,40 +136,14 @@ function targetOf(name: string, dest: string): string {
   return target;
 }
 
-/** A node may send anything, so this writes only inside `folder`. The links come last, so that no file is written through one. */
-async function unpack(archive: AsyncIterable<Uint8Array>, folder: string): Promise<Omit<Copied, 'dest'>> {
-  const { unpackTar } = await import('modern-tar/fs');
-  const size = { files: 0, bytes: 0 };
-  const links: { name: string; linkname: string }[] = [];
-  const files = unpackTar(folder, {
-    strict: true,
-    filter({ type, name, linkname = '', size: bytes }) {
-      if (type === 'symlink') links.push({ name, linkname });
-      if (type !== 'directory') size.files += 1;
-      size.bytes += bytes;
-      return type !== 'symlink';
-    },
-    // The user must be able to fill and to delete a folder. A node must not plant a program that runs as this user.
-    map: (header) => ({
-      ...header,
-      mode: (header.mode! & 0o777) | (header.type === 'directory' ? 0o700 : 0),
-    }),
-  });
-  await pipeline(archive, files);
-  const root = fs.realpathSync(folder);
-  for (const { name, linkname } of links) {
-    const path = resolve(root, name);
-    if (!path.startsWith(`${root}/`) || fs.realpathSync(dirname(path)) !== dirname(path))
-      throw new Error(`The link ${name} would lie outside the copy.`);
-    fs.symlinkSync(linkname, path);
-  }
-  return size;
-}
+/** Joins paths as bytes, because a name need not be valid UTF-8. */
+const inside = (folder: string | Buffer, name: string | Buffer) =>
+  Buffer.concat([folder, '/', name].map((part) => Buffer.from(part)));
 
 /** Gives the only entry of `staging` the path `target`. An existing folder stays, because it may be a mount point. */
 function moveInto(staging: string, target: string): void {
-  const [name, ...more] = fs.readdirSync(staging);
-  const copy = join(staging, name ?? '');
+  const [name, ...more] = fs.readdirSync(staging, 'buffer');
+  const copy = inside(staging, name ?? '');
   const stats = fs.lstatSync(copy);
   if (name === undefined || more.length > 0 || stats.isSymbolicLink())
     throw new CliError(
@@ -186,7 +159,9 @@ function moveInto(staging: string, target: string): void {
       ),
     );
   if (!old?.isDirectory()) fs.renameSync(copy, target);
-  else for (const entry of fs.readdirSync(copy)) fs.renameSync(join(copy, entry), join(target, entry));
+  else
+    for (const entry of fs.readdirSync(copy, 'buffer'))
+      fs.renameSync(inside(copy, entry), inside(target, entry));
 }
 
 /** Rejects with `CliError` or `ApiError`. */
@@ -200,38 +175,33 @@ export async function copyToNode(
   const stats = statOf(source);
   if (!stats?.isFile() && !stats?.isDirectory())
     throw usageError(printable(`There is no file or folder ${source}.`));
-  const root = fs.realpathSync(source);
   const name = nameOf(source);
-  const size = sizeOf(root);
-  const { packTar } = await import('modern-tar/fs');
-  const archive = packTar([{ type: stats.isFile() ? 'file' : 'directory', source: root, target: name }]);
+  const unreadable = (error: unknown) =>
+    usageError(printable(`${source} cannot be copied. ${messageOf(error)}`));
+  const { size, archive } = await pack(source, name).catch((error) => Promise.reject(unreadable(error)));
   // The request reports an error of the archive only as a broken connection.
   let readError: unknown;
-  archive.on('error', (error) => {
-    if (error.name !== 'AbortError') readError = error;
-  });
+  async function* body() {
+    try {
+      yield* archive;
+    } catch (error) {
+      readError = error;
+      throw error;
+    }
+  }
   const progress = showProgress(context, node, size.bytes);
   try {
     await api.copyToNode({
       params: { cluster, slot },
       query: { path, name, replace: `${replaces}` },
-      body: archive,
+      body: body(),
       timeoutMs: COPY_STALL_MS,
       onProgress: ({ sent }) => progress.show(sent),
     });
     return { dest: `${slot}:${path}`, ...size };
   } catch (error) {
-    throw readError ? usageError(printable(`${source} cannot be read (${messageOf(readError)}).`)) : error;
+    throw readError ? unreadable(readError) : error;
   } finally {
     progress.settle();
-    archive.destroy();
   }
-}
-
-function sizeOf(path: string, size = { files: 0, bytes: 0 }): Omit<Copied, 'dest'> {
-  const stats = fs.lstatSync(path);
-  if (stats.isDirectory()) for (const name of fs.readdirSync(path)) sizeOf(join(path, name), size);
-  else size.files += 1;
-  if (stats.isFile()) size.bytes += stats.size;
-  return size;
 }
