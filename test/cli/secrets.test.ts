@@ -174,3 +174,43 @@ it('a copy or a fault empties a disk only on request', async () => {
   expect(await replace('--yes', '/.', 'app-1:.')).toMatch(/Check your variables.*exit 2$/s);
   expect(await run('cp', 'app-1:state', at('state-copy'))).toMatch(/exit 0$/);
 });
+
+it('a new machine undoes the copy of one that has died', async () => {
+  const { up, run, start, at } = openBench();
+  expect(await up({ command: 'ls -A $SKEP_DATA >>$SKEP_DATA/seen; exec sleep 1d' })).toMatch(/exit 0$/);
+  execFileSync('truncate', ['--size=20G', at('huge')]);
+  const upload = start('cp', at('huge'), 'app-1:.');
+  await expect.poll(() => run('exec', 'app-1', 'ls -A $SKEP_DATA')).toContain('.skep-copy-');
+  await run('kill', 'app-1');
+  await upload.finished;
+  await expect
+    .poll(() => run('exec', 'app-1', 'cat $SKEP_DATA/seen'), { timeout: 60_000 })
+    .toBe('seen\nseen\nexit 0');
+});
+
+it('the operator can copy, run commands and delete while the disk is full', {
+  tags: ['needs-root'],
+}, async () => {
+  const { up, run, at, read } = openBench();
+  fs.mkdirSync(at('state'), { recursive: true });
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=24m,mode=700', 'tmpfs', at('state')]);
+  onTestFinished(async () => {
+    execFileSync('mount', ['-o', 'remount,size=64m', at('state')]);
+    await run('down', '--delete-disks', '--yes');
+    execFileSync('umount', ['--lazy', at('state')]);
+  });
+  const fill = () => run('exec', 'app-1', 'cat /dev/zero >$SKEP_DATA/log');
+  expect(await up({ command: 'echo precious >$SKEP_DATA/dump; exec sleep 1d' })).toMatch(/exit 0$/);
+  expect(await fill()).toContain('No space left');
+  expect(await run('cp', 'app-1:dump', at('saved'))).toMatch(/exit 0$/);
+  expect(read('saved')).toBe('precious\n');
+  expect(await run('exec', 'app-1', 'rm $SKEP_DATA/log')).toBe('exit 0');
+  await fill();
+  expect(await run('down', '--delete-disks', '--yes')).toMatch(/and its disks.*exit 0$/s);
+
+  expect(await up({})).toMatch(/exit 0$/);
+  await fill();
+  expect(await run('down')).toMatch(/exit 0$/);
+  expect(() => fs.writeFileSync(at('state/filler'), Buffer.alloc(24e6))).toThrow('ENOSPC');
+  expect(await run('disks', 'delete', 'app-1', '--yes')).toMatch(/exit 0$/);
+});

@@ -127,9 +127,12 @@ export class AgentReports {
   async answer(record: ClusterRecord, report: Report, signal: AbortSignal): Promise<ReportAnswer> {
     const { clusters, liveness, selfTests, swarmWatch, wakeups } = this.#components;
     const eventsTaken = await this.#take(record, report).catch((error) => {
+      if (!(error instanceof StoreError)) throw error;
       // A machine must not look silent only because the store cannot take its events.
-      if (error instanceof StoreError) this.#remember(record, report);
-      throw error;
+      this.#remember(record, report);
+      // A copy or a command may be the way to repair the store's disk. The agent repeats its news in its next report.
+      if (this.copies.ordersFor(record, report.machine).length === 0) throw error;
+      return this.#machine(record, report).eventsTaken;
     });
     if (isDueToStart(record)) await clusters.transact(record, decideStart);
     if (report.selfTest !== undefined) await selfTests.take(record, report.machine, report.selfTest);

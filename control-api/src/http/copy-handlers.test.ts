@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { StoreError } from '../ports/store.ts';
 import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN } from '../testing/world.ts';
 
 const params = { cluster: 'bees', slot: 'db-1' };
@@ -54,6 +55,19 @@ it('breaks a download off if the node does, and keeps the reason', async () => {
   await expect((await download).text()).rejects.toThrow();
   await node.client.endCopy({ params: copy, body: { problem: 'Permission denied' } });
   expect(await admin.getCopy({ params: copy })).toEqual({ problem: 'Permission denied' });
+});
+
+it('lets the admin copy and run commands while the store cannot write', async () => {
+  const { world, admin, node } = await openWorld();
+  vi.spyOn(world.store, 'commit').mockRejectedValue(new StoreError('the disk is full'));
+  await admin.recordExec({ params, body: { program: 'rm' } });
+  const download = admin.copyFromNode({ params, query });
+  await world.advance(100);
+  // The store cannot take the node's news either.
+  const { copies } = await node.report('serving', { tags: { disk: 'full' } });
+  const copy = { cluster: 'bees', copy: copies![0]!.id };
+  void node.client.sendCopy({ params: copy, query: { bytes: 3 }, body: archive() });
+  expect(await (await download).text()).toBe('tar');
 });
 
 it('ends a copy if its machine ends, or never answers', async () => {

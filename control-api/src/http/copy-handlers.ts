@@ -1,18 +1,35 @@
 /** The handlers that pass files, commands and scrapes to and from the node of a program. */
-import { BYTES, copyHeaders, programNameOf, runsProgram, TAR } from '@skep/contract';
+import { BYTES, copyHeaders, type MachineId, programNameOf, runsProgram, TAR } from '@skep/contract';
 import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
 import { toHex } from '@skep/host/bytes';
 import { nodeView } from '../agents/node-views.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { Clusters } from '../clusters/clusters.ts';
 import { templateOf } from '../decisions/groups.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { SlotRow } from '../decisions/rows.ts';
 import { inChunks } from '../page/pages.ts';
+import { StoreError } from '../ports/store.ts';
 import { badRequest } from '../seedbox/sources.ts';
 import type { HandlerComponents, Handlers } from './handler-types.ts';
 
 const hasScrape = (record: ClusterRecord, row: SlotRow) =>
   templateOf(record, row).program?.scrape !== undefined;
+
+/** Adds the event `exec-started`, unless the store fails. Its disk may be full, and the operator needs commands and copies to repair that. */
+export async function recordEntry(
+  clusters: Clusters,
+  record: ClusterRecord,
+  { slot, generation }: MachineId,
+  program: string,
+): Promise<undefined> {
+  const events = [{ kind: 'exec-started' as const, slot, generation, data: { program } }];
+  try {
+    await clusters.transact(record, () => ({ answer: undefined, events }));
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+  }
+}
 
 export function createCopyHandlers(
   { host, clusters, liveness, reports: { copies } }: HandlerComponents,
@@ -49,9 +66,9 @@ export function createCopyHandlers(
 
   /** Returns the slot's machine, and adds to the events that someone has entered it. */
   async function enter(record: ClusterRecord, slot: string, program = 'cp') {
-    const { generation } = runningMachine(record, slot);
-    const events = [{ kind: 'exec-started' as const, slot, generation, data: { program } }];
-    return clusters.transact(record, () => ({ answer: { slot, generation }, events }));
+    const machine = runningMachine(record, slot);
+    await recordEntry(clusters, record, machine, program);
+    return machine;
   }
 
   function bodyOf({ body }: Request) {

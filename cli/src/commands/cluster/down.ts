@@ -26,6 +26,7 @@ import { runnerOptions } from '../../operations/cluster/disks.ts';
 import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connect } from '../../operations/daemon/connect.ts';
 import { claimDaemon, readRunner, releaseDaemon } from '../../operations/daemon/daemon.ts';
+import { freeReserveIfFull } from '../../operations/daemon/reserve.ts';
 
 const DELETION_MS = 120_000;
 
@@ -75,6 +76,7 @@ async function down(context: Context, flags: DownFlags): Promise<void> {
   const { api } = connection;
   const directory = stateDirectory(env);
   const isOwn = readDaemonRecord(directory)?.url === connection.url;
+  if (isOwn) freeReserveIfFull(directory);
   // Another `skep down` must not stop the daemon while this one waits for its deletion.
   if (isOwn) claimDaemon(directory);
   const runner = isOwn ? readRunner(directory) : undefined;

@@ -33,6 +33,7 @@ import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/
 import { builtFile } from '../../basics/programs.ts';
 import { describeTarget } from '../../runners/kubernetes/target.ts';
 import { endSilentTunnels, openTunnel, responds } from '../../runners/kubernetes/tunnel.ts';
+import { keepReserve, reserveFile } from './reserve.ts';
 
 const Identity = z.object({ pid: z.int(), startTime: z.string() });
 
@@ -54,6 +55,7 @@ export async function ensureDaemon(
     if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, saved))
       throw otherRunner(saved);
     await prepare?.();
+    keepReserve(directory);
     const runner = saved ?? requested ?? { name: 'process' };
     return (await usableDaemon(directory, clock)) ?? startDaemon(directory, runner, clock, signal);
   });
@@ -238,7 +240,7 @@ async function isIdle(api: ApiClient, directory: string): Promise<boolean> {
 }
 
 function forgetDaemon(directory: string): void {
-  for (const file of [addressFile, runnerFile]) rmSync(file(directory), { force: true });
+  for (const file of [addressFile, runnerFile, reserveFile]) rmSync(file(directory), { force: true });
   const supervisor = readSupervisor(directory);
   if (supervisor !== undefined && supervisor.pid !== process.pid) signalProcess(supervisor, 'SIGTERM');
 }
