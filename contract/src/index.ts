@@ -47,6 +47,7 @@ export * from './cluster/programs.ts';
 export * from './cluster/redeployment.ts';
 export * from './cluster/report-interval.ts';
 export * from './cluster/reputation.ts';
+export * from './cluster/restore.ts';
 export * from './cluster/revision.ts';
 export * from './cluster/revision-words.ts';
 export * from './cluster/ring.ts';

@@ -9,6 +9,7 @@ import {
   type RemovalPolicy,
   Stack,
 } from 'aws-cdk-lib';
+import * as backup from 'aws-cdk-lib/aws-backup';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import type * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as iam from 'aws-cdk-lib/aws-iam';
@@ -31,7 +32,7 @@ import { NodeFleet } from './node-fleet.ts';
 import { ProgramDisks } from './program-disks.ts';
 import { grantSecrets, type SecretSource } from './secret-grants.ts';
 import { createServiceLinkedRole } from './service-linked-roles.ts';
-import { tagDeployment } from './tags.ts';
+import { BACKUP_TAG, tagDeployment } from './tags.ts';
 import { Watchdog } from './watchdog.ts';
 import { connectFunctions, invokePolicy } from './wiring.ts';
 
@@ -195,6 +196,8 @@ export class Cluster extends Construct implements ec2.IConnectable {
   /** The container image, as `registry/repository@sha256:…`. */
   readonly image: string;
   readonly deploymentName: string;
+  /** Selects the current disks of all programs, and nothing else, as in `plan.addSelection('Disks', { resources: [cluster.disks] })`. */
+  readonly disks: backup.BackupResource;
   readonly #cluster: DeclaredCluster | undefined;
   readonly #disks: ProgramDisks;
 
@@ -213,6 +216,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     checkUniqueName(this, deploymentName);
     tagDeployment(this, deploymentName);
     this.deploymentName = deploymentName;
+    this.disks = backup.BackupResource.fromTag(BACKUP_TAG, deploymentName);
 
     if (props.network && (props.cidr || props.zones))
       throw new Error('cidr and zones describe a new VPC. Remove them, or remove network.');

@@ -6,7 +6,7 @@ import { Aws } from 'aws-cdk-lib';
 import type * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { acknowledgeWildcard } from './acknowledgements.ts';
-import { DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG, USED_TAG } from './tags.ts';
+import { ASSIGNED_TAGS, DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG, USED_TAG } from './tags.ts';
 
 export interface LaunchScope {
   readonly launchTemplateId: string;
@@ -77,12 +77,21 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
   });
   const useDisks = ['ec2:AttachVolume', 'ec2:ModifyVolume'];
   grant(grantee, 'UseTaggedDisks', useDisks, anyOf(grantee, 'volume'), taggedWith(deploymentName, DISK_TAG));
-  const ownDisks = taggedWith(deploymentName, DISK_TAG);
-  grant(grantee, 'MarkDisksAsUsed', ['ec2:CreateTags'], anyOf(grantee, 'volume'), {
-    ...ownDisks,
-    StringEquals: { ...ownDisks.StringEquals, [`aws:RequestTag/${USED_TAG}`]: 'true' },
-    'ForAllValues:StringEquals': { 'aws:TagKeys': [USED_TAG] },
+  const ofDeployment = { [`aws:ResourceTag/${DEPLOYMENT_TAG}`]: deploymentName };
+  grant(grantee, 'AssignDisks', ['ec2:CreateTags'], anyOf(grantee, 'volume'), {
+    StringEquals: ofDeployment,
+    StringEqualsIfExists: { [`aws:RequestTag/${USED_TAG}`]: 'true' },
+    Null: { [`aws:ResourceTag/${MACHINE_TAG}`]: 'true' },
+    'ForAllValues:StringEquals': { 'aws:TagKeys': ASSIGNED_TAGS },
   });
+  // Without the condition, the admin's token could read every snapshot of the account.
+  const snapshots = `arn:${Aws.PARTITION}:ec2:${Aws.REGION}::snapshot/*`;
+  acknowledgeWildcard(
+    grantee,
+    snapshots,
+    'Users create the snapshots. A condition restricts them to those with the tag.',
+  );
+  grant(grantee, 'RestoreTaggedSnapshots', ['ec2:CreateVolume'], [snapshots], { StringEquals: ofDeployment });
   grant(
     grantee,
     'AttachToTaggedMachines',
@@ -93,7 +102,7 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
   grant(
     grantee,
     'DescribeDiskSettings',
-    ['ec2:DescribeLaunchTemplateVersions', 'ec2:DescribeVolumesModifications'],
+    ['ec2:DescribeLaunchTemplateVersions', 'ec2:DescribeVolumesModifications', 'ec2:DescribeSnapshots'],
     ['*'],
   );
   grant(grantee, 'PassInstanceRole', ['iam:PassRole'], [scope.instanceRole.roleArn], {
@@ -111,7 +120,7 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     );
   }
   grant(grantee, 'ReadConsolesOfTaggedInstances', ['ec2:GetConsoleOutput'], anyOf(grantee, 'instance'), {
-    StringEquals: { [`aws:ResourceTag/${DEPLOYMENT_TAG}`]: deploymentName },
+    StringEquals: ofDeployment,
   });
   grantDescribe(grantee);
 }

@@ -13,6 +13,20 @@ export const MACHINE_TAG = 'skep:token';
 export const DISK_TAG = 'skep:disk';
 /** Says whether a disk may have data. */
 export const USED_TAG = 'skep:used';
+/** Has the deployment's name on the current disks of programs, and on nothing else. */
+export const BACKUP_TAG = 'skep:backup';
+/** The tags that a restore changes on a volume. Without `DEPLOYMENT_TAG` among them, no volume can join or leave a deployment. */
+export const ASSIGNED_TAGS = [
+  'Name',
+  'skep:uid',
+  'skep:cluster',
+  'skep:slot',
+  'skep:address',
+  'skep:assignment',
+  BACKUP_TAG,
+  DISK_TAG,
+  USED_TAG,
+];
 /** Below the default priority of `Tags.of`, so that it can override a tag of the stack's `tags` property. */
 const STACK_TAG_PRIORITY = 50;
 

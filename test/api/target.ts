@@ -37,6 +37,7 @@ const needsPrograms: readonly EndpointName[] = [
   'changeProgram',
   'setWorkload',
   'deleteDisk',
+  'restoreNodes',
   'stopNode',
   'startNode',
 ];

@@ -11,12 +11,12 @@ import {
   ListTablesCommand,
   paginateScan,
 } from '@aws-sdk/client-dynamodb';
-import { type Running, startCli } from 'skep/testing';
-import { expect, it, onTestFinished } from 'vitest';
-import { clientOf, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { expect, it } from 'vitest';
+import { clientOf } from '../../tools/aws-local/account/emulated-user.ts';
 import { root } from '../../tools/current-build.ts';
 import { patiently, withEtcd } from '../cli/kept-data.ts';
 import { expectStopToLast } from '../cli/stopped-node.ts';
+import { openAccount } from './open-account.ts';
 import { etcdImage } from './redis-image.ts';
 
 async function emptyTable(dynamo: DynamoDBClient, TableName: string): Promise<void> {
@@ -27,32 +27,6 @@ async function emptyTable(dynamo: DynamoDBClient, TableName: string): Promise<vo
       const Key = Object.fromEntries(names.map((name) => [name, item[name]!]));
       await dynamo.send(new DeleteItemCommand({ TableName, Key }));
     }
-}
-
-/** An account, with a tunnel to the latest deployment. */
-async function openAccount() {
-  const user = await emulatedUser();
-  let tunnel: Running | undefined;
-  async function disconnect(): Promise<void> {
-    tunnel?.child.kill('SIGINT');
-    await tunnel?.finished;
-  }
-  onTestFinished(async () => {
-    await disconnect();
-    expect(await user.stop()).toEqual([]);
-  }, 300_000);
-  const start = (...args: string[]) => startCli(args, user.state, user.environment);
-  const skep = (...args: string[]) => start(...args).finished;
-  async function deploy(...args: string[]) {
-    const finished = await skep('aws', 'deploy', ...args, ...user.settings);
-    expect(finished.code, finished.stderr).toBe(0);
-    await disconnect();
-    tunnel = start('aws', 'connect', '--json');
-    await tunnel.line();
-    return finished;
-  }
-  await user.bootstrap();
-  return { user, skep, deploy, disconnect };
 }
 
 it('a stack stops for the night, and its stopped member stays stopped', { timeout: 1_800_000 }, async () => {

@@ -111,8 +111,8 @@ export async function expectEtcdToKeepItsKeys(
 }
 
 export interface EtcdSteps {
-  /** Expects all keys so far, and one new key from each member. */
-  expectKeys(): Promise<void>;
+  /** Expects all keys so far, and one new key from each member that has started. By default, all have. */
+  expectKeys(starts?: number): Promise<void>;
   /** Applies the spec with this number of members, and returns the output. */
   up(count?: number): Promise<string>;
 }
@@ -135,11 +135,11 @@ while sleep 1; do keys=$(etcdctl get key- --prefix --keys-only --consistency=s |
   };
   const up = (count = 3) => apply({ db: { ...db, count } });
   let acknowledged: string[] = [];
-  async function expectKeys(): Promise<void> {
+  async function expectKeys(starts = 3): Promise<void> {
     const keysOfMembers = async () =>
       (await cluster())?.nodes.map(({ tags }) => tags?.keys?.split(' ') ?? []);
     // A repeated incarnation would overwrite a key, and an empty cluster would lack the earlier ones.
-    const wanted = acknowledged.length + 3;
+    const wanted = acknowledged.length + starts;
     await expect
       .poll(async () => (await keysOfMembers())?.map(({ length }) => length), patiently)
       .toEqual([wanted, wanted, wanted]);

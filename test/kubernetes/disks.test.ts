@@ -1,8 +1,8 @@
 /** The claims of programs. builds.test.ts has the tests that all runners share. */
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NodeView } from '@skep/contract';
+import type { Disk, NodeView } from '@skep/contract';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { withEtcd } from '../cli/kept-data.ts';
 import { openLab, patiently } from './lab.ts';
@@ -108,4 +108,39 @@ it('brings three etcd members back after all pods were deleted, and in a new ins
     expect(await up()).toMatch(/exit 0$/);
     await expectKeys();
   });
+});
+
+it('gives a node the claim of a backup, then an empty one, and keeps its old claims', async () => {
+  const { up, skep, json, addDisks, addVolume, apply, name, kubectl } = await openCluster();
+  const [first] = await addDisks(1);
+  await up('1GiB');
+  const starts = async () => (await skep('exec', 'app-1', 'xargs <$SKEP_DATA/starts')).stdout.trim();
+  execFileSync('cp', ['--archive', `${first}/.`, await addVolume('restored-1', ['node1', 'node2'])]);
+  await skep('exec', 'app-1', 'echo ruined >$SKEP_DATA/starts');
+  const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+  await apply({
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: { name: 'restored-1', namespace: name },
+    spec,
+  });
+
+  const restore = () => skep('nodes', 'restore', 'app-1', '--from', 'restored-1', '--yes');
+  expect((await restore()).stderr).toContain('kubectl label pvc restored-1 skep.control-api=skep');
+  await kubectl('label', 'pvc', 'restored-1', 'skep.control-api=skep');
+  await kubectl('wait', 'pvc/restored-1', '--for=jsonpath={.status.phase}=Bound');
+  const restored = await restore();
+  expect(restored.code, restored.stderr).toBe(0);
+  expect(await starts()).toBe('1 2');
+
+  await addDisks(1);
+  expect(await skep('nodes', 'move', 'app-1', '--empty-disk', '--yes')).toMatchObject({ code: 0 });
+  expect(await starts()).toBe('3');
+  const disks: Disk[] = await json('disks');
+  expect(disks.map(({ assignment }) => assignment ?? 'current').sort()).toEqual([
+    'current',
+    'replaced',
+    'replaced',
+  ]);
+  expect(readFileSync(join(first!, 'program/starts'), 'utf8')).toBe('ruined\n');
 });

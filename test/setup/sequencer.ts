@@ -5,6 +5,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const slowFiles = [
   'aws/disks',
   'aws/kept-disks',
+  'aws/restores',
   'aws/declared-program',
   'aws/rolling-update',
   'aws/end-to-end',

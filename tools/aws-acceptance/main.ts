@@ -2,6 +2,7 @@
  * `npm run aws:acceptance` tries Skep on an AWS account once, from the deployment to its removal. It writes
  * one report with timings and logs. test/aws/end-to-end.test.ts runs it against the emulator.
  */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,6 +10,7 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { EC2Client } from '@aws-sdk/client-ec2';
 import {
   type ClusterView,
   createApiClient,
@@ -33,6 +35,7 @@ import type { AppContext } from 'skep/runners/interface/flags';
 import { type Running, startCli } from 'skep/testing';
 import { writeKeeper, writeProgram } from './program.ts';
 import { Report } from './report.ts';
+import { withSnapshot } from './snapshot.ts';
 import { stackLogs } from './stack-logs.ts';
 
 const USAGE = `Usage: npm run aws:acceptance -- [options]
@@ -266,15 +269,15 @@ async function exercise(
   await step('Build and run a program with a topology', () =>
     skep(['run', writeProgram(folder, flags['base-image']), '--runner', 'aws', ...inStack]),
   );
+  const keeper = async (generation: number) => {
+    const { nodes } = await until(
+      `the file in generation ${generation}`,
+      // The line with the tag makes the program ready. Until then, the node shows the tag of its old machine.
+      ({ nodes: [node] }) => node?.generation === generation && node.health === 'healthy',
+    );
+    return nodes[0]!;
+  };
   await step('Write a file, terminate its instance, and find the file again', async () => {
-    const keeper = async (generation: number) => {
-      const { nodes } = await until(
-        `the file in generation ${generation}`,
-        // The line with the tag makes the program ready. Until then, the node shows the tag of its old machine.
-        ({ nodes: [node] }) => node?.generation === generation && node.health === 'healthy',
-      );
-      return nodes[0]!;
-    };
     await skep(['up', writeKeeper(folder, CLUSTER), '--api', baseUrl]);
     const before = await keeper(1);
     await skep(['kill', before.slot]);
@@ -283,6 +286,18 @@ async function exercise(
     if (after.machine === before.machine) throw new Error(`${before.machine} was not replaced.`);
     if (!before.tags?.note || after.tags?.note !== before.tags.note)
       throw new Error('The new instance has another file.');
+  });
+  await step('Take a snapshot, ruin the file, restore the snapshot, and delete it', async () => {
+    const before = await keeper(2);
+    const [disk] = await api.listDisks({});
+    const ec2 = new EC2Client({ region: await account().region(), profile });
+    await withSnapshot(ec2, disk!, signal, async (id) => {
+      await skep(['exec', before.slot, 'echo ruined >$SKEP_DATA/note']);
+      await skep(['disks', 'snapshots']);
+      await skep(['nodes', 'restore', before.slot, '--from', id, '--yes']);
+    });
+    if ((await keeper(3)).tags?.note !== before.tags!.note)
+      throw new Error('The restored disk has another file.');
     await skep(['down', '--delete-disks', '--yes']);
   });
 }

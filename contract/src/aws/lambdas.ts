@@ -18,6 +18,7 @@ import { type GroupsSpec, groupsWithDisks } from '../cluster/groups.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
 import { Declaration, RunningCluster } from '../cluster/plan.ts';
 import { UpdateView } from '../cluster/redeployment.ts';
+import { DiskAssignment, DiskPreparation, RestoreSource, SourceId } from '../cluster/restore.ts';
 import { Revision } from '../cluster/revision.ts';
 import { Script } from '../cluster/script.ts';
 import { SelfTestId, SelfTestResult } from '../cluster/self-test.ts';
@@ -54,6 +55,10 @@ export const tagKeys = {
   disk: 'skep:disk',
   /** `false` until a machine has joined with the disk. Only then may an instance format it. */
   used: 'skep:used',
+  /** `current`, or the `assignment` of a `Disk`. A volume without this tag is current too. */
+  assignment: 'skep:assignment',
+  /** The deployment's name on a current disk, and on nothing else. A backup plan selects by this tag. */
+  backup: 'skep:backup',
   /** The first IP address of a disk's node. */
   address: 'skep:address',
   /** Id of the CloudFormation stack that has created the resource. */
@@ -183,6 +188,14 @@ export const DeployRequest = z.discriminatedUnion('action', [
       .min(1)
       .max(100),
   }),
+  /** Lists the snapshots of the deployment's disks. */
+  z.strictObject({ action: z.literal('snapshots') }),
+  /** Describes these snapshots and volumes, and says why a node cannot get them. */
+  z.strictObject({ action: z.literal('restore-sources'), ids: z.array(SourceId).max(100) }),
+  /** Creates these disks, and waits until they are available. Returns them in the same order. */
+  z.strictObject({ action: z.literal('prepare-disks'), disks: z.array(DiskPreparation).max(100) }),
+  /** Changes the tags that say which disk is a node's. Only the control API knows when that is safe. */
+  z.strictObject({ action: z.literal('assign-disks'), disks: z.array(DiskAssignment).max(100) }),
   /** Returns the end of a machine's log in CloudWatch. If it has none, returns its console output. */
   z.strictObject({
     action: z.literal('console'),
@@ -228,6 +241,7 @@ export const ClustersAnswer = z.object({
   clusters: z.array(z.object({ name: ClusterName, uid: ClusterUid })),
 });
 export const DisksAnswer = z.object({ disks: z.array(Disk) });
+export const SourcesAnswer = z.object({ sources: z.array(RestoreSource) });
 export const LaunchAnswer = z.object({ outcomes: z.array(LaunchOutcome) });
 export const ListedInstance = z.object({
   /** Set if EC2 has ended the instance for a reason that the user must fix. Other terminated instances are not listed. */

@@ -29,7 +29,7 @@ export class DataLossRefused extends Error {
 }
 
 /** A disk that is only emptied stays with its machine, and so has no `state` here. */
-type Target = Pick<Disk, 'slot'> & Partial<Pick<Disk, 'state' | 'machine'>>;
+type Target = Pick<Disk, 'slot'> & Partial<Pick<Disk, 'state' | 'machine' | 'assignment'>>;
 
 /** Approves the loss of all these disks, or throws `DataLossRefused`. */
 export function approveDataLoss<T extends Target>(
@@ -41,7 +41,11 @@ export function approveDataLoss<T extends Target>(
     const advice = parameter === undefined ? '' : ` If you want that, add the parameter ${parameter}=true.`;
     throw new DataLossRefused(`This would delete the data of ${slots}.${advice}`);
   }
-  for (const { slot, state, machine } of disks) {
+  for (const { slot, state, machine, assignment } of disks) {
+    if (state === 'in-use' && assignment === 'replaced' && machine !== undefined)
+      throw new DataLossRefused(
+        `The old machine ${machine} still has the replaced disk of ${slot}. Try again when it has ended.`,
+      );
     if (state === 'unknown-machine')
       throw new DataLossRefused(
         `The machine ${machine} still runs on the disk of ${slot}. End it first, with \`skep down\`.`,

@@ -1,4 +1,4 @@
-/** Names disks for a person. This needs no zod, so the dashboard can use it. */
+/** Names, sorts and selects disks. This needs no zod, so the dashboard can use it. */
 import { shortList } from '../words.ts';
 import type { Disk } from './disks.ts';
 
@@ -14,4 +14,9 @@ const byName = new Intl.Collator('en', { numeric: true });
 export function inNodeOrder<D extends Disk>(disks: readonly D[]): D[] {
   const keyOf = ({ deployment, cluster, slot }: Disk) => `${deployment} ${cluster} ${slot}`;
   return disks.toSorted((one, other) => byName.compare(keyOf(one), keyOf(other)));
+}
+
+/** The disks that a node can find by its name. */
+export function currentDisks<D extends Disk>(disks: readonly D[]): D[] {
+  return disks.filter(({ state, assignment }) => state !== 'deleting' && assignment === undefined);
 }

@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { countOf, shortList } from '../words.ts';
 import type { ClusterSpec } from './cluster.ts';
-import { describeDisk } from './disk-names.ts';
+import { currentDisks, describeDisk } from './disk-names.ts';
 import { type Disk, describeCandidates } from './disks.ts';
 import { resolveGroups } from './groups.ts';
 import { prefixOf } from './slot-names.ts';
@@ -41,11 +41,11 @@ export interface DiskPlan {
 
 export function planDisks(situation: DiskSituation): DiskPlan | { readonly refusal: string } {
   const { spec, add, placeOptions = '', nowMs } = situation;
-  const disks = situation.disks.filter(({ state }) => state !== 'deleting');
+  const disks = currentDisks(situation.disks);
   const added = new Set(add);
   const found = disks.filter(({ slot }) => added.has(slot));
   const deletion = (which: readonly Disk[]) => {
-    const isAll = which.length === disks.length && situation.isNewCluster;
+    const isAll = which.length === situation.disks.length && situation.isNewCluster;
     const names = isAll ? '--all' : [...new Set(which.map(({ slot }) => slot))].join(' ');
     return `\`skep disks delete ${names} --cluster ${spec.name}${placeOptions}\``;
   };
@@ -93,7 +93,7 @@ function refusalOf(
   if (zone === undefined || [zones, ofGroup].every((allowed) => allowed?.includes(zone) ?? true))
     return undefined;
   const lacking = zones?.includes(zone) === false ? 'this deployment' : 'the placement of its group';
-  return `The disk of ${describeDisk(disk)} is in ${zone}, but ${lacking} lacks that zone, and a disk cannot move. Add the zone, or give up the data with ${deletion([disk])}.`;
+  return `The disk of ${describeDisk(disk)} is in ${zone}, but ${lacking} lacks that zone. Add the zone, or give up the data with ${deletion([disk])}.`;
 }
 
 function emptyMembers(withData: readonly Disk[], { add, isNewCluster }: DiskSituation): Risk[] {

@@ -1,6 +1,7 @@
 /** The disk on which a program of a lasting cluster keeps `SKEP_DATA`. See docs/how-to/keep-data.md. */
 import * as z from 'zod';
 import { sizes } from '../scenario/units.ts';
+import { currentDisks } from './disk-names.ts';
 import { Address, ClusterName, SlotName } from './identity.ts';
 
 export const GIB = 2 ** 30;
@@ -22,6 +23,8 @@ export const DiskOrder = z.strictObject({
   minGiB: z.int().min(1),
   /** Whether the store knows that the slot has had a disk with data. A launcher must then never create or format one. */
   isUsed: z.boolean(),
+  /** Set after a restore. The runner's listing may still show the replaced disk, and the machine must not get that. */
+  id: z.string().optional(),
   /** See `Disk`. */
   project: z.string().optional(),
 });
@@ -46,6 +49,12 @@ export const Disk = z
       .enum(['in-use', 'unused', 'unknown-machine', 'deleting'])
       .describe(
         'With `unknown-machine`, a machine runs on the disk, but the store does not list that machine.',
+      ),
+    assignment: z
+      .enum(['prepared', 'replaced'])
+      .optional()
+      .describe(
+        'Set if its node does not find it by name. A restore has `prepared` it for that node, or has `replaced` it by another disk.',
       ),
     machine: z.string().optional().describe('The runner’s name for the machine that has the disk now.'),
     createdAtMs: z.number(),
@@ -73,11 +82,13 @@ export interface DiskFilter {
  */
 export function chooseDisk<D extends Disk>(
   slot: string,
-  { isUsed }: Pick<DiskOrder, 'isUsed'>,
+  { isUsed, id }: Pick<DiskOrder, 'isUsed' | 'id'>,
   found: readonly D[],
 ): { readonly disk: D | undefined } | { readonly problem: string; readonly isTemporary?: true } {
-  const candidates = found.filter(({ state }) => state !== 'deleting');
+  const candidates = currentDisks(found);
   const [disk] = candidates;
+  if (id !== undefined && (disk?.id !== id || candidates.length > 1))
+    return { problem: `The runner does not list ${id} as the only disk of ${slot} yet.`, isTemporary: true };
   if (candidates.length > 1) return { problem: describeCandidates(candidates) };
   if (disk === undefined)
     return isUsed ? { problem: describeLostDisk(slot, 'The runner no longer has it.') } : { disk };
@@ -92,7 +103,11 @@ export function chooseDisk<D extends Disk>(
 /** The reason why a node with several disks stays down. */
 export function describeCandidates(disks: readonly Disk[]): string {
   const ids = disks.map(({ id }) => id).join(' and ');
-  return `${disks[0]!.slot} has ${disks.length} disks, ${ids}, and Skep cannot tell which has its data. Delete all but one, or remove the others from the deployment. See \`skep disks\`.`;
+  const { slot } = disks[0]!;
+  return (
+    `${slot} has ${disks.length} disks, ${ids}, and Skep cannot tell which has its data. In a running cluster, choose one with ` +
+    `\`skep nodes restore ${slot} --from ID\`. Otherwise delete all but one, or remove the others from the deployment. See \`skep disks\`.`
+  );
 }
 
 export const EmptyData = z.object({
@@ -134,5 +149,8 @@ export function misplacedDataRefusal(slot: string, imageVolume: string): string 
 
 /** The reason why a node stays down. `problem` is a sentence. */
 function describeLostDisk(slot: string, problem: string): string {
-  return `The disk of ${slot} is lost. ${problem} To start with an empty one, run \`skep nodes redeploy ${slot} --empty-disk\`.`;
+  return (
+    `The disk of ${slot} is lost. ${problem} On AWS and Kubernetes, \`skep nodes restore ${slot}\` brings a backup back. ` +
+    `To start with an empty disk, run \`skep nodes redeploy ${slot} --empty-disk\`.`
+  );
 }

@@ -11,7 +11,18 @@ export const tags = [
   {
     name: 'Clusters',
     description: 'Create clusters, and add, replace or remove their nodes.',
-    resources: ['clusters', 'nodes', 'disks', 'copies', 'images', 'lease', 'redeployments', 'update'],
+    resources: [
+      'clusters',
+      'nodes',
+      'disks',
+      'snapshots',
+      'restore',
+      'copies',
+      'images',
+      'lease',
+      'redeployments',
+      'update',
+    ],
   },
   {
     name: 'Faults and tests',

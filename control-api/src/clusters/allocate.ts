@@ -1,4 +1,4 @@
-import { type Disk, hasGroupWith, hasPrograms } from '@skep/contract';
+import { currentDisks, type Disk, hasGroupWith, hasPrograms } from '@skep/contract';
 import { isKept } from '../decisions/addresses.ts';
 import { plannedSlot } from '../decisions/cluster-creation.ts';
 import type { ClusterState } from '../decisions/decision.ts';
@@ -7,7 +7,7 @@ import { ProblemError } from '../decisions/problem-error.ts';
 import type { AboutRow } from '../decisions/rows.ts';
 import { LaunchError, type Launcher, type NewSlot, type SlotPlace, slotPorts } from '../ports/launcher.ts';
 import type { Clusters } from './clusters.ts';
-import { type Disks, withoutDeleted } from './disks.ts';
+import type { Disks } from './disks.ts';
 
 /** Finds addresses for new slots of a cluster. `disks` are all of the deployment. Rejects with ProblemError `no-free-address`. */
 export async function allocate(
@@ -56,7 +56,7 @@ export async function allocateSlot(
   const { about } = state;
   const reserved = state.removedSlots.get(slot)?.addresses;
   if (reserved !== undefined) return reserved;
-  const all = getsDisk(about, group) ? withoutDeleted(await components.disks.list()) : [];
+  const all = getsDisk(about, group) ? currentDisks(await components.disks.list()) : [];
   const disk = all.find((each) => each.cluster === about.name && each.slot === slot);
   const [place] = await allocate(components, [plannedSlot(state, group, disk)], about, about.uid, all);
   return place!;

@@ -6,6 +6,7 @@ import {
   type Approved,
   approveDataLoss,
   type Consent,
+  currentDisks,
   DataLossRefused,
   type Disk,
   type DiskPlan,
@@ -79,10 +80,16 @@ export class Disks {
     const listed = await this.#store.list();
     const living = listed.some(({ machine }) => machine) ? await launcher.list() : [];
     const machines = new Map(living.map(({ name, machine }) => [name, machine]));
-    const byNode = Map.groupBy(withoutDeleted(listed), ({ cluster, slot }) => `${cluster}/${slot}`);
+    const byNode = Map.groupBy(currentDisks(listed), ({ cluster, slot }) => `${cluster}/${slot}`);
+    const awaited = new Set(
+      clusters.all().flatMap((record) => [...record.disks.values()].map(({ restore }) => restore?.id)),
+    );
     const unknown = new Map<Disk, MachineRef>();
     const disks = listed.map((disk): Disk => {
       const record = clusters.byName(disk.cluster);
+      if (awaited.has(disk.id) && disk.state === 'unused') return { ...disk, state: 'in-use' };
+      // Skep has ended the machine of a replaced disk, or the operator has given up on it.
+      if (disk.assignment !== undefined) return disk;
       const machine = machines.get(disk.machine ?? '');
       if (machine && !(record?.uid === machine.clusterUid && isTracked(record, machine))) {
         unknown.set(disk, machine);
@@ -201,7 +208,7 @@ export class Disks {
       // Look again, because a launch may have taken the disk before this had its turn.
       await asRequest(async () => deleteDisks(this.#store, await named(), { isRequested: true }));
       const record = clusters.byName(cluster);
-      const hasAnother = withoutDeleted(await this.list(cluster)).some(
+      const hasAnother = currentDisks(await this.list(cluster)).some(
         (each) => each.slot === slot && each.id !== id,
       );
       if (record && !hasAnother) await clusters.transact(record, (state) => decideDiskDeleted(state, slot));
@@ -214,7 +221,7 @@ export class Disks {
     record: ClusterRecord,
     slot: string,
   ): Promise<readonly Approved<Pick<Disk, 'id' | 'slot'>>[]> {
-    const disks = withoutDeleted(await this.list(record.about.name)).filter((disk) => disk.slot === slot);
+    const disks = currentDisks(await this.list(record.about.name)).filter((disk) => disk.slot === slot);
     if (disks.length > 1) throw conflict(describeCandidates(disks));
     // The node's own machine ends before the deletion.
     const targets = disks.map(({ state, ...disk }) => (state === 'in-use' ? disk : { ...disk, state }));
@@ -228,17 +235,15 @@ export class Disks {
   }
 }
 
-export const withoutDeleted = (disks: readonly Disk[]): Disk[] =>
-  disks.filter(({ state }) => state !== 'deleting');
-
 const conflict = (detail: string) => new ProblemError({ code: 'disk-conflict', detail });
 
-async function asRequest<T>(call: () => Promise<T>): Promise<T> {
+/** Turns a failure of the runner into ProblemError `disks-unavailable`. */
+export async function asRequest<T>(call: () => Promise<T>): Promise<T> {
   try {
     return await call();
   } catch (error) {
     if (error instanceof DataLossRefused || error instanceof ProblemError) throw error;
-    const detail = `The runner cannot reach its disks (${messageOf(error)}). Try again.`;
+    const detail = `The runner has failed with its disks (${messageOf(error)}). Try again.`;
     throw new ProblemError({ code: 'disks-unavailable', detail }, { cause: error });
   }
 }

@@ -46,6 +46,7 @@ export function isEnded(state: ClusterState): boolean {
   return (
     state.about.state === 'deleting' &&
     state.effects.size === 0 &&
+    state.disks.values().every(({ restore }) => restore === undefined) &&
     [...state.machines.values()].every((machine) => machine.gone)
   );
 }

@@ -20,7 +20,7 @@ export function diskOrderOf(state: ClusterState, slot: SlotRow): DiskOrder | und
   return {
     minGiB: Math.min(...sizes.filter((size) => size > 0)),
     isUsed: (disk.usedSince ?? Infinity) < slot.generation,
-    ...defined({ project: state.about.project }),
+    ...defined({ project: state.about.project, id: disk.restoredId }),
   };
 }
 

@@ -58,8 +58,10 @@ export function decideLaunched(
   };
   changes.push(put.machine(launched), ...completeRing(state, launched));
   const disk = state.disks.get(slot);
-  if (disk && volume)
-    changes.push(put.disk({ ...disk, volume, askedGiB: Math.max(askedGiB, disk.askedGiB ?? 0) }));
+  if (disk && volume) {
+    const { restoredId: _id, ...kept } = disk;
+    changes.push(put.disk({ ...kept, volume, askedGiB: Math.max(askedGiB, disk.askedGiB ?? 0) }));
+  }
   changes.push(...reached(state, slot, generation, { launchedMs: now }, now).changes);
   const data = { attempt, machine: name, ...placed(launched.placement) };
   return { answer: undefined, changes, events: [{ kind: 'node-launched', slot, generation, data }] };
@@ -289,7 +291,7 @@ export function needsProofOfEnd(
 /** Lets the pending stops of a slot end without the runner's proof. */
 export function forceStops(state: ClusterState, slot: string): Change[] {
   return [...state.effects.values()]
-    .filter((effect) => effect.slot === slot && needsProofOfEnd(state, effect))
+    .filter((effect) => effect.slot === slot && effect.kind === 'stop' && !effect.isForced)
     .flatMap((stop) => [put.effect({ ...stop, isForced: true }), ...clearDoubt(state, stop)]);
 }
 

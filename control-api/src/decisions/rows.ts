@@ -3,6 +3,7 @@
 import type {
   ClusterWideSpec,
   DesiredState,
+  DiskAssignment,
   Edge,
   EmptyData,
   FaultView,
@@ -123,6 +124,22 @@ export interface DiskRow {
   readonly volume?: Volume;
   /** The largest size that such a launch has asked for. */
   readonly askedGiB?: number;
+  /** Set until the runner has recorded the slot's new disk. The slot launches nothing meanwhile. */
+  readonly restore?: PendingRestore;
+  /** The new disk, from then until a launch has succeeded with it. */
+  readonly restoredId?: string;
+}
+
+/** The part of one slot in a restore. restore.ts has the steps. */
+export interface PendingRestore extends Pick<DiskAssignment, 'id' | 'isEmpty' | 'replaces'> {
+  /** The slots with the same number all stop before any starts. */
+  readonly batch: number;
+  /** The slot's addresses in the zone of the new disk. */
+  readonly addresses: SlotPlace;
+  readonly leavesZone?: string;
+  readonly isForced: boolean;
+  /** Set once the slot has a new generation, which waits for the disk. */
+  readonly hasBegun?: true;
 }
 
 /** One generation of a slot. */

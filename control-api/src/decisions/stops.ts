@@ -6,7 +6,8 @@ import { withCurrentSpec } from './programs.ts';
 import type { SlotRow } from './rows.ts';
 import { slotChanges, staysEmpty } from './updates/update-row.ts';
 
-function programSlot({ about, slots }: ClusterState, name: string): SlotRow | Refused {
+/** The slot of a program in a lasting cluster, or the refusal of a request about it. */
+export function programSlot({ about, slots }: ClusterState, name: string): SlotRow | Refused {
   const slot = slots.get(name);
   if (about.state === 'deleting') return refuse('cluster-deleting', `${about.name} is being deleted.`);
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${name}`);
@@ -19,7 +20,7 @@ function programSlot({ about, slots }: ClusterState, name: string): SlotRow | Re
 }
 
 /** The time rises even if the clock has gone back, because only a later request wins over the one on the disk. */
-function withRequest(slot: SlotRow, isStopped: boolean, now: number): SlotRow {
+export function withRequest(slot: SlotRow, isStopped: boolean, now: number): SlotRow {
   return { ...slot, desired: { isStopped, atMs: Math.max(now, (slot.desired?.atMs ?? 0) + 1) } };
 }
 

@@ -19,6 +19,7 @@ import { decideRedeployNode, type RedeployNodeInput } from '../decisions/healing
 import { decideRedeployment, type RedeploymentInput } from '../decisions/healing/redeployment.ts';
 import { decideWatchdog, lostVoters } from '../decisions/healing/watchdog.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
+import { decideStopForRestore } from '../decisions/restore.ts';
 import { machineKey, type RedeploymentRow } from '../decisions/rows.ts';
 import { decideStartNode } from '../decisions/stops.ts';
 
@@ -100,6 +101,13 @@ export class Healing {
         { slot, keepsVersion, ...this.#observed(record, { slot, generation }, now) },
         now,
       );
+    });
+  }
+
+  stopForRestore(record: ClusterRecord, slot: string): Promise<undefined> {
+    return this.#components.clusters.transact(record, (state, now) => {
+      const generation = state.slots.get(slot)?.generation ?? 0;
+      return decideStopForRestore(state, { slot, ...this.#observed(record, { slot, generation }, now) }, now);
     });
   }
 

@@ -51,6 +51,7 @@ import {
   type MachineRef,
   type StopOptions,
 } from '../ports/launcher.ts';
+import type { Restores } from './restores.ts';
 
 export interface ReconcilerComponents {
   readonly clock: Clock;
@@ -58,6 +59,7 @@ export interface ReconcilerComponents {
   readonly clusters: Clusters;
   readonly disks: Disks;
   readonly launcher: Launcher;
+  readonly restores: Restores;
   readonly wakeups: Wakeups;
 }
 
@@ -192,6 +194,8 @@ export class Reconciler {
     }
     if (record.about.state === 'deleting')
       this.#work(`${record.uid}/delete`, () => this.#transact(record, decideDelete));
+    if (this.#components.restores.hasWork(record))
+      this.#work(`${record.uid}/restore`, () => this.#restore(record));
     for (const slot of new Set([...record.effects.values()].map((effect) => effect.slot))) {
       this.#work(`${record.uid}/${slot}`, () => this.#runEffects(record, slot));
     }
@@ -202,6 +206,11 @@ export class Reconciler {
     if (this.#working.has(key) || this.#stopped) return;
     const done = this.#retry(worker).finally(() => this.#working.delete(key));
     this.#working.set(key, done);
+  }
+
+  async #restore(record: ClusterRecord): Promise<void> {
+    const { restores } = this.#components;
+    while (!this.#stopped && !record.ended && restores.hasWork(record)) await restores.advance(record);
   }
 
   async #runEffects(record: ClusterRecord, slot: string): Promise<void> {
@@ -223,7 +232,11 @@ export class Reconciler {
       await disks.settled(record.about.name);
       if (!record.effects.has(effectKey(effect))) return;
     }
-    if (launcher.abilities?.hasQuota && waitsForHealing(record, effect, clusters.all(), clusters.now())) {
+    const awaitsDisk = record.disks.get(effect.slot)?.restore !== undefined;
+    if (
+      awaitsDisk ||
+      (launcher.abilities?.hasQuota && waitsForHealing(record, effect, clusters.all(), clusters.now()))
+    ) {
       // The effect stays, so the caller tries it again.
       await wakeups.wait([], TICK_MS);
       return;
@@ -297,7 +310,9 @@ export class Reconciler {
       unwatch();
     }
     const trace = record.machines.get(machineKey(effect.slot, effect.generation))?.trace;
-    const proof = needsProofOfEnd(record, effect) ? { needsProof: true, trace } : {};
+    const proof = needsProofOfEnd(record, effect)
+      ? { needsProof: true, trace }
+      : defined({ isForced: effect.isForced });
     try {
       await this.#limited(() => this.#stopMachine(machine, programMs, proof));
     } catch (error) {

@@ -1,4 +1,5 @@
 /** The form of a handler, and the components that the handlers use. */
+
 import type { EndpointName, Endpoints, Session } from '@skep/contract';
 import type { Host } from '@skep/host';
 import type * as z from 'zod';
@@ -13,6 +14,7 @@ import type { Faults } from '../clusters/faults.ts';
 import type { Secrets } from '../clusters/secrets.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import type { Healing } from '../healing/healing.ts';
+import type { Restores } from '../healing/restores.ts';
 import type { RingChanges } from '../healing/ring-changes.ts';
 import type { Updates } from '../healing/updates.ts';
 import type { ImageBuilder } from '../ports/image-builder.ts';
@@ -65,6 +67,7 @@ export interface HandlerComponents extends FileComponents, WatchComponents {
   readonly disks: Disks;
   readonly healing: Healing;
   readonly ringChanges: RingChanges;
+  readonly restores: Restores;
   readonly updates: Updates;
   readonly faults: Faults;
   readonly secrets: Secrets;

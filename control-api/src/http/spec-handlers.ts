@@ -6,6 +6,7 @@ import {
   type ClusterSpec,
   type Consent,
   clusterRefusal,
+  currentDisks,
   describeMissingImage,
   type Endpoints,
   groupsWithDisks,
@@ -25,7 +26,6 @@ import { toHex } from '@skep/host/bytes';
 import { allocate } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { gone } from '../clusters/clusters.ts';
-import { withoutDeleted } from '../clusters/disks.ts';
 import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { updateView } from '../decisions/updates/update-row.ts';
@@ -69,7 +69,7 @@ export function createSpecHandlers(
 
   /** Lists the disks only for a spec with programs, because that may be a call to AWS. The clusters of runs ignore all disks. */
   async function planDisks(spec: ClusterSpec, add: readonly string[], query: DiskQuery, isDryRun = false) {
-    const all = rulesOf(query).hasDisks && hasPrograms(spec) ? withoutDeleted(await disks.list()) : [];
+    const all = rulesOf(query).hasDisks && hasPrograms(spec) ? currentDisks(await disks.list()) : [];
     const own = all.filter(({ cluster }) => cluster === spec.name);
     const accepts = (parameter: Consent) => isDryRun || query[parameter] === 'true';
     const diskPlan = disks.plan(all, { spec, add, project: query.project }, accepts);

@@ -15,10 +15,13 @@ import type {
   AgentConfig,
   ClusterSpec,
   Disk,
+  DiskAssignment,
   DiskOrder,
+  DiskPreparation,
   DiskStore,
   MachinePlacement,
   OwnerRules,
+  RestoreSource,
   Revision,
   Role,
   Volume,
@@ -74,6 +77,18 @@ export interface LauncherDisks extends DiskStore {
   markUsed?(node: Pick<Disk, 'cluster' | 'slot'>): Promise<void>;
 }
 
+/** The steps of a restore on the runner. */
+export interface DiskRestorer {
+  /** The snapshots of the deployment's disks. */
+  snapshots?(): Promise<readonly RestoreSource[]>;
+  /** One result for each id. It has a `problem` unless the source exists, carries the deployment's tag and is usable. */
+  sources(ids: readonly string[]): Promise<readonly RestoreSource[]>;
+  /** Returns the ids of the new disks, in the same order. Reuses what an interrupted call has prepared. */
+  prepare(disks: readonly DiskPreparation[]): Promise<readonly string[]>;
+  /** Marks each new disk before its old ones. After an interruption a node then has two disks, which is safer than none. Idempotent. */
+  assign(disks: readonly DiskAssignment[]): Promise<void>;
+}
+
 /** The ports of a machine that has its own IP address. */
 export const slotPorts = { listen: { port: 6_881 }, ringPort: 6_882, healthPort: 6_883 } as const;
 
@@ -123,6 +138,8 @@ export interface LaunchedMachine {
 export interface StopOptions {
   readonly graceMs: number;
   readonly needsProof?: boolean;
+  /** An operator accepts that the machine may still run. */
+  readonly isForced?: boolean;
   /** See `LaunchedMachine`. */
   readonly trace?: string | undefined;
 }
@@ -210,7 +227,7 @@ export interface Launcher {
    * to be gone. If the token has no machine yet, prevents it from ever being launched. Idempotent.
    *
    * A launcher whose generations share nothing may give up on a machine that it cannot reach. With `needsProof`, it rejects
-   * with `EndUnconfirmed` instead.
+   * with `EndUnconfirmed` instead. Any other launcher may reject like that too, and gives up only with `isForced`.
    */
   stop(machine: MachineRef, options: StopOptions): Promise<void>;
   /**
@@ -240,8 +257,12 @@ export interface Launcher {
   diskRefusal?(spec: ClusterSpec): Promise<string | undefined>;
   /** The disks of programs. A launcher that runs programs must have this. */
   readonly disks?: LauncherDisks;
+  /** Implemented by a launcher with `hasVolumes`. */
+  readonly restorer?: DiskRestorer;
   /** The zones in which a node can have a disk. */
   readonly zones?: readonly string[];
+  /** The zone of an address from `allocate`. A launcher with `zones` implements it. */
+  zoneOf?(host: string): string | undefined;
   /** Deletes a cluster's remaining resources, but never its `disks`. Call it after all its machines have stopped. Idempotent. */
   forget(clusterUid: string): Promise<void>;
 }

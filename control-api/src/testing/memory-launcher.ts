@@ -1,8 +1,9 @@
 /** A launcher of fake machines that records its calls. The machines survive a restart of the control API. */
 
-import type { Disk, DiskFilter, Volume } from '@skep/contract';
+import { currentDisks, type Disk, type DiskFilter, type RestoreSource, type Volume } from '@skep/contract';
 import { describePlacement } from '../decisions/placement.ts';
 import {
+  type DiskRestorer,
   diskFor,
   LaunchError,
   type LaunchedMachine,
@@ -42,7 +43,37 @@ export class MemoryLauncher implements Launcher {
       this.volumes.delete(id);
     },
     markUsed: async (node) => {
-      for (const { id } of this.#listDisks(node)) this.volumes.get(id)!.mayHaveData = true;
+      for (const { id } of currentDisks(this.#listDisks(node))) this.volumes.get(id)!.mayHaveData = true;
+    },
+  };
+  /** The snapshots, and the volumes that no node has had. */
+  readonly sources: RestoreSource[] = [];
+  readonly restorer: DiskRestorer = {
+    snapshots: async () => this.sources.filter(({ isSnapshot }) => isSnapshot),
+    sources: async (ids) =>
+      ids.map((id) => {
+        const disk = this.#listDisks().find((each) => each.id === id);
+        const other = this.sources.find((each) => each.id === id);
+        return { id, isSnapshot: false, ...(disk ?? other ?? { problem: `There is no ${id}.` }) };
+      }),
+    prepare: async (disks) =>
+      disks.map(({ cluster, slot, clusterUid, snapshot, zone, sizeGiB }) => {
+        const fields = {
+          cluster,
+          slot,
+          createdBy: clusterUid,
+          mayHaveData: snapshot !== undefined,
+          zone,
+          sizeGiB,
+        };
+        return this.#createVolume({ ...fields, assignment: 'prepared' }).id;
+      }),
+    assign: async (disks) => {
+      for (const { id, cluster, slot, replaces } of disks) {
+        if (!this.volumes.has(id)) throw new Error(`${id} is gone.`);
+        Object.assign(this.volumes.get(id)!, { cluster, slot, assignment: undefined });
+        for (const old of replaces) Object.assign(this.volumes.get(old) ?? {}, { assignment: 'replaced' });
+      }
     },
   };
   /** The creation time of a new disk. */
@@ -108,20 +139,27 @@ export class MemoryLauncher implements Launcher {
     const { cluster, slot } = config;
     const found = diskFor(request, this.#listDisks({ cluster, slot }));
     if (found !== undefined) return this.volumes.get(found.id);
-    this.#diskCount += 1;
-    const id = `vol-${this.#diskCount}`;
-    this.volumes.set(id, {
-      id,
-      deployment: 'memory',
+    const { project, minGiB: sizeGiB } = disk;
+    return this.#createVolume({
       cluster,
       slot,
-      createdAtMs: this.wallTime(),
       createdBy: machine.clusterUid,
       mayHaveData: false,
-      project: disk.project,
-      sizeGiB: disk.minGiB,
+      project,
+      sizeGiB,
     });
-    return this.volumes.get(id);
+  }
+
+  #createVolume(fields: Omit<FakeVolume, 'id' | 'deployment' | 'createdAtMs'>): FakeVolume {
+    this.#diskCount += 1;
+    const volume = {
+      id: `vol-${this.#diskCount}`,
+      deployment: 'memory',
+      createdAtMs: this.wallTime(),
+      ...fields,
+    };
+    this.volumes.set(volume.id, volume);
+    return volume;
   }
 
   #grow(volume: FakeVolume, minGiB: number): Volume {

@@ -2,7 +2,7 @@
 
 import type { Fault } from '@skep/contract';
 import { ApiError } from '@skep/contract/api/api-error';
-import { describeDisks } from '@skep/contract/cluster/disk-names';
+import { currentDisks, describeDisks } from '@skep/contract/cluster/disk-names';
 import { traitsOf } from '@skep/contract/cluster/roles';
 import { roleOf } from '@skep/contract/cluster/slot-names';
 import { isPathFault, isProcessFault } from '@skep/contract/faults/kinds';
@@ -179,7 +179,7 @@ function FaultDialog({
     if ('forMs' in fault && fault.forMs === 0) throw new Error('Enter a duration above zero, such as 4s.');
     const losesDisk = 'disk' in fault && fault.disk === 'lose' && traitsOf(slot).faultTarget === 'program';
     const disks = losesDisk ? await api.listDisks({ query: { cluster: player.recording.name } }) : [];
-    const own = disks.filter((disk) => disk.slot === slot);
+    const own = currentDisks(disks).filter((disk) => disk.slot === slot);
     const act = () => inject(fault, own.length > 0).then(() => amend({ t: undefined, node: undefined }));
     if (own.length === 0) return act();
     show(

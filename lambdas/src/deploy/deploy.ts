@@ -10,20 +10,22 @@ import {
   ListAnswer,
   PingAnswer,
   type Revision,
+  SourcesAnswer,
   StandUpAnswer,
   UpdateView,
 } from '@skep/contract';
 import { sleep } from '@skep/host/timing';
 import type * as z from 'zod';
+import type { Ec2Volumes } from '../ec2/ec2-volumes.ts';
 import type { Instances } from '../ec2/instances.ts';
+import type { RestoreSources } from '../ec2/restore-sources.ts';
 import { keyProblemOf } from '../ec2/run-errors.ts';
-import type { Volumes } from '../ec2/volumes.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import type { LogRequest } from '../machine-log.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
 import { readOwner, readRunningCluster, readUpdate } from './cluster-rows.ts';
 import { createCluster } from './create-cluster.ts';
-import { markUsed } from './disks.ts';
+import { Disks, markUsed } from './disks.ts';
 import type { Launches } from './launch.ts';
 import { applyStackRequest } from './stack-request.ts';
 
@@ -31,7 +33,8 @@ export interface DeployComponents extends OrderComponents {
   readonly agreements: LaunchAgreements;
   readonly launches: Launches;
   readonly instances: Instances;
-  readonly volumes: Volumes;
+  readonly volumes: Ec2Volumes;
+  readonly sources: RestoreSources;
   readonly baseRevision: Revision;
   readonly spotGroups: string[];
   readonly readLog: (request: LogRequest) => Promise<z.infer<typeof ConsoleAnswer>>;
@@ -53,6 +56,10 @@ export const deployResponses = {
   list: ListAnswer,
   disks: DisksAnswer,
   'mark-used': DisksAnswer,
+  snapshots: SourcesAnswer,
+  'restore-sources': SourcesAnswer,
+  'prepare-disks': DisksAnswer,
+  'assign-disks': DisksAnswer,
   console: ConsoleAnswer,
 } as const;
 
@@ -107,6 +114,15 @@ export async function deploy(
       return { disks: [...(await volumes.list(request))] };
     case 'mark-used':
       return { disks: await markUsed(volumes, request.nodes) };
+    case 'snapshots':
+      return { sources: await components.sources.snapshots() };
+    case 'restore-sources':
+      return { sources: await components.sources.describe(request.ids) };
+    case 'prepare-disks':
+      return { disks: await new Disks(components).prepare(request.disks) };
+    case 'assign-disks':
+      for (const disk of request.disks) await volumes.assign(disk);
+      return { disks: [] };
     case 'console': {
       const log = await components.readLog(request);
       if (log.text !== '' || request.before) return { ...log, text: tail(log.text, request.tailBytes) };

@@ -2,11 +2,19 @@
  * Finds, creates, grows and attaches the volume of a slot. Nothing ever detaches one: the end of its instance does that, and so a volume
  * cannot have two writers. `launches/agreement.ts` has the protocol with teardown.
  */
-import { chooseDisk, type Disk, type MachineOrder, tableKeys, type Volume } from '@skep/contract';
+import {
+  chooseDisk,
+  currentDisks,
+  type Disk,
+  type DiskPreparation,
+  type MachineOrder,
+  tableKeys,
+  type Volume,
+} from '@skep/contract';
 import type { EbsDisk } from '@skep/control-api/disks/aws';
 import type { Clock, Random } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
-import { sleep } from '@skep/host/timing';
+import { mapLimit, sleep } from '@skep/host/timing';
 import type { NewVolume, Volumes } from '../ec2/volumes.ts';
 import { type LaunchAgreements, MARGIN_MS, mayStillAppear } from '../launches/agreement.ts';
 
@@ -33,6 +41,8 @@ const CREATE_TIMEOUT_MS = 12_000;
 /** EBS usually needs a few seconds until a new size takes effect. */
 const GROW_TIMEOUT_MS = 60_000;
 const POLL_MS = 2_000;
+/** EC2 throttles CreateVolume after a burst of 100 calls. */
+const MAX_PREPARATIONS = 20;
 
 const KEY_ADVICE =
   'Check that the KMS key (volumeKey) is enabled, and that its policy admits the deploy function.';
@@ -59,7 +69,7 @@ export class Disks {
       const { row, version } = await agreements.readDisk(tableKeys.disk(machine));
       const isBeforeLaunch = launch === undefined || launch.row.state === 'not-made';
       const nowMs = clock.wallTime();
-      const listed = await volumes.list({ cluster: config.cluster, slot });
+      const listed = currentDisks(await volumes.list({ cluster: config.cluster, slot }));
       const isOwnCreation = row.state === 'creating' && row.generation === generation;
       const isOthersCreation = !isOwnCreation && mayStillAppear(row, listed, nowMs);
       if (listed.some(({ isCreating }) => isCreating))
@@ -100,6 +110,29 @@ export class Disks {
     }
   }
 
+  /** See `DiskRestorer.prepare`. Rejects with the first reason why a volume is not available. */
+  async prepare(orders: readonly DiskPreparation[]): Promise<EbsDisk[]> {
+    const { clock, random, volumes } = this.#components;
+    const prepared = (await volumes.list()).filter(
+      ({ assignment, damage }) => assignment === 'prepared' && !damage,
+    );
+    return mapLimit(orders, MAX_PREPARATIONS, async (order) => {
+      const { cluster, slot, zone, snapshot } = order;
+      const earlier = prepared.find(
+        (each) =>
+          each.cluster === cluster && each.slot === slot && each.zone === zone && each.snapshot === snapshot,
+      );
+      if (earlier?.isCreating) throw new Error(`EBS is still creating the volume ${earlier.id} for ${slot}`);
+      const creation = { token: toHex(random.bytes(16)), untilMs: clock.wallTime() + CREATE_TIMEOUT_MS };
+      const disk =
+        earlier ??
+        (await this.#create({ ...order, ...creation, host: order.host!, zone: zone!, isPrepared: true }));
+      if (disk === undefined) throw new Error(`EBS has discarded the new volume of ${slot}. ${KEY_ADVICE}`);
+      if ('outcome' in disk) throw new Error(disk.message);
+      return disk;
+    });
+  }
+
   /**
    * Resolves with the volume once it is available, or with undefined if the token can never give one. With a key that it may not use,
    * EBS accepts the call and then deletes the volume (aws-ebs-csi-driver#3010).
@@ -132,7 +165,7 @@ export class Disks {
     const { minGiB } = order.disk!;
     const isUsed = order.disk!.isUsed || disk.mayHaveData;
     if (disk.zone !== zone) {
-      const advice = 'Remove the node, and apply the spec again.';
+      const advice = `To move the node there, run \`skep nodes restore ${slot} --from ${id}\`.`;
       return {
         outcome: 'refused',
         message: `The volume ${id} is in ${disk.zone}, but ${slot} is in ${zone}. ${advice}`,
@@ -177,7 +210,7 @@ export async function markUsed(
   volumes: Volumes,
   nodes: readonly Pick<Disk, 'cluster' | 'slot'>[],
 ): Promise<Disk[]> {
-  const listed = await volumes.list();
+  const listed = currentDisks(await volumes.list());
   const marked = [];
   for (const { cluster, slot } of nodes) {
     const own = listed.filter((each) => each.cluster === cluster && each.slot === slot);

@@ -1,4 +1,5 @@
 /** Entry point of the `deploy` function. See deploy.ts. */
+
 import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
 import { EC2Client } from '@aws-sdk/client-ec2';
 import { DeployRequest } from '@skep/contract';
@@ -7,6 +8,7 @@ import { deploymentTable } from '../deployment-table.ts';
 import { Ec2Instances } from '../ec2/ec2-instances.ts';
 import { Ec2Runs } from '../ec2/ec2-runs.ts';
 import { Ec2Volumes } from '../ec2/ec2-volumes.ts';
+import { RestoreSources } from '../ec2/restore-sources.ts';
 import { DeployEnvironment, readEnvironment } from '../environment.ts';
 import { type LambdaContext, once, readRequest, waitWithin } from '../lambda.ts';
 import { readMachineLog } from '../machine-log.ts';
@@ -52,6 +54,10 @@ const components = once((): DeployComponents => {
     launches,
     instances,
     volumes,
+    sources: new RestoreSources(
+      { ec2: new EC2Client(), volumes },
+      { ...deployment, region: environment.AWS_REGION },
+    ),
     readLog,
     baseRevision,
     spotGroups,

@@ -8,7 +8,7 @@ import {
   type EC2Client,
   ModifyVolumeCommand,
 } from '@aws-sdk/client-ec2';
-import { tagKeys } from '@skep/contract';
+import { type Disk, type DiskAssignment, tagKeys } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { EbsDisks } from '@skep/control-api/disks/aws';
 import type { Clock } from '@skep/host';
@@ -52,7 +52,7 @@ export class Ec2Volumes extends EbsDisks implements Volumes {
   }
 
   async #create(
-    { clusterUid, cluster, slot, host, token, zone, sizeGiB }: NewVolume,
+    { token, zone, sizeGiB, snapshot, isPrepared, ...owner }: NewVolume,
     abortSignal: AbortSignal,
   ) {
     const { deployment, stack, template } = this.#options;
@@ -69,31 +69,24 @@ export class Ec2Volumes extends EbsDisks implements Volumes {
     const ofTemplate = TagSpecifications.find(({ ResourceType }) => ResourceType === 'volume')?.Tags ?? [];
     const tags = defined({
       ...Object.fromEntries(ofTemplate.map(({ Key, Value }) => [Key, Value])),
-      Name: `${deployment} ${cluster} ${slot}`,
+      ...ownerTags(deployment, owner),
+      ...assignmentTags(deployment, isPrepared ? 'prepared' : 'current'),
       [tagKeys.deployment]: deployment,
       [tagKeys.stack]: stack,
-      [tagKeys.uid]: clusterUid,
-      [tagKeys.slot]: slot,
-      [tagKeys.cluster]: cluster,
-      [tagKeys.address]: host,
-      [tagKeys.used]: 'false',
+      [tagKeys.used]: String(snapshot !== undefined),
       [tagKeys.disk]: token,
     });
     const command = new CreateVolumeCommand({
       ClientToken: token,
       AvailabilityZone: zone,
       Size: sizeGiB,
+      SnapshotId: snapshot,
       VolumeType: 'gp3',
       Encrypted: true,
       KmsKeyId,
       Iops,
       Throughput,
-      TagSpecifications: [
-        {
-          ResourceType: 'volume',
-          Tags: Object.entries(tags).map(([Key, Value]) => ({ Key, Value: String(Value) })),
-        },
-      ],
+      TagSpecifications: [{ ResourceType: 'volume', Tags: tagList(tags) }],
     });
     await this.#ec2.send(command, { abortSignal });
   }
@@ -120,7 +113,47 @@ export class Ec2Volumes extends EbsDisks implements Volumes {
   }
 
   async markUsed(volumeId: string): Promise<void> {
-    const Tags = [{ Key: tagKeys.used, Value: 'true' }];
-    await this.#ec2.send(new CreateTagsCommand({ Resources: [volumeId], Tags }));
+    await this.#tag(volumeId, { [tagKeys.used]: 'true' });
   }
+
+  /** See `DiskRestorer.assign`. */
+  async assign({ id, isEmpty, replaces, ...owner }: DiskAssignment): Promise<void> {
+    const { deployment } = this.#options;
+    await this.#tag(id, {
+      ...ownerTags(deployment, owner),
+      ...assignmentTags(deployment, 'current'),
+      // A user's volume has no such tag yet.
+      [tagKeys.disk]: id,
+      ...(!isEmpty && { [tagKeys.used]: 'true' }),
+    });
+    // IAM would deny the call for a volume that is gone.
+    for (const old of await this.list(owner))
+      if (replaces.includes(old.id)) await this.#tag(old.id, assignmentTags(deployment, 'replaced'));
+  }
+
+  async #tag(volumeId: string, tags: Tags): Promise<void> {
+    await this.#ec2.send(new CreateTagsCommand({ Resources: [volumeId], Tags: tagList(tags) }));
+  }
+}
+
+type Tags = Readonly<Record<string, string | undefined>>;
+
+const tagList = (tags: Tags) => Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
+
+function ownerTags(
+  deployment: string,
+  { clusterUid, cluster, slot, host }: Pick<DiskAssignment, 'clusterUid' | 'cluster' | 'slot' | 'host'>,
+): Tags {
+  return {
+    Name: `${deployment} ${cluster} ${slot}`,
+    [tagKeys.uid]: clusterUid,
+    [tagKeys.cluster]: cluster,
+    [tagKeys.slot]: slot,
+    [tagKeys.address]: host,
+  };
+}
+
+/** A backup plan must leave out a replaced disk. Its stale data would otherwise become the node's newest snapshot. */
+function assignmentTags(deployment: string, assignment: 'current' | NonNullable<Disk['assignment']>): Tags {
+  return { [tagKeys.assignment]: assignment, [tagKeys.backup]: assignment === 'current' ? deployment : '-' };
 }

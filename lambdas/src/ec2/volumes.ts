@@ -8,6 +8,9 @@ export interface NewVolume extends Pick<MachineToken, 'clusterUid' | 'slot' | 't
   readonly host: string;
   readonly zone: string;
   readonly sizeGiB: number;
+  /** Set for a restore. No node finds such a volume by name, until it is assigned. */
+  readonly isPrepared?: true;
+  readonly snapshot?: string | undefined;
 }
 
 /**

@@ -22,7 +22,18 @@ const action = fc.oneof(
       disk: fc.constantFrom('10GiB', '10GiB', '20GiB', 'none'),
     }),
   },
-  { weight: 4, arbitrary: onNode('kill', 'redeploy', 'remove', 'remove by force', 'fault without consent') },
+  {
+    weight: 4,
+    arbitrary: onNode(
+      'kill',
+      'redeploy',
+      'remove',
+      'remove by force',
+      'fault without consent',
+      'restore',
+      'restore',
+    ),
+  },
   { weight: 3, arbitrary: plain('down', 'down', 'run', 'add', 'cancel', 'failing launches', 'restart') },
   {
     weight: 4,
@@ -63,7 +74,7 @@ class Model {
         const { volume } = launcher.machines.get(agent.launched.machine.token)!;
         if (volume && hasJoined && !this.#givenUp.has(volume.id)) this.#precious.add(volume.id);
       }
-      const disks = [...launcher.volumes.values()];
+      const disks = [...launcher.volumes.values()].filter(({ assignment }) => !assignment);
       expect(
         [...this.#precious].filter((id) => !launcher.volumes.has(id)),
         'no disk is lost',
@@ -79,7 +90,9 @@ class Model {
   /** Gives up the disks that `slots` selects, if the control API accepts the request. */
   async #request(slots: string | undefined, send: (ids: string[]) => Promise<unknown>): Promise<void> {
     const disks = [...this.#lab.world.launcher.volumes.values()];
-    const ids = disks.filter((disk) => disk.slot === (slots ?? disk.slot)).map(({ id }) => id);
+    const ids = disks
+      .filter((disk) => slots === undefined || (disk.slot === slots && !disk.assignment))
+      .map(({ id }) => id);
     await send(ids);
     for (const id of ids) {
       this.#precious.delete(id);
@@ -108,6 +121,10 @@ class Model {
         const hasDisk = world.launcher.living(step.slot)?.disk !== undefined;
         const fault = await api.injectFault({ params, body });
         return expect(hasDisk && fault, 'no fault empties a disk').toBe(false);
+      }
+      case 'restore': {
+        const nodes = [...new Set(['db-1', step.slot])].map((each) => ({ slot: each, from: 'snap-1' }));
+        return api.restoreNodes({ params, body: { nodes } });
       }
       case 'down':
         return api.deleteCluster({ params });
@@ -173,6 +190,7 @@ const keepsItsDisks = (plant?: (lab: Lab) => void) =>
     const lab = await Lab.open('aws');
     try {
       plant?.(lab);
+      lab.world.launcher.sources.push({ id: 'snap-1', isSnapshot: true });
       const model = new Model(lab);
       await lab.api.applySpec({ params, body: specOf({ count: 2, image: 'one' }) });
       for (const [step, seconds] of steps) {

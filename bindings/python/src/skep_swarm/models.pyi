@@ -1735,6 +1735,10 @@ class Disk(TypedDict):
     """
     With `unknown-machine`, a machine runs on the disk, but the store does not list that machine.
     """
+    assignment: NotRequired[Literal['prepared', 'replaced']]
+    """
+    Set if its node does not find it by name. A restore has `prepared` it for that node, or has `replaced` it by another disk.
+    """
     machine: NotRequired[str]
     """
     The runner’s name for the machine that has the disk now.

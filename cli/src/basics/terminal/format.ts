@@ -101,3 +101,17 @@ export function wrapParts([first = '', ...parts]: readonly string[], indent = ''
   }
   return lines;
 }
+
+/** Like `formatTable`, without the `optional` columns in which every row has `-`. */
+export function formatFilledColumns(
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+  optional = header,
+): string[] {
+  const isShown = (_: string, column: number) =>
+    !optional.includes(header[column]!) || rows.some((row) => row[column] !== '-');
+  return formatTable(
+    header.filter(isShown),
+    rows.map((row) => row.filter(isShown)),
+  );
+}

@@ -1,14 +1,22 @@
 /** `skep disks` lists the disks of programs, and deletes them. */
-import { approveDataLoss, type Disk, describeAge, describeDisks, GIB, inNodeOrder } from '@skep/contract';
+import {
+  approveDataLoss,
+  type Disk,
+  describeAge,
+  describeDisks,
+  describeTime,
+  GIB,
+  inNodeOrder,
+} from '@skep/contract';
 import { Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { notFoundError, usageError } from '../../basics/failure.ts';
 import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
-import { formatBytes, formatTable, printable } from '../../basics/terminal/format.ts';
+import { formatBytes, formatFilledColumns, printable } from '../../basics/terminal/format.ts';
 import { describeCost } from '../../basics/terminal/kept-disks.ts';
 import { type DiskFlags, type DiskSource, findDisks } from '../../operations/cluster/disks.ts';
 import { describeUnknownMachines } from '../../operations/cluster/live-state.ts';
-import { withApiOptions } from '../../operations/daemon/connect.ts';
+import { type ClusterFlags, connect, withApiOptions } from '../../operations/daemon/connect.ts';
 import { withOptionalStack } from '../../runners/aws/flags.ts';
 import { runnersFor } from '../../runners/registry.ts';
 
@@ -39,17 +47,22 @@ function withPlaceOptions(command: Command): Command {
 export function disksCommand(perform: Perform): Command {
   const deletion = withPlaceOptions(new Command('delete'))
     .description('Delete unused disks, with their data')
-    .argument('[disks...]', 'ids of disks, or names of their nodes')
+    .argument('[disks...]', 'ids of disks, or names of their nodes (a replaced disk needs its id)')
     .option('--all', 'delete all disks of a cluster (needs --cluster)')
     .option('-y, --yes', 'do not ask for confirmation')
     .action((names: string[], flags: DeleteFlags) =>
       perform(flags, (context) => remove(context, names, flags)),
     );
+  const snapshots = withApiOptions(new Command('snapshots'))
+    .description('List the EBS snapshots from which `skep nodes restore` can choose')
+    .option('-c, --cluster <name>', 'only the snapshots of this cluster')
+    .action((flags: ClusterFlags) => perform(flags, (context) => listSnapshots(context, flags)));
   return withPlaceOptions(new Command('disks'))
     .description('List or delete the disks of programs, also after their cluster is gone')
     .addHelpText('after', HELP)
     .enablePositionalOptions()
     .addCommand(deletion)
+    .addCommand(snapshots)
     .action((flags: DiskFlags) => perform(flags, (context) => list(context, flags)));
 }
 
@@ -78,7 +91,7 @@ async function list(context: Context, flags: DiskFlags): Promise<void> {
     [
       disk.cluster,
       disk.slot,
-      disk.state.replace('-', ' '),
+      disk.assignment ?? disk.state.replace('-', ' '),
       describeAge(host.clock.wallTime() - disk.createdAtMs),
       disk.sizeGiB && formatBytes(disk.sizeGiB * GIB),
       disk.runner,
@@ -88,16 +101,34 @@ async function list(context: Context, flags: DiskFlags): Promise<void> {
       disk.project,
     ].map((cell) => printable(cell || '-')),
   );
-  const isShown = (_: string, column: number) => rows.some((row) => row[column] !== '-');
-  for (const line of formatTable(
-    header.filter(isShown),
-    rows.map((row) => row.filter(isShown)),
-  ))
-    output.line(line);
+  for (const line of formatFilledColumns(header, rows)) output.line(line);
   for (const { slot, damage } of disks) if (damage) output.note(printable(`${slot}: ${damage}`));
   for (const line of describeUnknownMachines(disks)) output.note(line);
   const unused = disks.filter(({ state, sizeGiB }) => state === 'unused' && sizeGiB);
   if (unused.length > 0) output.note(`Some disks are unused. ${describeCost(unused)}`);
+}
+
+async function listSnapshots(context: Context, flags: ClusterFlags): Promise<void> {
+  const { output, host } = context;
+  const { api } = await connect(context, flags);
+  const snapshots = await api.listSnapshots({ query: { cluster: flags.cluster } });
+  output.result(snapshots);
+  if (snapshots.length === 0)
+    return output.line('No snapshots. Skep lists those of EBS, but takes none itself.');
+  const rows = snapshots.map(({ cluster, slot, takenAtMs, sizeGiB, id, problem }) =>
+    [
+      cluster!,
+      slot!,
+      describeTime(takenAtMs!),
+      describeAge(host.clock.wallTime() - takenAtMs!),
+      formatBytes(sizeGiB! * GIB),
+      id,
+      problem ? 'no' : 'yes',
+    ].map((cell) => printable(cell)),
+  );
+  for (const line of formatFilledColumns(['CLUSTER', 'NODE', 'TAKEN', 'AGE', 'SIZE', 'ID', 'USABLE'], rows))
+    output.line(line);
+  for (const { problem } of snapshots) if (problem) output.note(printable(problem));
 }
 
 async function remove(context: Context, names: readonly string[], flags: DeleteFlags): Promise<void> {
@@ -124,7 +155,9 @@ async function remove(context: Context, names: readonly string[], flags: DeleteF
 }
 
 function named<T extends { disk: Disk; source: DiskSource }>(found: readonly T[], name: string): T {
-  const [match, ...more] = found.filter(({ disk }) => disk.id === name || disk.slot === name);
+  const [match, ...more] = found.filter(
+    ({ disk }) => disk.id === name || (disk.slot === name && !disk.assignment),
+  );
   if (match === undefined) throw notFoundError(printable(`There is no disk "${name}". See \`skep disks\`.`));
   if (more.length === 0) return match;
   const choices = [match, ...more]

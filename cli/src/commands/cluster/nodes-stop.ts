@@ -23,7 +23,8 @@ export interface StopFlags extends ClusterFlags {
   readonly timeout?: number;
 }
 
-function nodeOf(cluster: ClusterView, slot: string, flags: StopFlags): NodeView {
+/** Throws `CliError`, with the way to bring back a node that the spec declares. */
+export function nodeOf(cluster: ClusterView, slot: string, flags: ClusterFlags): NodeView {
   refuseGroup(cluster, slot);
   if (cluster.missing?.includes(slot))
     throw notFoundError(

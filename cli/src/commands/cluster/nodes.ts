@@ -2,7 +2,12 @@ import { faultWords, hasPrograms, isBuiltIn, type NodeView, shortRevision, trait
 import { formatAddress } from '@skep/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
-import { formatDuration, formatPercent, formatTable, printable } from '../../basics/terminal/format.ts';
+import {
+  formatDuration,
+  formatFilledColumns,
+  formatPercent,
+  printable,
+} from '../../basics/terminal/format.ts';
 import {
   activeFaults,
   describeAbsent,
@@ -18,12 +23,15 @@ import { addNodeCommand, removeNodeCommand, startNodeCommand, stopNodeCommand } 
 import { redeployCommand } from './redeploy.ts';
 import { redeploymentsCommand } from './redeployments.ts';
 import { reputationCommand } from './reputation.ts';
+import { moveCommand, restoreCommand } from './restore.ts';
 import { testCommand } from './test.ts';
 
 export function nodesCommand(perform: Perform): Command {
   return (
     clusterCommand('nodes')
-      .description('List, inspect, test, stop, start, add, remove or redeploy the nodes of a cluster')
+      .description(
+        'List, inspect, test, stop, start, add, remove, redeploy or restore the nodes of a cluster',
+      )
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(stopNodeCommand(perform))
@@ -31,6 +39,8 @@ export function nodesCommand(perform: Perform): Command {
       .addCommand(addNodeCommand(perform))
       .addCommand(removeNodeCommand(perform))
       .addCommand(redeployCommand(perform))
+      .addCommand(restoreCommand(perform))
+      .addCommand(moveCommand(perform))
       .addCommand(redeploymentsCommand(perform))
       .addCommand(reputationCommand(perform))
       .addCommand(testCommand(perform))
@@ -46,13 +56,7 @@ export function nodesCommand(perform: Perform): Command {
           const rows = cluster.nodes.map((node) => rowOf(node, faultsOf(node)));
           const optional = ['REVISION', 'GROUP', 'PROGRAM', 'STARTS', 'DISK', 'FAULTS', 'METRICS'];
           if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');
-          const isShown = (_: string, column: number) =>
-            !optional.includes(header[column]!) || rows.some((row) => row[column] !== '-');
-          const table = formatTable(
-            header.filter(isShown),
-            rows.map((row) => row.filter(isShown)),
-          );
-          for (const line of table) context.output.line(line);
+          for (const line of formatFilledColumns(header, rows, optional)) context.output.line(line);
           for (const line of [...describeTroubles(cluster.nodes), ...describeAbsent(cluster, flags)])
             context.output.note(line);
           const outdated = describeOutdated(cluster, flags);

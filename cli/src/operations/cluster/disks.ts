@@ -1,5 +1,5 @@
 /** Finds the disks of programs, through a control API if one runs, and otherwise at their runners. */
-import { type ApiClient, approveDataLoss, type Disk, deleteDisks } from '@skep/contract';
+import { type ApiClient, approveDataLoss, currentDisks, type Disk, deleteDisks } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { shellCommand } from '@skep/experiments/shell-command';
 import { isSamePlace, readDiskPlaces, recordDiskPlace } from '../../api/disk-places.ts';
@@ -118,5 +118,5 @@ export async function disksOfNodes(
   cluster: string,
   slots: readonly string[],
 ): Promise<Disk[]> {
-  return (await api.listDisks({ query: { cluster } })).filter(({ slot }) => slots.includes(slot));
+  return currentDisks(await api.listDisks({ query: { cluster } })).filter(({ slot }) => slots.includes(slot));
 }

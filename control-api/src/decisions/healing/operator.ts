@@ -91,6 +91,8 @@ export function decideRedeployNode(
       'bad-request',
       `${slot.slot} has no disk that Skep could empty. Only programs of lasting clusters have one.`,
     );
+  if (input.oldDisks && state.disks.get(slot.slot)!.restore)
+    return refuse('disk-conflict', `A restore is giving ${slot.slot} another disk. Wait for its end.`);
   if (machine.tokenSha256 === undefined && !slot.held && !input.oldDisks) {
     const inProgress = state.redeployments.get(machineKey(slot.slot, slot.generation));
     if (inProgress !== undefined) return { answer: inProgress, changes: forceStops(state, slot.slot) };

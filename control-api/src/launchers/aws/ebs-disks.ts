@@ -5,14 +5,7 @@ import {
   paginateDescribeVolumes,
   type Volume,
 } from '@aws-sdk/client-ec2';
-import {
-  type Approved,
-  type Disk,
-  type DiskFilter,
-  type DiskStore,
-  inNodeOrder,
-  tagKeys,
-} from '@skep/contract';
+import { type Approved, Disk, type DiskFilter, type DiskStore, inNodeOrder, tagKeys } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { slotPorts } from '../../ports/launcher.ts';
 
@@ -20,6 +13,8 @@ export interface EbsDisk extends Disk {
   /** The ClientToken of its creation. */
   readonly token: string;
   readonly isCreating: boolean;
+  /** The snapshot from which it was created. */
+  readonly snapshot?: string | undefined;
 }
 
 /** Listings are eventually consistent. The methods reject with the errors of the SDK. */
@@ -60,7 +55,8 @@ export class EbsDisks implements DiskStore {
   }
 }
 
-function diskOf({ VolumeId, State, Tags = [], Attachments = [], ...volume }: Volume): EbsDisk {
+/** Reads a volume's tags. A name that it lacks is empty. */
+export function diskOf({ VolumeId, State, Tags = [], Attachments = [], ...volume }: Volume): EbsDisk {
   const tag = (key: string) => Tags.find(({ Key }) => Key === key)?.Value ?? '';
   const machine = Attachments.find((attachment) => attachment.State !== 'detached')?.InstanceId;
   const host = tag(tagKeys.address);
@@ -70,6 +66,7 @@ function diskOf({ VolumeId, State, Tags = [], Attachments = [], ...volume }: Vol
     cluster: tag(tagKeys.cluster),
     slot: tag(tagKeys.slot),
     state: machine === undefined ? ('unused' as const) : ('in-use' as const),
+    assignment: Disk.shape.assignment.safeParse(tag(tagKeys.assignment)).data,
     machine,
     createdAtMs: volume.CreateTime!.getTime(),
     createdBy: tag(tagKeys.uid),
@@ -81,5 +78,6 @@ function diskOf({ VolumeId, State, Tags = [], Attachments = [], ...volume }: Vol
     damage: State === 'error' ? `The volume ${VolumeId} has failed.` : undefined,
     token: tag(tagKeys.disk),
     isCreating: State === 'creating',
+    snapshot: volume.SnapshotId || undefined,
   });
 }

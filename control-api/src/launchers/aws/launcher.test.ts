@@ -5,7 +5,7 @@ import { ReceiveMessageCommand, type SQSClient } from '@aws-sdk/client-sqs';
 import type { LaunchOutcome, ListedInstance, MachineToken } from '@skep/contract';
 import { rulesOf } from '@skep/contract';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import { type LaunchRequest, type MachineExit, machineRef } from '../../ports/launcher.ts';
+import { EndUnconfirmed, type LaunchRequest, type MachineExit, machineRef } from '../../ports/launcher.ts';
 import { createVirtualHost } from '../../testing/virtual-host.ts';
 import * as freezer from './freezer.ts';
 import { AwsLauncher } from './launcher.ts';
@@ -350,6 +350,18 @@ describe('AwsLauncher', () => {
     });
     await complete(launcher.stop(request('peer-1').machine));
     expect(teardownCalls).toBe(4);
+  });
+
+  it('says that an instance does not end, and gives up on it only by force', async () => {
+    const { launcher, request, complete, host } = world({
+      override: (name) => (name === 'teardown' ? { state: 'ending', left: [], gone: [] } : undefined),
+    });
+    const { machine } = request('db-1');
+    const startMs = host.clock.now();
+    await expect(complete(launcher.stop(machine))).rejects.toThrow(EndUnconfirmed);
+    expect(host.clock.now() - startMs).toBeGreaterThanOrEqual(300_000);
+    await complete(launcher.stop(machine, { isForced: true }));
+    expect(host.clock.now() - startMs).toBeLessThan(301_000);
   });
 });
 

@@ -29,7 +29,9 @@ import {
   type MachineOrder,
   type NodeSubnet,
   runnerAbilities,
+  SourcesAnswer,
   spotRefusal,
+  subnetOf,
   TeardownAnswer,
   type TeardownRequest,
 } from '@skep/contract';
@@ -39,6 +41,8 @@ import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import type * as z from 'zod';
 import {
   type AllocateOptions,
+  type DiskRestorer,
+  EndUnconfirmed,
   LaunchError,
   type LaunchedMachine,
   type Launcher,
@@ -49,6 +53,7 @@ import {
   type NewSlot,
   type SlotAddresses,
   type SlotPlace,
+  type StopOptions,
   slotPorts,
 } from '../../ports/launcher.ts';
 import { WatchedMachines } from '../watched-machines.ts';
@@ -89,6 +94,9 @@ const MAX_LAUNCH_BATCH = 25;
 const MAX_STOP_BATCH = 100;
 /** Max wait in one teardown call. It limits how long a slow machine delays the rest of its batch. */
 const STOP_WAIT_MS = 8_000;
+/** EC2 usually ends an instance within a minute. In a zone that has failed, it stays `shutting-down`. */
+const CONFIRMATION_MS = 300_000;
+const FORCED_CONFIRMATION_MS = 60_000;
 const FORGET_WAIT_MS = 60_000;
 /** EC2's instance list can lag behind its events, so each event is checked up to this many times. */
 const MAX_CHECKS = 5;
@@ -112,6 +120,18 @@ export class AwsLauncher implements Launcher {
   readonly nodeRanges: readonly string[];
   readonly zones: readonly string[];
   readonly disks: LauncherDisks;
+  readonly restorer: DiskRestorer = {
+    snapshots: async () => (await this.#deploy({ action: 'snapshots' }, SourcesAnswer)).sources,
+    sources: async (ids) =>
+      (await this.#deploy({ action: 'restore-sources', ids: [...ids] }, SourcesAnswer)).sources,
+    prepare: async (disks) => {
+      const answer = await this.#deploy({ action: 'prepare-disks', disks: [...disks] }, DisksAnswer);
+      return answer.disks.map(({ id }) => id);
+    },
+    assign: async (disks) => {
+      await this.#deploy({ action: 'assign-disks', disks: [...disks] }, DisksAnswer);
+    },
+  };
   readonly #clock: Clock;
   readonly #options: AwsLauncherOptions;
   readonly #functions: AwsFunctions;
@@ -124,6 +144,8 @@ export class AwsLauncher implements Launcher {
   readonly #known = new WatchedMachines<Known>();
   readonly #tokens = new Map<string, string>();
   readonly #unknownExits = new Set<string>();
+  /** By token: when this process first tried to stop a machine that has not ended yet. */
+  readonly #stoppingSinceMs = new Map<string, number>();
   /** Termination errors that have already been reported. */
   readonly #reportedErrors = new Set<string>();
   #sweepTimer: Timer | undefined;
@@ -233,11 +255,26 @@ export class AwsLauncher implements Launcher {
   }
 
   /** Ignores `graceMs`, because EC2 applies its own shutdown timeout. */
-  async stop(machine: MachineRef): Promise<void> {
+  async stop(machine: MachineRef, { isForced }: Partial<StopOptions> = {}): Promise<void> {
+    const sinceMs = this.#stoppingSinceMs.get(machine.token) ?? this.#clock.now();
+    this.#stoppingSinceMs.set(machine.token, sinceMs);
+    let evidence = 'terminated by teardown';
     while (!(await this.#stops.add(machine))) {
       if (this.#closed) throw new Error('the launcher was closed while the machine was still shutting down');
+      if (this.#clock.now() - sinceMs < (isForced ? FORCED_CONFIRMATION_MS : CONFIRMATION_MS)) continue;
+      if (!isForced)
+        throw new EndUnconfirmed(
+          'EC2 has not confirmed the end of its instance. If its zone has failed, see `skep nodes move --help`.',
+        );
+      evidence = 'given up by an operator';
+      break;
     }
-    this.#exited(machine.token, 'terminated by teardown');
+    this.#stoppingSinceMs.delete(machine.token);
+    this.#exited(machine.token, evidence);
+  }
+
+  zoneOf(host: string): string | undefined {
+    return subnetOf(host, this.#options.subnets)?.zone;
   }
 
   async kill(machine: MachineRef): Promise<void> {

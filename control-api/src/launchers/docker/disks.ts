@@ -46,7 +46,10 @@ export class DockerDisks implements DiskStore {
     if (found !== undefined) return found.id;
     const id = newDiskId(request);
     const more = defined({ [labels.address]: config.listen.host, [labels.project]: disk!.project });
-    await this.#engine.createVolume(id, { ...diskLabels(this.#owner, request), ...more });
+    await this.#engine.createVolume(id, {
+      ...diskLabels(this.#owner, { ...request.machine, cluster: request.config.cluster }),
+      ...more,
+    });
     return id;
   }
 

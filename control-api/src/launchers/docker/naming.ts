@@ -2,10 +2,10 @@
  * Names and labels of a cluster's Docker objects. A container's name depends only on its machine. Docker
  * rejects duplicate names, which guarantees at most one container per token.
  */
-import { type Disk, type DiskFilter, runsProgram } from '@skep/contract';
+import { type Disk, type DiskAssignment, type DiskFilter, runsProgram } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { Compute } from '@skep/host';
-import { type LaunchRequest, type MachineRef, machineRef } from '../../ports/launcher.ts';
+import { type MachineRef, machineRef } from '../../ports/launcher.ts';
 
 export const labels = {
   /** The control API that owns the object. Several control APIs can share one engine. */
@@ -23,6 +23,7 @@ export const labels = {
   /** Marks the disk of a program, with the uid of the cluster that has created it. A disk has no label `cluster`, because it outlives that. */
   createdBy: 'skep.created-by',
   /** See `Disk`. */
+  assignment: 'skep.assignment',
   address: 'skep.address',
   project: 'skep.project',
   /** Marks a companion, with the name of the agent's container. */
@@ -46,12 +47,15 @@ export function containerName({ clusterUid, slot, generation, attempt }: Omit<Ma
 }
 
 /** The labels that say whose disk a volume or a claim is. */
-export function diskLabels(owner: string, { machine, config }: LaunchRequest): Labels {
+export function diskLabels(
+  owner: string,
+  { cluster, slot, clusterUid }: Pick<DiskAssignment, 'cluster' | 'slot' | 'clusterUid'>,
+): Labels {
   return {
     [labels.owner]: owner,
-    [labels.clusterName]: config.cluster,
-    [labels.slot]: machine.slot,
-    [labels.createdBy]: machine.clusterUid,
+    [labels.clusterName]: cluster,
+    [labels.slot]: slot,
+    [labels.createdBy]: clusterUid,
   };
 }
 

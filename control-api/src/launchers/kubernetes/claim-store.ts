@@ -1,9 +1,9 @@
 /** The disks of programs on Kubernetes. Each is a PersistentVolumeClaim without an owner, so it outlasts the Helm release. */
-import { type Approved, type Disk, type DiskFilter, type DiskStore, GIB } from '@skep/contract';
+import { type Approved, Disk, type DiskFilter, type DiskStore, GIB } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
-import { diskNamesOf, diskSelector, type Labels } from '../docker/naming.ts';
+import { diskNamesOf, diskSelector, type Labels, labels as labelKeys } from '../docker/naming.ts';
 import type { KubernetesApi } from './api.ts';
 import { amountOf } from './manifests.ts';
 import { claimNameOf, hasEnded, type Pod } from './status.ts';
@@ -19,6 +19,9 @@ export interface Claim {
   };
   readonly spec: {
     readonly storageClassName?: string;
+    readonly volumeMode?: string;
+    /** A snapshot or a claim that the volume is copied from. */
+    readonly dataSourceRef?: object;
     readonly resources: { requests: { storage: string } };
   };
   readonly status: { readonly phase?: string; readonly capacity?: { readonly storage: string } };
@@ -56,9 +59,10 @@ export class ClaimStore implements DiskStore {
         ...names,
         id: name,
         state: machine === undefined ? unlessInUse : 'in-use',
+        assignment: Disk.shape.assignment.safeParse(labels[labelKeys.assignment]).data,
         machine,
         createdAtMs: Date.parse(creationTimestamp),
-        mayHaveData: claim.status.phase !== 'Pending',
+        mayHaveData: hasContent(claim),
         sizeGiB: sizeGiBOf(claim),
         damage: claim.status.phase === 'Lost' ? `Its claim ${name} has lost its volume.` : undefined,
       } as const);
@@ -90,3 +94,7 @@ export class ClaimStore implements DiskStore {
 export function sizeGiBOf({ spec, status }: Claim): number {
   return amountOf(status.capacity?.storage ?? spec.resources.requests.storage) / GIB;
 }
+
+/** A claim with a source may get its volume only when a pod needs it. */
+export const hasContent = ({ spec, status }: Claim): boolean =>
+  status.phase !== 'Pending' || spec.dataSourceRef !== undefined;

@@ -14,6 +14,7 @@ import type { Host } from '@skep/host';
 import { KeyedQueue, sleep } from '@skep/host/timing';
 import {
   calledOffError,
+  type DiskRestorer,
   EndUnconfirmed,
   FaultDelayed,
   LaunchError,
@@ -101,6 +102,7 @@ export class KubernetesLauncher implements Launcher {
   readonly maxConcurrency = launchLimits.podsAtOnce;
   readonly secretStore: SecretStore;
   readonly disks: ClaimStore;
+  readonly restorer: DiskRestorer;
   readonly #host: Host;
   readonly #options: KubernetesLauncherOptions;
   readonly #fenceMs: number;
@@ -122,7 +124,8 @@ export class KubernetesLauncher implements Launcher {
     this.#api = new KubernetesApi(components.host.clock, options);
     this.secretStore = kubernetesSecretStore(this.#api);
     this.disks = new ClaimStore({ api: this.#api, clock: components.host.clock }, options.release);
-    this.#claims = new Claims({ api: this.#api, store: this.disks }, options);
+    this.#claims = new Claims({ api: this.#api, store: this.disks, random: components.host.random }, options);
+    this.restorer = this.#claims;
     this.#pods = new PodWatch(
       { clock: components.host.clock, api: this.#api },
       { release: options.release, onChange: (token, pod) => this.#reportIfOver(token, pod) },

@@ -18,6 +18,7 @@ import { Ec2Instances } from '../../../../lambdas/src/ec2/ec2-instances.ts';
 import { Ec2NetworkInterfaces } from '../../../../lambdas/src/ec2/ec2-network-interfaces.ts';
 import { Ec2Runs } from '../../../../lambdas/src/ec2/ec2-runs.ts';
 import { Ec2Volumes } from '../../../../lambdas/src/ec2/ec2-volumes.ts';
+import type { RestoreSources } from '../../../../lambdas/src/ec2/restore-sources.ts';
 import { LaunchAgreements } from '../../../../lambdas/src/launches/agreement.ts';
 import { ClusterTeardown } from '../../../../lambdas/src/teardown/cluster.ts';
 import { MachineTeardown } from '../../../../lambdas/src/teardown/machines.ts';
@@ -108,6 +109,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
       {
         ...components,
         launches,
+        sources: {} as RestoreSources,
         baseRevision: { image: 'skep' },
         spotGroups: [],
         readLog: async () => ({ text: '' }),

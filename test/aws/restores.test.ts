@@ -1,0 +1,150 @@
+/** The commands of docs/how-to/restore-a-backup.md, with etcd, on an emulated account (see README.md). */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  CreateSnapshotCommand,
+  CreateTagsCommand,
+  CreateVolumeCommand,
+  EC2Client,
+} from '@aws-sdk/client-ec2';
+import { InvokeCommand, LambdaClient, ListFunctionsCommand } from '@aws-sdk/client-lambda';
+import { Cluster } from '@skep/infra';
+import { App, Stack } from 'aws-cdk-lib';
+import { Template } from 'aws-cdk-lib/assertions';
+import * as backup from 'aws-cdk-lib/aws-backup';
+import { expect, it } from 'vitest';
+import { clientOf } from '../../tools/aws-local/account/emulated-user.ts';
+import { root } from '../../tools/current-build.ts';
+import { patiently, withEtcd } from '../cli/kept-data.ts';
+import { openAccount } from './open-account.ts';
+import { etcdImage } from './redis-image.ts';
+
+/** Synthesizes the guide's backup plan, and returns whether it selects a resource with these tags. */
+function guideSelection(deploymentName: string) {
+  const guide = readFileSync(join(root, 'docs/how-to/restore-a-backup.md'), 'utf8');
+  const snippet = /```ts\nimport \* as backup from 'aws-cdk-lib\/aws-backup';\n(.+?)```/s.exec(guide)![1]!;
+  const stack = new Stack(new App(), deploymentName);
+  const cluster = new Cluster(stack, 'Lab', {
+    cluster: false,
+    image: `registry.example/skep@sha256:${'0'.repeat(64)}`,
+  });
+  new Function('backup', 'stack', 'cluster', snippet)(backup, stack, cluster);
+  const [selection] = Object.values(Template.fromStack(stack).findResources('AWS::Backup::BackupSelection'));
+  const { ListOfTags, Resources } = selection!.Properties.BackupSelection;
+  expect([ListOfTags.length, Resources]).toEqual([1, undefined]);
+  const [{ ConditionKey, ConditionValue }] = ListOfTags;
+  return ({ tags }: { tags: readonly { Key: string; Value?: string }[] }) =>
+    tags.some(({ Key, Value }) => Key === ConditionKey && Value === ConditionValue);
+}
+
+it('etcd returns from snapshots after its data was ruined, and leaves a failed zone', {
+  timeout: 2_400_000,
+}, async () => {
+  const { user, skep, deploy } = await openAccount();
+  const { instances, volumes, permissions } = user.account.front;
+  const ec2 = new EC2Client(clientOf(user));
+  const zones = ['a', 'b', 'c'].map((zone) => user.account.region + zone);
+  const isSelected = guideSelection('Skep');
+  const selected = () => volumes.all().filter(isSelected);
+  /** Like AWS Backup, this copies the volume's tags, unless `hasTags` is false. */
+  async function takeSnapshot(VolumeId: string, hasTags = true): Promise<string> {
+    const Tags = [...volumes.get(VolumeId).tags];
+    const TagSpecifications = hasTags ? [{ ResourceType: 'snapshot' as const, Tags }] : [];
+    return (await ec2.send(new CreateSnapshotCommand({ VolumeId, TagSpecifications }))).SnapshotId!;
+  }
+
+  await withEtcd({ deploy, skep, image: etcdImage(), spec: { placement: { zones } } }, async (etcd) => {
+    const { run, disks, node, expectKeys } = etcd;
+    const untilUsable = (id: string) =>
+      expect.poll(() => run('disks', 'snapshots'), patiently).toMatch(new RegExp(`${id} +yes`));
+    const currentIds = async () =>
+      (await disks()).filter(({ assignment }) => !assignment).map(({ id }) => id);
+    const first = await currentIds();
+    expect(
+      selected()
+        .map(({ volumeId }) => volumeId)
+        .sort(),
+    ).toEqual(first.toSorted());
+    expect(instances.all().filter(({ launch }) => isSelected({ tags: launch.instanceTags }))).toEqual([]);
+
+    expect(await run('nodes', 'restore', 'db', '--yes')).toMatch(/no snapshot of db-1.*exit 3$/s);
+    const snapshots = [await takeSnapshot(first[0]!), await takeSnapshot(first[1]!)];
+    const untagged = await takeSnapshot(first[2]!, false);
+    await untilUsable(snapshots[1]!);
+    for (const slot of ['db-1', 'db-2', 'db-3'])
+      expect(
+        await run(
+          'exec',
+          slot,
+          'for file in $SKEP_DATA/etcd/member/*/*; do echo ruined >$file.new; mv $file.new $file; done',
+        ),
+      ).toMatch(/exit 0$/);
+    expect(await run('kill', 'db-1')).toMatch(/exit 0$/);
+    await expect.poll(() => node('db-1'), patiently).toMatchObject({ generation: 2, health: 'crashing' });
+
+    const machines = user.machines();
+    expect(await run('nodes', 'restore', 'db', '--yes')).toContain(
+      `--resources ${untagged} --tags Key=skep:deployment,Value=Skep`,
+    );
+    // Even a caller that skips the control API's check cannot read that snapshot.
+    const lambda = new LambdaClient(clientOf(user));
+    const { Functions } = await lambda.send(new ListFunctionsCommand({}));
+    const { FunctionName } = Functions!.find(
+      ({ Environment }) => Environment?.Variables?.SKEP_LAUNCH_TEMPLATE,
+    )!;
+    const foreign = await ec2.send(
+      new CreateVolumeCommand({ AvailabilityZone: zones[0], SnapshotId: untagged }),
+    );
+    const owner = { clusterUid: 'a'.repeat(32), cluster: 'lab', slot: 'db-1', host: '10.0.0.9' };
+    for (const request of [
+      { action: 'prepare-disks', disks: [{ ...owner, snapshot: untagged, zone: zones[0], sizeGiB: 1 }] },
+      { action: 'assign-disks', disks: [{ ...owner, id: foreign.VolumeId, isEmpty: false, replaces: [] }] },
+    ])
+      await lambda.send(new InvokeCommand({ FunctionName, Payload: JSON.stringify(request) }));
+    expect(permissions.denials.splice(0)).toEqual([
+      expect.stringMatching(`may not ec2:CreateVolume on .*${untagged}`),
+      expect.stringMatching(`may not ec2:CreateTags on .*${foreign.VolumeId}`),
+    ]);
+
+    // db-3 gets a volume that the user has restored, and the others get snapshots.
+    const Tags = [{ Key: 'skep:deployment', Value: 'Skep' }];
+    const AvailabilityZone = (await disks())[2]!.zone;
+    const { VolumeId } = await ec2.send(new CreateVolumeCommand({ AvailabilityZone, SnapshotId: untagged }));
+    await ec2.send(new CreateTagsCommand({ Resources: [VolumeId!], Tags }));
+    const restore = ['nodes', 'restore', 'db', '--from', ...snapshots, `db-3=${VolumeId}`];
+    await expect
+      .poll(() => run(...restore), patiently)
+      .toMatch(/db-1 +snap-\w+ +db-1 +20.*Use --yes.*exit 2$/s);
+    expect(user.machines()).toEqual(machines);
+    expect(await run(...restore, '--yes')).toMatch(/db-3 has the disk vol-\w+\. It is ready.*exit 0$/s);
+    await expectKeys();
+    const second = await currentIds();
+    expect(
+      selected()
+        .map(({ volumeId }) => volumeId)
+        .sort(),
+    ).toEqual(second.toSorted());
+    expect((await disks()).filter(({ assignment }) => assignment === 'replaced').map(({ id }) => id)).toEqual(
+      first,
+    );
+    expect(await run('disks', 'delete', ...first, '--yes')).toMatch(/exit 0$/);
+
+    // The tunnel would end with the control API's instance, so another zone fails.
+    const controlZone = user.controlInstance()!.subnet.zone;
+    const lost = (await disks()).find(({ zone }) => zone !== controlZone)!;
+    const { address } = (await node(lost.slot))!;
+    await untilUsable(await takeSnapshot(lost.id));
+    await instances.failZone(lost.zone!);
+    const moved = await run('nodes', 'move', lost.slot, '--zone', controlZone, '--force', '--yes');
+    expect(moved).toMatch(new RegExp(`in ${controlZone}, at .*Two copies.*exit 0$`, 's'));
+    expect((await node(lost.slot))!.address).not.toEqual(address);
+    // The member is ready only after a write through the quorum, which needs the others to reach its new address.
+    await expectKeys(1);
+    await instances.recoverZone(lost.zone!);
+    await expect.poll(() => run('disks', 'delete', lost.id, '--yes'), patiently).toMatch(/exit 0$/);
+    expect(await run('status')).toMatch(/exit 0$/);
+    expect(await run('down', '--delete-disks', '--yes')).toMatch(/exit 0$/);
+    expect(volumes.all().map(({ volumeId }) => volumeId)).toEqual([foreign.VolumeId]);
+  });
+  expect(permissions.denials).toEqual([]);
+});
