@@ -6,7 +6,7 @@ import { Aws } from 'aws-cdk-lib';
 import type * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { acknowledgeWildcard } from './acknowledgements.ts';
-import { ASSIGNED_TAGS, DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG, USED_TAG } from './tags.ts';
+import { assignedTags, DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG, USED_TAG } from './tags.ts';
 
 export interface LaunchScope {
   readonly launchTemplateId: string;
@@ -82,7 +82,7 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     StringEquals: ofDeployment,
     StringEqualsIfExists: { [`aws:RequestTag/${USED_TAG}`]: 'true' },
     Null: { [`aws:ResourceTag/${MACHINE_TAG}`]: 'true' },
-    'ForAllValues:StringEquals': { 'aws:TagKeys': ASSIGNED_TAGS },
+    'ForAllValues:StringEquals': { 'aws:TagKeys': assignedTags },
   });
   // Without the condition, the admin's token could read every snapshot of the account.
   const snapshots = `arn:${Aws.PARTITION}:ec2:${Aws.REGION}::snapshot/*`;

@@ -16,7 +16,7 @@ export const USED_TAG = 'skep:used';
 /** Has the deployment's name on the current disks of programs, and on nothing else. */
 export const BACKUP_TAG = 'skep:backup';
 /** The tags that a restore changes on a volume. Without `DEPLOYMENT_TAG` among them, no volume can join or leave a deployment. */
-export const ASSIGNED_TAGS = [
+export const assignedTags = [
   'Name',
   'skep:uid',
   'skep:cluster',
