@@ -76,7 +76,7 @@ it('etcd returns from snapshots after its data was ruined, and leaves a failed z
         await run(
           'exec',
           slot,
-          'for file in $SKEP_DATA/etcd/member/*/*; do echo ruined >$file.new; mv $file.new $file; done',
+          'for file in $SKEP_DATA/etcd/member/*/*; do echo ruined >$file.new; mv $file.new $file; done; sync',
         ),
       ).toMatch(/exit 0$/);
     expect(await run('kill', 'db-1')).toMatch(/exit 0$/);
