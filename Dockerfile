@@ -30,7 +30,7 @@ RUN npm ci --omit=dev --workspace server --workspace node-agent --workspace dash
 COPY . .
 RUN node tools/build.ts /skep
 # A group's own image gets this folder as a volume. See linux/src/programs/image-programs.ts.
-RUN mkdir -p /tools/.skep && cd /tools/.skep && cp /bin/busybox /source/linux/src/programs/*.sh . \
+RUN mkdir -p /tools/.skep && cd /tools/.skep && cp /bin/busybox /source/linux/src/programs/*.sh /source/linux/src/programs/*.py . \
   && cp /usr/bin/tini-static tini && chmod 755 * && chown 10001 .
 # Fill Node's compile cache now, because it is read-only at run time. The cache is per user, so setpriv runs
 # the programs as user 10001. They exit immediately because they have no configuration.

@@ -225,6 +225,9 @@ function runnerTable(): string {
     runsImages: ['Your own images'],
     readsImages: ['An `image` without a `command`'],
     changesImages: ['[Upgrades](programs.md#upgrade-to-another-image) to another image'],
+    pullsImages: [
+      '[Updates](../how-to/update-a-cluster.md#a-new-image-or-new-files) to a new image that keep the machines',
+    ],
     losesDisks: ['Restarts that keep the disk of a BitTorrent node', ({ losesDisks }) => yesIf(!losesDisks)],
     hasVolumes: ['[Disks](../how-to/keep-data.md) of programs that have a fixed size'],
     hasExtraAddresses: ['[Attackers](attacks.md#identities) with many addresses'],

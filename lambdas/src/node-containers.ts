@@ -18,6 +18,11 @@ const HOSTS_FILE = '/var/lib/skep/hosts';
 const MOUNT_TOOLS = `--mount type=volume,source=skep-tools,target=${TOOLS_DIRECTORY}`;
 /** All processes of a group's image are in this cgroup, whatever their user. */
 const PROGRAM_CGROUP = 'skep.slice';
+/** linux/src/programs/skep-images.py knows these three paths too. */
+const IMAGE_KEY_FILE = `${boot.PROGRAMS}/image-key`;
+const PULL_SCRIPT = `${boot.PROGRAMS}/pull`;
+export const IMAGE_SOCKET = 'images.sock';
+const IMAGE_SERVICE = `${boot.PROGRAMS}/skep-images.py`;
 const SHARED_SOURCE = `${boot.DATA_DIRECTORY}/slot`;
 /** A folder in memory for the program's secrets. */
 const SECRETS_SOURCE = '/dev/shm/skep-secrets';
@@ -51,6 +56,18 @@ docker run --pull never --rm --network host --cgroup-parent ${PROGRAM_CGROUP} --
 `;
 }
 
+/**
+ * Commands of the boot script that install the service for a group's image. It comes from Skep's `image`, because the user data has no room.
+ * The program can change the volume with the tools, so root must never run a file from there.
+ */
+export function installImageService(image: string): string {
+  return `docker run --pull never --rm --network none '${image}' cat ${TOOLS_DIRECTORY}/skep-images.py >${IMAGE_SERVICE}
+{ declare -f pull; echo 'pull "$@"'; } >${PULL_SCRIPT}
+# Later containers mount folders from here, so the agent must not be able to replace those with links.
+chown 0:${boot.CONTAINER_UID} ${boot.DATA_DIRECTORY} && chmod 0750 ${boot.DATA_DIRECTORY}
+`;
+}
+
 /** Like `boot.file`, but takes less of the 16 KiB that EC2 allows. */
 export function packedFile(path: string, permissions: string, content: string) {
   return { ...boot.file(path, permissions, gzipSync(content).toString('base64')), encoding: 'gz+b64' };
@@ -62,7 +79,8 @@ export const companionUnits = (config: NodeConfig) => (config.role === 'program'
 export function companionFiles(config: NodeConfig) {
   // A shutdown would stop a usual slice at once, and so kill the program before the agent could ask it to stop.
   const slice = config.image ? [boot.unitFile(PROGRAM_CGROUP, '[Unit]\nDefaultDependencies=no\n')] : [];
-  if (config.role === 'program') return slice;
+  const key = config.imageKey ? [boot.file(IMAGE_KEY_FILE, '0600', config.imageKey)] : [];
+  if (config.role === 'program') return [...slice, ...key];
   return [
     ...slice,
     boot.file(`${boot.PROGRAMS}/freezer`, '0700', freezerScript(config)),
@@ -79,28 +97,20 @@ export function companionFiles(config: NodeConfig) {
 
 /** Shell commands that start the containers beside the agent. They need the network device in `$device`. */
 export function startCompanions(image: string, config: NodeConfig): string {
-  const run = (name: string) =>
-    `docker run --pull never --detach --no-healthcheck --name skep-${name} --network host`;
   // If the device merged the packets that it receives, one drop would lose dozens of segments.
-  const helper = `${run('network')} ${boot.CONTAINER_OPTIONS} ${boot.logOptions(undefined)} \\
+  const helper = `docker run --pull never --detach --no-healthcheck --name skep-network --network host ${boot.CONTAINER_OPTIONS} ${boot.logOptions(undefined)} \\
   --user 0 --workdir / --cap-add NET_ADMIN '${image}' sh -c 'ethtool --features "$0" gro off; exec "$@"' \\
   "$device" ${networkHelperCommand.join(' ')}
 `;
   // Docker fills the new volume from Skep's image. Many images need Docker's default capabilities to change their user.
   // Raw sockets would bypass the faults and the firewall.
-  const words = (field: string) => `{{range .Config.${field}}}{{printf "%s%c" . 0}}{{end}}`;
   const secrets = secretsOption(config, ',readonly');
   const disk = config.diskDirectory ? ` --mount type=bind,source=${DISK_SOURCE},target=${DISK_TARGET}` : '';
   const program = `docker run --pull never --rm --network none ${MOUNT_TOOLS} '${image}' true
-mapfile -d '' -t command < <(docker image inspect --format '${words('Entrypoint')}${words('Cmd')}' '${config.image}')
-setting() { docker image inspect --format '{{json .Config}}' '${config.image}' | python3 -c "import json, sys; image = json.load(sys.stdin); print($1)"; }
-signal=$(setting "image.get('StopSignal') or ''")
-volumes=$(setting "':'.join(image.get('Volumes') or [])")
 install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
-${run('program')} --cgroup-parent ${PROGRAM_CGROUP} --cap-drop NET_RAW --security-opt no-new-privileges \\
-  ${LIMIT_MEMORY} ${boot.SHARED_MEMORY} --env SKEP_STOP_SIGNAL="$signal" --env SKEP_VOLUMES="$volumes" \\
-  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${DATA_DIRECTORY}${disk}${secrets}${nameOptions(config, ',readonly')} \\
-  --entrypoint ${TOOLS_DIRECTORY}/busybox '${config.image}' sh ${TOOLS_DIRECTORY}/companion.sh "\${command[@]:0:\${#command[@]}-1}"
+python3 ${IMAGE_SERVICE} '${config.image}' --network host --cgroup-parent ${PROGRAM_CGROUP} \\
+  --cap-drop NET_RAW --security-opt no-new-privileges ${LIMIT_MEMORY} ${boot.SHARED_MEMORY} \\
+  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${DATA_DIRECTORY}${disk}${secrets}${nameOptions(config, ',readonly')}
 `;
   // As in a container with its own network, a program may listen at any port.
   const forProgram = `echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start

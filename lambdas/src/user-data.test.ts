@@ -156,13 +156,15 @@ describe('user data of a node', () => {
   });
 
   it.each([
-    [{ role: 'program' as const, group: 'web', image: 'nginx' }, ['skep-program']],
-    [{ role: 'program' as const, group: 'web' }, ['skep-agent']],
+    [{ role: 'program' as const, group: 'web', image: 'nginx' }, ["skep-images.py 'nginx'"]],
+    [{ role: 'program' as const, group: 'web' }, ['--name skep-agent']],
     [{}, []],
   ])('limits the memory of the container that runs a program: %j', (more, expected) => {
     const files = filesOf(renderNodeUserData({ image: FROM_ECR, config: { ...config, ...more } }));
     const script = files.get('/usr/local/lib/skep/run-agent')!.content.replaceAll('\\\n', '');
-    expect([...script.matchAll(/--name (\S+) .*--memory /g)].map(([, name]) => name)).toEqual(expected);
+    expect(
+      [...script.matchAll(/((?:--name|skep-images\.py) \S+) .*--memory /g)].map(([, name]) => name),
+    ).toEqual(expected);
   });
 
   it('keeps the log of a program off the serial console', () => {

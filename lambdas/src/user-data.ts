@@ -18,6 +18,8 @@ import {
   companionOptions,
   companionUnits,
   dataDirectoryOf,
+  IMAGE_SOCKET,
+  installImageService,
   type NodeConfig,
   packedFile,
   startCompanions,
@@ -65,13 +67,20 @@ export function renderNodeUserData({ image, config: ordered, disk, logs }: NodeU
   if (/[^\w./:@-]/.test(config.image ?? '')) throw new Error(`${config.image} is not the name of an image`);
   const machine = `${config.slot}@${config.generation} of cluster ${config.cluster}`;
   const log = logs && { ...logs, stream: machineLogStream(config) };
+  const { imageKey, ...ofAgent } = config;
+  const agentConfig = {
+    ...ofAgent,
+    dataDirectory: dataDirectoryOf(config),
+    ...(config.role === 'program' && forPrograms),
+    ...(imageKey && { imageSocket: `/run/skep/${IMAGE_SOCKET}` }),
+  };
   const userData = boot.cloudConfig(
     `${machine}, attempt ${config.attempt}`,
     [
       (config.strategy ? packedFile : boot.file)(
         `${MACHINE_DIRECTORY}/agent.json`,
         '0600',
-        `${JSON.stringify({ ...config, dataDirectory: dataDirectoryOf(config), ...(config.role === 'program' && forPrograms) })}\n`,
+        `${JSON.stringify(agentConfig)}\n`,
       ),
       boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
       ...companionFiles(config),
@@ -146,6 +155,6 @@ ${config.image ? `retry pull '${config.image}'\n` : ''}${disk ? mountDisk(disk) 
 if ! iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --uid-owner ${boot.CONTAINER_UID} --jump REJECT; then
   echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2${runsUserCode ? '\n  exit 1' : ''}
 fi
-${config.image ? blockImage(METADATA_ADDRESS, image) : ''}
+${config.image ? blockImage(METADATA_ADDRESS, image) + installImageService(image) : ''}
 ${boot.startUnits([...companionUnits(config), 'skep-agent.service'].join(' '))}`;
 }

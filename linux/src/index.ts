@@ -1,7 +1,7 @@
 /** The interfaces of this workspace, and its few parts without I/O. The simulator and the browser can load them. */
 export type { SeparateWriters } from './files/assertion-files.ts';
 export type { Disk } from './files/disk.ts';
-export type { ShareFiles } from './files/overlay.ts';
+export type { StageFiles } from './files/overlay.ts';
 export { type Counters, type KernelTarget, type Nat, networkHelperCommand } from './network/target.ts';
 export * from './programs/container-layout.ts';
 export { findData } from './programs/find-data.ts';
@@ -10,6 +10,7 @@ export type {
   Archives,
   CommandLine,
   GuardedMark,
+  ImageService,
   ProcessLoad,
   ProcessUsage,
   Program,

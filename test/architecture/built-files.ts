@@ -14,6 +14,7 @@ export const builtFiles = [
   'skep-disk.py',
   'skep-exec.py',
   'skep-guard.sh',
+  'skep-images.py',
   'skep-network-helper',
   'skep-process-group.py',
   'skep-terminal.sh',

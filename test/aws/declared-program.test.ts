@@ -42,7 +42,13 @@ it('a first deployment with a bad command fails with the log', { timeout: TEST_M
 });
 
 it('a cluster follows its spec, and rolls a bad command back', { timeout: TEST_MS }, async () => {
-  const changeGroup = await expectToFollowItsSpec({ deploy, skep, code: 'build', image: redisImage() });
+  const changeGroup = await expectToFollowItsSpec({
+    deploy,
+    skep,
+    code: 'build',
+    image: redisImage(),
+    pullsImages: true,
+  });
   expect(JSON.parse((await skep('status', '--json')).stdout).clusters).toMatchObject([
     { owner: 'stack', specVersion: 3 },
   ]);
@@ -52,7 +58,7 @@ it('a cluster follows its spec, and rolls a bad command back', { timeout: TEST_M
   const output = await changeGroup({ command: BAD_COMMAND });
   expect(output).toMatch(/command\n +restart +db-1, db-2 .*\n +control API +keeps running/);
   expect(output).toMatch(
-    /keeps failing.*Bad directive.*Updated and healthy: db-1@2\..*has rolled the stack back.*exit 1$/s,
+    /keeps failing.*Bad directive.*Updated and healthy: db-2@1\..*has rolled the stack back.*exit 1$/s,
   );
   expect(user.machines()).toEqual(machines);
 });

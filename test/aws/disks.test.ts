@@ -40,7 +40,12 @@ function ownCluster() {
     expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
     expect(volumes()).toEqual([]);
   }, STEP_MS);
-  return { deploy: (...args: string[]) => skep('up', ...args, '--api', api), skep, image: BASE_IMAGE };
+  return {
+    deploy: (...args: string[]) => skep('up', ...args, '--api', api),
+    skep,
+    image: BASE_IMAGE,
+    pullsImages: true,
+  };
 }
 
 beforeAll(async () => {
@@ -60,12 +65,18 @@ afterAll(async () => {
 describe('on AWS', { timeout: STEP_MS }, () => {
   it('etcd keeps its keys in three zones, and `replace` keeps its volumes', async () => {
     const deploy = (...args: string[]) => deployStack(...args, '--set', 'cluster=true');
-    await expectEtcdToKeepItsKeys({ deploy, skep, spec: zones(), image: etcdImage() }, (nodes) =>
-      user.account.front.instances.terminate(
+    const runner = { deploy, skep, spec: zones(), image: etcdImage(), pullsImages: true };
+    await expectEtcdToKeepItsKeys(runner, (nodes) => {
+      const { instances } = user.account.front;
+      const ofNodes = instances
+        .all()
+        .filter(({ launch }) => launch.instanceTags.some(({ Key }) => Key === 'skep:slot'));
+      expect(ofNodes, 'the updates have launched no instance').toHaveLength(4);
+      return instances.terminate(
         nodes.map(({ machine }) => machine!),
         true,
-      ),
-    );
+      );
+    });
     expect(new Set(volumes().map(({ request }) => request.AvailabilityZone)).size).toBe(3);
     expect(volumes()).toMatchObject(Array(3).fill({ request: { Encrypted: true } }));
     await deployEmptyStack('--set', 'replace=lab');
@@ -77,18 +88,16 @@ describe('on AWS', { timeout: STEP_MS }, () => {
   it.each([
     ['1GiB', 'passed'],
     ['none', 'failed'],
-  ])('across an update of one Redis with the disk %s, durable is %s', async (disk, outcome) => {
+  ])('across a new machine for one Redis with the disk %s, durable is %s', async (disk, outcome) => {
     const project = openProject({ ...ownCluster(), image: redisImage() });
     const db = { disk, command: REDIS_COMMAND, ready: { tcp: 6379 }, minReady: '3s' };
-    const deployVersion = (version: number) =>
-      project.apply({ db: { ...project.build('db', `ENV VERSION=${version}`), ...db } });
-    expect(await deployVersion(1)).toMatch(/exit 0$/);
+    expect(await project.apply({ db: { ...project.build('db', ''), ...db } })).toMatch(/exit 0$/);
     const file = join(project.folder, 'update.yaml');
     writeFileSync(file, JSON.stringify({ name: 'update', workload: redisWorkload, recovery: '10s' }));
     const flags = ['--cluster', 'lab', '--await-update', '--yes', '--runner', 'aws', '--out', project.folder];
     const run = start('run', file, ...flags);
     await untilPrinted(run, 'update-awaited');
-    expect(await deployVersion(2)).toMatch(/exit 0$/);
+    expect(await project.run('nodes', 'redeploy', 'db')).toMatch(/exit 0$/);
     const { stdout, stderr } = await run.finished;
     const record: RunRecord = JSON.parse(readFileSync(join(project.folder, 'update-1-aws/run.json'), 'utf8'));
     const durable = record.expectations.find(({ expectation }) => expectation === 'durable');

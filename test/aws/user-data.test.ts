@@ -1,5 +1,6 @@
 /** Boots a node's user data with real cloud-init, systemd and Docker. */
-import { type ApiClient, createApiClient, runnerAbilities } from '@skep/contract';
+import { execFileSync } from 'node:child_process';
+import { type ApiClient, createApiClient, isUpdating, runnerAbilities } from '@skep/contract';
 import {
   type ControlApi,
   createControlApi,
@@ -297,6 +298,54 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
       await until(isReachable, () => peer.console());
     },
   );
+
+  it('takes ten images on one machine, keeps two, and refuses one that the spec does not name', async () => {
+    const push = (version: number) => {
+      const input = `FROM ${productImage()}\nENV VERSION=${version}\n`;
+      const id = execFileSync('docker', ['build', '--quiet', '-'], { input, encoding: 'utf8' }).trim();
+      return registry.push(id, network.gateway);
+    };
+    const { spec } = await client.getCluster({ params });
+    async function deploy(groupImage: string): Promise<void> {
+      const web = { ...spec.groups!.web, image: groupImage, minReadyMs: 1_000 };
+      await client.applySpec({ params, body: { ...spec, groups: { web } } });
+      const update = () => client.getUpdate({ params });
+      await until(
+        async () => !isUpdating(await update()),
+        () => peer.console(),
+      );
+      expect(await update()).toMatchObject({ state: 'complete' });
+    }
+    const versions = Array.from({ length: 11 }, (_, version) => push(version));
+    const pulled = () => {
+      const digests = peer.run('docker', 'images', '--digests', '--format', '{{.Digest}}').split('\n');
+      return versions.filter((each) => digests.includes(each.split('@')[1]!));
+    };
+    const other = versions.pop()!;
+    for (const version of versions) await deploy(version);
+    await expect.poll(pulled, { timeout: 30_000 }).toEqual(versions.slice(-2));
+    expect(await peerView()).toMatchObject({ generation: 1, revision: { groupImage: versions[9] } });
+    expect(isReachable()).toBe(true);
+
+    const request = JSON.stringify({
+      action: 'prepare',
+      image: other,
+      specVersion: 99,
+      imageGrant: '0'.repeat(64),
+    });
+    const ask = `import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect('/run/skep/images.sock')
+s.sendall(sys.argv[1].encode() + b'\\n'); print(s.recv(999).decode())`;
+    const asAgent = (...command: string[]) => peer.run('docker', 'exec', 'skep-agent', ...command);
+    expect(asAgent('python3', '-c', ask, request)).toContain('has not allowed this image');
+    expect(asAgent('sh', '-c', 'cat /run/skep/*.json')).not.toContain(
+      launcher.launched('web-1')!.config.imageKey,
+    );
+    expect(pulled()).toEqual(versions.slice(-2));
+
+    await registry.stop();
+    await deploy(versions[8]!);
+    peer.run('rm', '/var/lib/skep/data/slot/program/state');
+  });
 
   it('lets the program save its data in a shutdown, and does not blame it', async () => {
     peer.run('systemctl', 'poweroff', '--no-block');

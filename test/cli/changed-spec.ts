@@ -15,6 +15,8 @@ export interface SpecRunner {
   readonly code: 'files' | 'build';
   /** An image that has Redis. Without one, the nodes use that of this computer. */
   readonly image?: string;
+  /** Whether a new image keeps the machines. */
+  readonly pullsImages?: boolean;
 }
 
 /**
@@ -30,7 +32,7 @@ exec redis-server --dir "$SKEP_DATA" --rdb-key-save-delay ${version === 1 ? 12_0
 `;
 
 /** Returns a function that deploys the last spec with other fields for the group `db`, and gives the output and the exit code. */
-export async function expectToFollowItsSpec({ deploy, skep, code, image }: SpecRunner) {
+export async function expectToFollowItsSpec({ deploy, skep, code, image, pullsImages }: SpecRunner) {
   const folder = mkdtempSync(join(tmpdir(), 'skep-changed-spec-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   mkdirSync(join(folder, 'code'));
@@ -61,10 +63,10 @@ export async function expectToFollowItsSpec({ deploy, skep, code, image }: SpecR
   expect(await apply(1, {}, '--yes')).toMatch(/exit 0$/);
   expect(await histories()).toEqual(['db-1@1 v1', 'db-2@1 v1']);
 
-  const action = code === 'build' ? 'replace' : 'restart';
+  const action = code === 'build' && !pullsImages ? 'replace' : 'restart';
   const plan = new RegExp(`add +cache-1\\n +${action} +db-1, db-2 \\(changed: [^)]*ready.*exit 0$`, 's');
   expect(await apply(2, { cache: groupOf(2) }, '--yes')).toMatch(plan);
-  const updated = ['db-1', 'db-2'].map((slot) => `${slot}@${code === 'build' ? 2 : 1} v1v2`);
+  const updated = ['db-1', 'db-2'].map((slot) => `${slot}@${action === 'replace' ? 2 : 1} v1v2`);
   expect(await histories()).toEqual([...updated, 'cache-1@1 v2']);
   const shutdown = new RegExp(`Received ${code === 'build' ? 'SIGINT' : 'SIGTERM'}.*DB saved on disk`, 's');
   expect((await skep('logs', 'db-1', '--generation', '1')).stdout).toMatch(shutdown);

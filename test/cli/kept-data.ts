@@ -15,6 +15,8 @@ export interface DiskRunner {
   readonly image?: string;
   /** More fields of the cluster's spec. */
   readonly spec?: object;
+  /** Whether a new image keeps the machines. */
+  readonly pullsImages?: boolean;
 }
 
 export const patiently = { timeout: 300_000, interval: 1_000 };
@@ -100,13 +102,18 @@ export async function expectEtcdToKeepItsKeys(
   await expectAllKeys([1, 1, 1]);
   const diskIds = async () => (await disks()).map(({ id }) => id);
   const firstIds = await diskIds();
-  expect(await applyVersion('2')).toMatch(/replace +db-1, db-2, db-3 .*exit 0$/s);
-  await expectAllKeys([2, 2, 2]);
+  const action = runner.pullsImages ? 'restart' : 'replace';
+  expect(await applyVersion('2')).toMatch(new RegExp(`${action} +db-1, db-2, db-3 .*exit 0$`, 's'));
+  await expectAllKeys(runner.pullsImages ? [1, 1, 1] : [2, 2, 2]);
   expect(await applyVersion('bad')).toMatch(/keeps failing.*exit 1$/s);
   expect(await applyVersion('2')).toMatch(/exit 0$/);
-  await expectAllKeys([4, 2, 2]);
+  const generations = runner.pullsImages ? [1, 1, 1] : [2, 2, 4];
+  await expectAllKeys(generations);
+  const images = (await databases()).map(({ revision }) => revision?.groupImage);
+  expect(new Set(images).size).toBe(1);
   await endAll(await databases());
-  await expectAllKeys([5, 3, 3]);
+  await expectAllKeys(generations.map((generation) => generation + 1));
+  expect((await databases()).map(({ revision }) => revision?.groupImage)).toEqual(images);
   expect(await diskIds()).toEqual(firstIds);
 }
 
@@ -279,5 +286,8 @@ export async function expectToProtectVolumes(runner: DiskRunner): Promise<void> 
   expect(await applyVersion(1, '$SKEP_DATA')).toMatch(/exit 0$/);
   await expect.poll(() => run('status'), patiently).not.toContain('VOLUME');
   expect(await applyVersion(2, '$SKEP_DATA')).toMatch(/exit 0$/);
-  expect(await node('app-1')).toMatchObject({ generation: 2, tags: { starts: 'xxx' } });
+  expect(await node('app-1')).toMatchObject({
+    generation: runner.pullsImages ? 1 : 2,
+    tags: { starts: 'xxx' },
+  });
 }

@@ -82,8 +82,8 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   update: {
     description:
-      "time of a simulated rolling update at EC2's speeds, and the DHT lookups that succeed during it",
-    options: '[--peers N] [--seed N] [--json]',
+      "time of simulated rolling updates at EC2's speeds: new machines for a swarm, and a new image for programs",
+    options: '[--peers N] [--programs N] [--seed N] [--json]',
   },
   start: {
     description: 'startup time of `skep` and an agent, compared with plain Node',

@@ -1,4 +1,4 @@
-/** Measures a rolling update at EC2's estimated speeds, in the simulator. The results depend only on the options. */
+/** Measures rolling updates at EC2's estimated speeds, in simulated time. The results depend only on the options. */
 import { parseArgs } from 'node:util';
 import { isUpdating, runnerAbilities } from '@skep/contract';
 import { type Launcher, slotPorts } from '@skep/control-api';
@@ -8,6 +8,7 @@ import { fromHex } from '@skep/host/bytes';
 import { createDht } from '@skep/p2p-core/discovery/dht';
 import { fleetPresets, hasCopy, simulate, updateInvariants } from '@skep/sim';
 import { printRows } from './measure.ts';
+import { updatePrograms } from './update-programs.ts';
 
 const GOAL_MINUTES = 40;
 const LOOKUP_INTERVAL_MS = 2_000;
@@ -17,6 +18,7 @@ const JOIN_TIMEOUT_MS = 300_000;
 const { values } = parseArgs({
   options: {
     peers: { type: 'string', default: '100' },
+    programs: { type: 'string', default: '100' },
     seed: { type: 'string', default: '1' },
     json: { type: 'boolean', default: false },
   },
@@ -66,7 +68,22 @@ while (isUpdating(ledger.update)) {
 }
 const failedLookups = (await world.complete(Promise.all(lookups))).filter((found) => !found).length;
 const { state, message, done, startedAtMs, endedAtMs } = updateView(ledger.update!);
-const minutes = (endedAtMs! - startedAtMs) / 60_000;
+const seconds = (endedAtMs! - startedAtMs) / 1_000;
 if (message !== undefined) console.error(message);
-printRows([{ state, replaced: done.length, minutes, lookups: lookups.length, failedLookups }], values.json);
-if (state !== 'complete' || minutes >= GOAL_MINUTES || failedLookups > 0) process.exitCode = 1;
+const ofSwarm = {
+  update: 'new machines for a swarm',
+  state,
+  nodes: done.length,
+  launched: done.length,
+  seconds,
+};
+const ofPrograms = await updatePrograms(Number(values.programs));
+const noLookups = { lookups: 0, failedLookups: 0 };
+printRows(
+  [
+    { ...ofSwarm, lookups: lookups.length, failedLookups },
+    ...ofPrograms.map((row) => ({ ...row, ...noLookups })),
+  ],
+  values.json,
+);
+if (state !== 'complete' || seconds >= GOAL_MINUTES * 60 || failedLookups > 0) process.exitCode = 1;

@@ -178,7 +178,8 @@ export const studies: Readonly<Record<string, Study>> = {
     args: ['--json'],
     text: `A simulated rolling update of 3 bootstrap nodes and 100 peers that share a small file, with the default
       settings and EC2's estimated speeds. The goal is under 40 minutes. Every two seconds, a new DHT client looks up the
-      file through the bootstrap nodes. A lookup succeeds if it finds a running peer that has the whole file.`,
+      file through the bootstrap nodes. A lookup succeeds if it finds a running peer that has the whole file.
+      The other rows bring a new image to 100 programs, with a pull of 30 s. Their goals are 90 s and 4 minutes.`,
   },
 };
 

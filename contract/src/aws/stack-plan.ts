@@ -4,41 +4,54 @@ import { ClusterSpec } from '../cluster/cluster.ts';
 import { resolveGroups } from '../cluster/groups.ts';
 import { type ClusterPlan, type PlannedChange, planChange, type RunningCluster } from '../cluster/plan.ts';
 import type { Revision } from '../cluster/revision.ts';
+import { runsProgram } from '../cluster/roles.ts';
 import { runnerAbilities } from '../cluster/runners.ts';
-import { batchSize } from '../cluster/update.ts';
+import { batchSize, MIN_READY_MS, stopsTogether } from '../cluster/update.ts';
 import type { DeclaredCluster } from './lambdas.ts';
 
 /** CloudFormation waits for at most one hour. The rest of that is for the answer. */
 export const MAX_UPDATE_WAIT_MS = 57 * 60_000;
-/** An estimate of the time to terminate an instance, to boot the next one and to see it serve for a while. */
-const BATCH_MS = 3 * 60_000;
-const RESTART_MS = 60_000;
+/** Estimates for the steps of an update. They hold for a program that stops and starts within seconds. */
+const stepMs = {
+  /** All nodes download a new image or new files together, before the first one stops. */
+  download: 60_000,
+  /** EC2 terminates an instance, and boots the next one. */
+  replace: 150_000,
+  restart: 10_000,
+  remove: 30_000,
+};
 
 export const MANUAL_UPDATE_ADVICE =
   'Deploy with the property `rollingUpdate: false` in your own CDK project, or else with --set rollingUpdate=false. Then run `skep nodes redeploy --outdated`.';
 
-/** The estimated time of the plan's replacements, restarts and removals. It does not include downloads. */
+/** The estimated time of the plan's downloads, replacements, restarts and removals. */
 function estimatedUpdateMs(running: RunningCluster, { spec, plan }: PlannedChange): number {
   const byGroup = Map.groupBy(running.nodes, ({ group }) => group);
   const groups = resolveGroups(spec);
-  const timeOf = (slots: readonly string[], batchMs: number) => {
+  const timeOf = (slots: readonly string[], step: 'replace' | 'restart' | 'remove') => {
     const planned = new Set(slots);
+    const usualWatchMs = step === 'restart' ? MIN_READY_MS : runnerAbilities.aws!.minReadyMs!;
     let totalMs = 0;
     for (const [name, nodes] of byGroup) {
       const count = nodes.filter(({ slot }) => planned.has(slot)).length;
       if (count === 0) continue;
       const group = groups.get(name);
       // The first machine of each group goes alone.
-      const batches = 1 + Math.ceil((count - 1) / (group ? batchSize(group, nodes.length) : 1));
-      totalMs += batches * (batchMs + (group?.policy.minReadyMs ?? 0));
+      const inTurn = 1 + Math.ceil((count - 1) / (group ? batchSize(group, nodes.length) : 1));
+      const batches = group && stopsTogether(group) ? 1 : inTurn;
+      totalMs += batches * (stepMs[step] + (group?.policy.minReadyMs ?? usualWatchMs));
     }
     return totalMs;
   };
   const slotsOf = (list: ClusterPlan['replace']) => list.map(({ slot }) => slot);
+  const downloads = [...plan.replace, ...plan.restart].some(
+    ({ slot, parts }) => runsProgram(slot) && (parts.includes('groupImage') || parts.includes('files')),
+  );
   return (
-    timeOf(slotsOf(plan.replace), BATCH_MS) +
-    timeOf(slotsOf(plan.restart), RESTART_MS) +
-    timeOf(plan.remove, RESTART_MS)
+    (downloads ? stepMs.download : 0) +
+    timeOf(slotsOf(plan.replace), 'replace') +
+    timeOf(slotsOf(plan.restart), 'restart') +
+    timeOf(plan.remove, 'remove')
   );
 }
 

@@ -97,6 +97,10 @@ export const AgentConfig = z
     shutdownMs: z.int().optional(),
     /** The images to which an upgrade can change. The launcher starts an idle container for each. */
     upgradeImages: z.array(z.string()).optional(),
+    /** The key with which root on the machine checks each `imageGrant`. The launcher must keep it from the agent. */
+    imageKey: z.string().optional(),
+    /** The Unix socket of the service that pulls another image, and starts its container. */
+    imageSocket: z.string().optional(),
     /** See `ClusterSpec.seedForMs`. */
     seedForMs: z.int().min(0).optional(),
     /**

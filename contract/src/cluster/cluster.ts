@@ -324,6 +324,7 @@ export const ClusterView = z
     run: RunSettings.optional(),
     shaping: Shaping.optional().describe('The value of the spec, or else the runner’s choice at the start.'),
     orphanMs: z.int().describe('The value of the spec, or else the runner’s default.'),
+    pullsImages: z.literal(true).optional().describe('Set if a group’s new image needs no new machines.'),
     createdAtMs: z.number(),
     lease: LeaseView,
     reportDelayMs: z

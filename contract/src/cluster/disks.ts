@@ -137,7 +137,7 @@ export function isNearlyFull(usage: DiskUsage | undefined): boolean {
 /** The warning for a program that keeps its data in a `VOLUME` of its image. */
 export function describeMisplacedData(slot: string, imageVolume: string): string {
   return (
-    `${slot} has written to ${imageVolume}, a VOLUME of its image, and its SKEP_DATA is empty. A new machine would lose that data. ` +
+    `${slot} has written to ${imageVolume}, a VOLUME of its image, and its SKEP_DATA is empty. A new machine or image would lose that data. ` +
     "Keep the image for now, and change the group's `command`: it must copy those files to $SKEP_DATA once, and then use that folder."
   );
 }

@@ -19,7 +19,7 @@ import { runsProgram } from './roles.ts';
 import { type Abilities, kernelNeed, runnerSettingsOf } from './runners.ts';
 import { prefixOf } from './slot-names.ts';
 import { type NodeChange, specChanges, templateChanges } from './spec-changes.ts';
-import { batchSize, type NewUpdate } from './update.ts';
+import { batchSize, type NewUpdate, stopsTogether } from './update.ts';
 
 const RunningNode = z.object({
   slot: SlotName,
@@ -44,7 +44,8 @@ export type RunningNode = z.infer<typeof RunningNode>;
 
 /** The facts about a running cluster that a plan needs. */
 export const RunningCluster = z.object({
-  ...ClusterView.pick({ spec: true, specVersion: true, shaping: true, orphanMs: true }).shape,
+  ...ClusterView.pick({ spec: true, specVersion: true, shaping: true, orphanMs: true, pullsImages: true })
+    .shape,
   /** By version: the specs that nodes still run, and the one before `spec`. */
   earlierSpecs: z.record(z.string(), ClusterSpec),
   /** See `LastNumbers`. */
@@ -185,9 +186,11 @@ export function planChange(
     .filter(({ slot }) => !running.stopped.includes(slot));
   const add = Object.values(additions).flat();
   const updated = [...work.restart, ...work.replace].map(({ slot }) => slot);
-  const waitsForStopped = stoppedRefusal(running, spec, { updated, add, remove });
+  const replaced = work.replace.map(({ slot }) => slot);
+  const unsafe =
+    stoppedRefusal(running, spec, { updated, add, remove }) ?? dataLossRefusal(staying, spec, replaced);
   // CloudFormation cannot follow the advice, and a rollback must at least repair the nodes that are down.
-  if (waitsForStopped !== undefined && !isRollback) return { refusal: waitsForStopped };
+  if (unsafe !== undefined && !isRollback) return { refusal: unsafe };
   const plan = {
     ...work,
     changed: [...new Set(specChanges(running.spec, spec).map(({ path }) => path))],
@@ -198,9 +201,9 @@ export function planChange(
     spareMachines: Math.min(add.length, remove.length),
     risks: [],
   };
-  const replaced = new Set(work.replace.map(({ slot }) => slot));
+  const leaveContainers = new Set(slotsLeavingContainers(work));
   const misplaced = running.nodes.filter(
-    ({ slot, emptyData }) => replaced.has(slot) && emptyData?.imageVolume,
+    ({ slot, emptyData }) => leaveContainers.has(slot) && emptyData?.imageVolume,
   );
   const givenUp = misplaced.filter((node) => isRollback || goesBack(running, spec, node));
   const blocking = misplaced.find((node) => !givenUp.includes(node));
@@ -259,6 +262,31 @@ export function stoppedRefusal(
     if (staying.length >= limit) return describeStoppedObstacle(spec.name, staying, limit);
   }
   return undefined;
+}
+
+/** Explains why a group without disks cannot have all its machines replaced together. `override` takes the place of `maxUnavailable`. */
+export function dataLossRefusal(
+  { nodes }: RunningCluster,
+  spec: ClusterSpec,
+  replaced: readonly string[],
+  override?: NewUpdate['maxUnavailable'],
+): string | undefined {
+  const running = nodes.filter(({ machine }) => machine === 'up');
+  for (const [name, members] of Map.groupBy(running, ({ group }) => group)) {
+    const group = resolveGroups(spec).get(name);
+    if (group === undefined || !stopsTogether(group, override) || group.policy.diskGiB > 0) continue;
+    if (members.every(({ slot }) => replaced.includes(slot)))
+      return `This needs new machines for ${name}, which has \`disk: none\`. With maxUnavailable 100%, the group would lose all its data at once. Lower maxUnavailable for this update.`;
+  }
+  return undefined;
+}
+
+/** Whether these changes leave the program in its container, so that it keeps the files outside `SKEP_DATA`. */
+export const keepsContainer = (changes: readonly NodeChange[]): boolean =>
+  remedyFor(changes) === 'restart' && !partsOf(changes).includes('groupImage');
+
+function slotsLeavingContainers({ restart, replace }: Pick<ClusterPlan, 'restart' | 'replace'>): string[] {
+  return [...replace, ...restart.filter(({ parts }) => parts.includes('groupImage'))].map(({ slot }) => slot);
 }
 
 /** `stopped` are the stopped nodes of one group, and `limit` is its `maxUnavailable` as a number. */
@@ -325,14 +353,30 @@ interface Wanted {
 export function changesOf(
   node: RunningNode,
   own: NodeTemplate,
-  { group, base }: { readonly group: Group | undefined; readonly base: Revision | undefined },
+  {
+    group,
+    base,
+    pullsImages,
+  }: Pick<RunningCluster, 'pullsImages'> & {
+    readonly group: Group | undefined;
+    readonly base: Revision | undefined;
+  },
 ): NodeChange[] {
   if (node.machine === 'none') return [];
   const wanted = base && launchedRevision(base, { config: own.machine, choices: own.machine });
+  // Such a machine follows the image of its slot by itself, like the other settings of its program.
+  const followsImage = pullsImages && runsProgram(node.slot) && own.machine.image !== undefined;
   const ofRunner = wanted === undefined ? [] : outdatedParts(node.revision, wanted);
+  // A machine that has not joined may be unable to pull its first image, and its launch must repeat with the same one.
+  const canPull = followsImage && node.machine === 'up' && group?.template.machine.image !== undefined;
   const changes = [
-    ...ofRunner.map((part): NodeChange => ({ part, effect: 'replace' })),
-    ...(group === undefined ? [] : templateChanges(own, group.template, group.role)),
+    ...ofRunner
+      .filter((part) => !(followsImage && part === 'groupImage'))
+      .map((part): NodeChange => ({ part, effect: 'replace' })),
+    ...(group === undefined ? [] : templateChanges(own, group.template, group.role)).map(
+      (change): NodeChange =>
+        canPull && change.part === 'groupImage' ? { ...change, effect: 'restart' } : change,
+    ),
   ];
   if (node.diskGiB !== undefined && node.diskGiB < (group?.policy.diskGiB ?? 0))
     changes.push({ part: 'disk', effect: 'replace' });
@@ -354,7 +398,7 @@ export function remedyFor(changes: readonly NodeChange[]): NodeChange['effect'] 
 
 /** Sorts the outdated nodes by their remedies. A stopped one stays outdated, and without `rollingUpdate` all do. */
 export function planOutdated(
-  { spec: current, specVersion, earlierSpecs, nodes, stopped }: RunningCluster,
+  { spec: current, specVersion, earlierSpecs, nodes, stopped, pullsImages }: RunningCluster,
   { spec, base }: Wanted,
   rollingUpdate = true,
 ): Pick<ClusterPlan, 'restart' | 'replace' | 'stayOutdated'> {
@@ -364,7 +408,7 @@ export function planOutdated(
   const versions = new Map(specs.map(([version, each]) => [Number(version), resolveGroups(each)]));
   for (const node of nodes) {
     const own = versions.get(node.specVersion)!.get(node.group)!.template;
-    const changes = changesOf(node, own, { group: wanted.get(node.group), base });
+    const changes = changesOf(node, own, { group: wanted.get(node.group), base, pullsImages });
     const remedy = remedyFor(changes);
     const isUpdated = rollingUpdate && !stopped.includes(node.slot);
     if (remedy) work[isUpdated ? remedy : 'stayOutdated'].push({ slot: node.slot, parts: partsOf(changes) });
@@ -388,8 +432,8 @@ function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster):
       ending.filter((slot) => !hasDisk(slot)),
     ),
     ...noteOn(
-      'SKEP_DATA is empty on these nodes, and the files in all other folders end with the machine',
-      ending.filter((slot) => empty.has(slot)),
+      'SKEP_DATA is empty on these nodes, and the files in all other folders end with the container',
+      [...slotsLeavingContainers(plan), ...plan.remove].filter((slot) => empty.has(slot)),
     ),
   ];
 }
@@ -404,6 +448,12 @@ function notesOn(
     ...plan.add,
     ...[...plan.restart, ...plan.replace].map(({ slot }) => slot),
   ]);
+  const updatedGroups = new Set([...plan.restart, ...plan.replace].map(({ slot }) => prefixOf(slot)));
+  for (const group of resolveGroups(spec).values())
+    if (updatedGroups.has(group.name) && stopsTogether(group))
+      notes.push(
+        `The group ${group.name} will be down. Its maxUnavailable is 100%, so all these nodes stop before any starts.`,
+      );
   if (plan.spareMachines > 0)
     notes.push(
       `The update needs ${countOf(plan.spareMachines, 'spare machine')}, because new nodes start before old ones leave.`,

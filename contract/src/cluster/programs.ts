@@ -181,6 +181,16 @@ const ProgramFault = z.object({
 });
 export type ProgramFault = z.infer<typeof ProgramFault>;
 
+/** The parts of a version that a node must download. */
+export const Download = z.object({
+  specVersion: z.int(),
+  image: z.string().optional(),
+  /** Proves to root on the machine that this version of the spec names the image. See linux/src/programs/skep-images.py. */
+  imageGrant: z.string().optional(),
+  packs: z.array(Sha256).optional(),
+});
+export type Download = z.infer<typeof Download>;
+
 /** Start this program, apply its faults, and keep its list of nodes current. */
 export const RunProgram = z.object({
   kind: z.literal('run-program'),
@@ -198,6 +208,13 @@ export const RunProgram = z.object({
   directory: z.string().optional(),
   /** The ids of the packs that hold the `files` of the group. */
   packs: z.array(Sha256).optional(),
+  imageGrant: Download.shape.imageGrant,
+  /** The update with this id will bring another version. The node downloads it while the program keeps running. */
+  next: Download.extend({ update: z.int() }).optional(),
+  /** The update with this id stops all programs of the group together. This one must stop, and stay down. */
+  heldFor: z.int().optional(),
+  /** Set while other machines of the group are starting. The time of `ready.within` does not run out meanwhile. */
+  awaitsMachines: z.literal(true).optional(),
   /** The metrics that the agent must measure. Absent if there are none. */
   usageMetrics: z.array(z.enum(usageMetrics)).optional(),
   restartsOnFailure: z.boolean(),
@@ -299,7 +316,18 @@ export const ProgramStatus = z
       .string()
       .regex(/^program-\d{1,3}$/)
       .optional()
-      .describe('The container of that start, if an upgrade has changed the image.'),
+      .describe('The container of that start, if it is not the machine’s first one.'),
+    image: z.string().max(600).optional().describe('The image of that container.'),
+    download: z
+      .object({ specVersion: z.int(), update: z.int().optional(), problem: z.string().max(400).optional() })
+      .optional()
+      .describe(
+        'The result of the latest download of a new version. With `update`, the node has fetched it in advance.',
+      ),
+    heldFor: z
+      .int()
+      .optional()
+      .describe('Confirms to this update that the program has stopped, and waits for its group.'),
     appliedFaults: AppliedFaults.describe('The latest faults that have reached the program.'),
     waitsFor: z
       .string()

@@ -47,6 +47,8 @@ export interface Abilities {
   readonly readsImages?: boolean;
   /** Whether an upgrade can change the image of a node. */
   readonly changesImages?: boolean;
+  /** Whether a machine can pull its group's next image, so that an update needs no new machine for that. */
+  readonly pullsImages?: true;
   /** Whether the disk of a BitTorrent node ends with its machine. */
   readonly losesDisks?: boolean;
   /** Whether the disks of programs are volumes of the platform, which have a size and cost money. */
@@ -145,6 +147,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   aws: {
     ...containers,
     readsImages: true,
+    pullsImages: true,
     losesDisks: true,
     hasVolumes: true,
     hasQuota: true,
@@ -247,7 +250,7 @@ export function chooseShaping(spec: Spec, runner: Abilities = {}): Shaping | und
 }
 
 /** The settings whose defaults depend on the runner. A cluster keeps them from its start, beside its spec. */
-export type RunnerSettings = Pick<ClusterView, 'shaping' | 'orphanMs'>;
+export type RunnerSettings = Pick<ClusterView, 'shaping' | 'orphanMs' | 'pullsImages'>;
 
 export function runnerSettingsOf(
   spec: ClusterSpec,
@@ -256,7 +259,11 @@ export function runnerSettingsOf(
 ): RunnerSettings {
   const neverEnds = runner.outlivesControlApi && !rules.endsWithControlApi;
   const orphanMs = spec.orphanMs ?? (neverEnds ? ENDLESS_ORPHAN_MS : runner.orphanMs);
-  return defined({ shaping: chooseShaping(spec, runner), orphanMs: orphanMsOf({ orphanMs }) });
+  return defined({
+    shaping: chooseShaping(spec, runner),
+    orphanMs: orphanMsOf({ orphanMs }),
+    pullsImages: runner.pullsImages,
+  });
 }
 
 /** Says which part of the cluster works only with kernel shaping. */

@@ -23,6 +23,17 @@ export function isUpdating(update: Pick<UpdateView, 'state'> | undefined): boole
   return update?.state === 'running' || update?.state === 'stopping';
 }
 
+/** How long a restarted program, and by default a new machine, must be ready to count as healthy. As Nomad's `min_healthy_time`. */
+export const MIN_READY_MS = 10_000;
+
+/** Whether an update stops all outdated nodes of a group before it starts any. A hard fork needs that. */
+export function stopsTogether(
+  { role, policy }: Pick<Group, 'role' | 'policy'>,
+  override?: NewUpdate['maxUnavailable'],
+): boolean {
+  return role === 'program' && /^100 ?%$/.test(String(override ?? policy.maxUnavailable));
+}
+
 /** Max new machines that an update watches at once. Their list must fit into one stored row. */
 export const MAX_STARTING = 500;
 

@@ -3,6 +3,7 @@
  */
 import {
   type Command,
+  type Download,
   fractionOf,
   lastNumberOf,
   type MachineId,
@@ -71,6 +72,8 @@ export interface AgentReportsComponents {
   }) => Record<SlotName, string>;
   /** Returns the machine's passkey for the cluster's tracker. */
   readonly passkey: (machine: MachineId & { clusterUid: string }) => string;
+  /** Returns the proof that the machine may run the image. */
+  readonly imageGrant: (machine: MachineId & { clusterUid: string }, download: Download) => string;
 }
 
 /** The cached hash (`name`) of a machine's commands, with the inputs that invalidate it. */
@@ -177,7 +180,7 @@ export class AgentReports {
   async #take(record: ClusterRecord, report: Report): Promise<number> {
     const machine = this.#machine(record, report);
     const bringsTags = hasNewTags(record, report);
-    if (!bringsTags && !hasLaterRequest(record, report) && !changesAnything(machine, report))
+    if (!bringsTags && !hasLaterRequest(record, report) && !changesAnything(record, machine, report))
       return machine.eventsTaken;
     const { clusters, commitAllowance, journalAllowance } = this.#components;
     // Skipping the commit loses nothing: the agent repeats its state and events in its next report.
@@ -234,7 +237,16 @@ export class AgentReports {
   #withKeys(record: ClusterRecord, self: MachineRow): Command[] {
     const passkeyOf = (machine: MachineId) =>
       this.#components.passkey({ ...machine, clusterUid: record.uid });
+    const withGrant = <D extends Download>(download: D): D =>
+      record.about.pullsImages && download.image
+        ? {
+            ...download,
+            imageGrant: this.#components.imageGrant({ ...self, clusterUid: record.uid }, download),
+          }
+        : download;
     return this.#commands(record, self).map((command) => {
+      if (command.kind === 'run-program')
+        return { ...withGrant(command), ...(command.next && { next: withGrant(command.next) }) };
       if (command.kind === 'run-client') return { ...command, passkey: passkeyOf(self) };
       if (command.kind === 'serve-tracker')
         return {

@@ -29,6 +29,7 @@ import {
   type TorrentRow,
   type UpdateRow,
 } from '../decisions/rows.ts';
+import { heldSlots } from '../decisions/updates/records.ts';
 import type { Row } from '../ports/store.ts';
 
 const tableNames: readonly TableName[] = [
@@ -65,6 +66,8 @@ const tablesWithoutCommands: ReadonlySet<TableName> = new Set([
 
 type Maps = { readonly [T in TableName]: Map<string, Tables[T]> };
 
+const effectOnPrograms = (update: UpdateRow | undefined) =>
+  `${update?.id} ${update?.state} ${heldSlots(update).sort()}`;
 const withoutTags = (row: SlotRow | undefined) => JSON.stringify({ ...row, tags: undefined });
 
 export class ClusterRecord implements ClusterState {
@@ -228,8 +231,8 @@ export class ClusterRecord implements ClusterState {
   /** Most commits only change the lease, effects or `eventsTaken`. These do not affect commands. */
   #affectsCommands({ table, id, value }: Change): boolean {
     if (tablesWithoutCommands.has(table)) return false;
-    // New programs wait for the nodes that a running update has not added yet.
-    if (table === 'update') return value?.batch !== undefined && value.state !== this.update?.state;
+    // While an update runs, programs download its version, stay down for it, or wait for the nodes that it has not added yet.
+    if (table === 'update') return effectOnPrograms(value) !== effectOnPrograms(this.update);
     if (table === 'slots' && value?.tags) return withoutTags(value) !== withoutTags(this.slots.get(id));
     if (table !== 'machines') return true;
     const before = this.#maps.machines.get(id);

@@ -54,11 +54,23 @@ function hasMovedData(machine: MachineRow, report: Report): boolean {
   return JSON.stringify(emptyDataAfter(machine, report)) !== JSON.stringify(machine.emptyData);
 }
 
+/** A machine that has pulled another image no longer runs the one of its launch. */
+function revisionAfter(
+  { about }: ClusterState,
+  { revision }: MachineRow,
+  { program }: Report,
+): MachineRow['revision'] {
+  const isNew =
+    about.pullsImages && program?.image && revision?.groupImage && program.image !== revision.groupImage;
+  return isNew ? { ...revision, groupImage: program.image } : revision;
+}
+
 /** Whether the report has a new state or new events, which is rare. */
-export function changesAnything(machine: MachineRow, report: Report): boolean {
+export function changesAnything(state: ClusterState, machine: MachineRow, report: Report): boolean {
   return (
     stateAfter(machine, report) !== machine.state ||
     hasMovedData(machine, report) ||
+    revisionAfter(state, machine, report) !== machine.revision ||
     report.events.some((event) => event.sequence > machine.eventsTaken)
   );
 }
@@ -108,8 +120,10 @@ export function decideReport(
   const becomes = stateAfter(machine, report);
   const takesTags = !isOutdated && hasNewTags(state, report);
   const takesRequest = hasLaterRequest(state, report);
+  const revision = revisionAfter(state, machine, report);
   if (
     becomes === machine.state &&
+    revision === machine.revision &&
     !takesTags &&
     !takesRequest &&
     eventsTaken === machine.eventsTaken &&
@@ -133,7 +147,7 @@ export function decideReport(
   const changes: Change[] = [
     put.machine({
       ...known,
-      ...defined({ emptyData: emptyDataAfter(machine, report) }),
+      ...defined({ emptyData: emptyDataAfter(machine, report), revision }),
       state: becomes,
       ...(becomes === 'serving' && { hasServed: true }),
       ...(events.some(({ kind }) => kind === 'program-started') && { hasStarted: true }),

@@ -199,6 +199,8 @@ export interface NodeFacts {
   readonly isServer?: true | undefined;
   /** Its new machine has died after it had become healthy. */
   readonly diedOnce?: true | undefined;
+  /** Its program must stay down, because its group stops together. See updates/together.ts. */
+  readonly isHeld?: true | undefined;
   /** See `PlannedChange`. */
   readonly givenUp?: true | undefined;
   /** An operator has added the node, and the spec now counts it. */
@@ -281,10 +283,11 @@ export interface UpdateFailure {
   /**
    * - `machine`, `program`: a new machine or its program did not become healthy.
    * - `removal`: an operator has removed or stopped a new node that was not ready.
+   * - `download`: a node could not download the new image or files.
    * - `data`: the update would lose data.
    * - `deadline`: the update has waited too long for its next step.
    */
-  readonly cause: 'machine' | 'program' | 'removal' | 'data' | 'deadline';
+  readonly cause: 'machine' | 'program' | 'removal' | 'download' | 'data' | 'deadline';
   readonly message: string;
   /** For the first two causes: the name of that machine. */
   readonly machine?: string;

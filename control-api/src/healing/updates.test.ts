@@ -337,7 +337,7 @@ describe('a rolling update', () => {
   it('replaces programs one at a time', async () => {
     const cluster = await serving(programs());
     expect(await cluster.update('v2')).toMatchObject({ state: 'complete' });
-    expect(cluster.batches).toEqual(['store-1@2', 'store-2@2']);
+    expect(cluster.batches).toEqual(['store-2@2', 'store-1@2']);
   });
 
   it('stops if a program keeps restarting, although it is ready in between', async () => {
@@ -350,7 +350,7 @@ describe('a rolling update', () => {
     Object.assign(cluster.world.launcher, { logs: async () => `${line}\n`.repeat(99).slice(-4_000) });
     expect(await cluster.update('v2')).toMatchObject({
       state: 'failed',
-      pending: ['store-2@1'],
+      pending: ['store-1@1'],
       log: 'Unknown option',
     });
   });
@@ -442,7 +442,7 @@ describe('a deployment', () => {
     const cluster = await serving(programs({ env: { OLD: 1 } }));
     const changed = { command: 'serve', env: { MODE: 'new' } };
     expect(await cluster.deploy(programs(changed))).toMatchObject({ state: 'complete' });
-    expect(cluster.batches).toEqual(['store-1@1', 'store-2@1']);
+    expect(cluster.batches).toEqual(['store-2@1', 'store-1@1']);
     expect([...cluster.commands.values()].map(({ command, env }) => ({ command, env }))).toEqual([
       changed,
       changed,
@@ -467,13 +467,13 @@ describe('a deployment', () => {
     expect(await cluster.deploy(programs({ env: { MODE: 'bad' } }))).toMatchObject({ state: 'failed' });
     expect(await cluster.update('v1')).toMatchObject({ state: 'failed' });
     expect(modes()).toEqual([
-      ['bad', 2],
       ['old', 1],
+      ['bad', 2],
     ]);
     expect(await cluster.deploy({})).toMatchObject({ state: 'complete' });
     expect(modes()).toEqual([
-      ['old', 3],
       ['old', 1],
+      ['old', 3],
     ]);
     expect(await cluster.machines()).toBe('store-1@1 store-2@1');
   });
@@ -491,7 +491,7 @@ describe('a deployment', () => {
     const cluster = await serving(programs());
     await cluster.deploy(programs({ command: 'serve' }), { rollingUpdate: 'false' });
     expect(await cluster.outdated()).toEqual(['store-1', 'store-2']);
-    expect(await cluster.update('v1')).toMatchObject({ done: ['store-1@1', 'store-2@1'] });
+    expect(await cluster.update('v1')).toMatchObject({ done: ['store-2@1', 'store-1@1'] });
   });
 
   it('fails early, and with the log, if the programs of a new cluster keep failing', async () => {

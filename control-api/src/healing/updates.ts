@@ -1,6 +1,13 @@
 /** Drives rolling updates: it passes the reports and the launcher's revision to the decisions in decisions/updates/. */
 
-import { type ClusterPlan, isUpdating, type NewUpdate, outdatedParts, resolveGroups } from '@skep/contract';
+import {
+  type ClusterPlan,
+  isUpdating,
+  MIN_READY_MS,
+  type NewUpdate,
+  outdatedParts,
+  resolveGroups,
+} from '@skep/contract';
 import { agentLinesOf } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
@@ -49,8 +56,7 @@ const MAX_STEPS_PER_TICK = 10;
 /** How often to ask the launcher for its revision, and to read the secrets. On AWS, each is a paid call. */
 const REFRESH_MS = 30_000;
 const REFRESH_IN_UPDATE_MS = 5_000;
-/** As Nomad's `min_healthy_time` and `healthy_deadline`. A runner with slow machines has its own values. */
-const MIN_READY_MS = 10_000;
+/** As Nomad's `healthy_deadline`. A runner with slow machines has its own value. */
 const DEADLINE_MS = 300_000;
 const LOG_BYTES = 4_000;
 

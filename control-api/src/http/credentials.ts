@@ -2,7 +2,7 @@
  * Secrets and tokens. A machine's secrets are derived from the master secret, so a retried launch gets the
  * same ones. Tokens are compared by their hashes, in constant time.
  */
-import type { MachineId, SlotName } from '@skep/contract';
+import type { Download, MachineId, SlotName } from '@skep/contract';
 import type { Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { machineKey } from '../decisions/rows.ts';
@@ -42,6 +42,20 @@ export function trackerPasskey(
   { clusterUid, slot, generation }: MachineId & { clusterUid: string },
 ): string {
   return derive(compute, masterSecret, ['tracker', clusterUid, slot, generation]).slice(0, 32);
+}
+
+/** The key with which root on a machine checks `imageGrant`. Neither its agent nor its program ever sees it. */
+export function imageKey(
+  compute: Compute,
+  masterSecret: Uint8Array,
+  { clusterUid, slot, generation }: MachineId & { clusterUid: string },
+): string {
+  return derive(compute, masterSecret, ['image', clusterUid, slot, generation]);
+}
+
+/** Lets the machine with this key run the image. linux/src/programs/skep-images.py computes the same. */
+export function imageGrant(compute: Compute, key: string, { specVersion, image }: Download): string {
+  return toHex(compute.hmacSha256(encoder.encode(key), encoder.encode(`${specVersion} ${image}`)));
 }
 
 /** SHA-256 in hexadecimal. */

@@ -53,6 +53,7 @@ export function clusterView(
     run,
     shaping,
     orphanMs,
+    pullsImages,
     createdAtMs,
   } = state.about;
   const update = state.update && updateView(state.update);
@@ -64,7 +65,7 @@ export function clusterView(
     state: stage,
     spec: declaredSpec(spec),
     specVersion,
-    ...defined({ owner, run, shaping }),
+    ...defined({ owner, run, shaping, pullsImages }),
     orphanMs,
     createdAtMs,
     lease: leaseView(state.lease, now),

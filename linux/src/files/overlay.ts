@@ -1,5 +1,5 @@
-/** Keeps one copy of the files that many nodes need. Each node gets an overlay, so its changes stay its own. */
-import { createHash } from 'node:crypto';
+/** Keeps the files of a group until a node needs them. Many nodes can share one copy through overlays, which keep their changes apart. */
+import { createHash, randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, rename, rm, symlink } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -7,15 +7,30 @@ import { KeyedQueue } from '@skep/host/timing';
 import { giveTo, runTool } from '../computer/tools.ts';
 import type { NodeAccess } from '../programs/programs.ts';
 
-/** Makes the files that `packs` name appear in `folder`. It calls `download` only if no other node has them yet. */
-export type ShareFiles = (
+/**
+ * Downloads the files that `packs` name to a place that no program sees, unless another node has done so. Resolves with a function that
+ * makes them appear in a folder, in the place of its earlier content.
+ */
+export type StageFiles = (
   packs: readonly string[],
-  folder: string,
   download: (folder: string) => Promise<void>,
-) => Promise<void>;
+) => Promise<(folder: string) => Promise<void>>;
 
 const downloads = new KeyedQueue();
 const remove = (path: string) => rm(path, { recursive: true, force: true });
+
+/** For a node with a copy of its own. `staging` must be on the same file system as the final folder. */
+export function ownFiles(staging: string): StageFiles {
+  return async (_, download) => {
+    await remove(staging);
+    await download(staging);
+    return async (folder) => {
+      // The user of an image may own files in the old copy. The agent can then only move them aside.
+      await remove(folder).catch(() => rename(folder, `${folder}.${randomUUID()}`));
+      await rename(staging, folder);
+    };
+  };
+}
 
 /**
  * The shared copies lie in this process's working directory. If `user` is set, that user owns the files. Where the
@@ -25,7 +40,7 @@ export function fileSharer(
   access: NodeAccess,
   user: string | undefined,
   onCopy: (reason: unknown) => void,
-): ShareFiles {
+): StageFiles {
   async function mountOverlay(original: string, folder: string): Promise<void> {
     const layers = `${folder}.overlay`;
     await remove(layers);
@@ -52,7 +67,7 @@ export function fileSharer(
     }
   }
 
-  return async (packs, folder, download) => {
+  return async (packs, download) => {
     const name = createHash('sha256')
       .update(JSON.stringify([packs, user]))
       .digest('hex');
@@ -64,11 +79,14 @@ export function fileSharer(
       await download(`${original}.part`);
       await rename(`${original}.part`, original);
     });
-    try {
-      await mountOverlay(original, folder);
-    } catch (error) {
-      onCopy(error);
-      await runTool(['cp', '--archive', '--reflink=auto', '--no-target-directory', original, folder]);
-    }
+    return async (folder) => {
+      await remove(folder).catch(() => undefined);
+      try {
+        await mountOverlay(original, folder);
+      } catch (error) {
+        onCopy(error);
+        await runTool(['cp', '--archive', '--reflink=auto', '--no-target-directory', original, folder]);
+      }
+    };
   };
 }

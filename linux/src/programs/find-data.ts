@@ -23,12 +23,18 @@ export async function findData(
     dataFolder,
     sinceMs,
     ignored,
-  }: { dataFolder: string; sinceMs: number; ignored: readonly [string, string] },
+    container,
+  }: {
+    dataFolder: string;
+    sinceMs: number;
+    ignored: readonly [string, string];
+    container?: string | undefined;
+  },
 ): Promise<string | undefined> {
   // BusyBox compares whole seconds, so it would miss a file from the same second as its reference.
   const reference = [`${ignored[0]}/before-start`, `${Math.floor(sinceMs / 1_000) - 1}`];
   const args = ['sh', '-c', FIND_DATA, 'sh', dataFolder, ...reference, ...ignored];
-  const search = await programs.start({ command: BUSYBOX, args, directory: '/' });
+  const search = await programs.start({ command: BUSYBOX, args, directory: '/', container });
   if ((await search.exited).code !== 0) throw new Error(`The search has failed: ${search.output()}`);
   return search.output().trim() || undefined;
 }

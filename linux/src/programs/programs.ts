@@ -168,3 +168,14 @@ export type RunCommand = (
   line: CommandLine,
   use: (command: RunningCommand) => Promise<void>,
 ) => Promise<void>;
+
+/** Changes the image of a node on its machine. The methods reject with a reason that the user can read. */
+export interface ImageService {
+  /** Pulls the image unless the machine has it, and starts a new idle container beside the one in use. Returns its name. */
+  prepare(
+    request: { image: string; specVersion: number; imageGrant: string },
+    signal: AbortSignal,
+  ): Promise<string>;
+  /** Makes the prepared container the one in use. This removes the other one, and ends its processes. */
+  use(): Promise<void>;
+}

@@ -80,7 +80,7 @@ async function runAgent(node: HeldNode, config: AgentConfig, host: NodeHost, log
   const parts: MachineParts = {
     ...(await programParts(config, access)),
     kernel,
-    shareFiles: fileSharer(access, config.user, onCopy),
+    stageFiles: fileSharer(access, config.user, onCopy),
     separateFolders: node.separateFolders,
     emptyMemoryFolders: node.emptyMemoryFolders,
     accepts: node.accepts,

@@ -10,10 +10,11 @@ import { createNodeHost, type NodeHost, type NodeHostOptions } from '@skep/host/
 import type { ProcessIdentity } from '@skep/host/process-identity';
 import type { KernelTarget, Nat } from '@skep/linux';
 import { computerUse, countMemoryKills } from '@skep/linux/computer';
-import { giveTo, loopDisk, separateWriters } from '@skep/linux/files';
+import { giveTo, loopDisk, ownFiles, separateWriters } from '@skep/linux/files';
 import {
   commandRunner,
   imagePrograms,
+  imageService,
   localPrograms,
   type NodeAccess,
   tarArchives,
@@ -139,6 +140,8 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
     countMemoryKills,
     measureDisk: diskDirectory === undefined ? undefined : () => measureDisk(diskDirectory),
     unpack,
+    stageFiles: ownFiles(`${dataDirectory}/next-files`),
+    images: config.imageSocket === undefined ? undefined : imageService(config.imageSocket),
     writeSecrets: (files: ReadonlyMap<string, Uint8Array>) => writeSecrets(config, files),
     archives: tarArchives(dataDirectory, image !== undefined, diskDirectory),
     runCommand: commandRunner(dataDirectory, image !== undefined),

@@ -6,11 +6,12 @@ import type { ShapedHost } from '@skep/host/shaped';
 import type {
   Archives,
   Disk,
+  ImageService,
   KernelTarget,
   Programs,
   RunCommand,
   SeparateWriters,
-  ShareFiles,
+  StageFiles,
 } from '@skep/linux';
 import type { ComputerUse } from '@skep/linux/computer';
 import type { Node, NodeOptions } from '@skep/p2p-core';
@@ -64,8 +65,9 @@ export interface MachineParts {
   /** Moves files to and from the place where the program runs. */
   readonly archives?: Archives;
   readonly runCommand?: RunCommand;
-  /** Set if many nodes can use one copy of their files. */
-  readonly shareFiles?: ShareFiles;
+  readonly stageFiles?: StageFiles;
+  /** Set if the configuration has `imageSocket`. */
+  readonly images?: ImageService | undefined;
   /** Empties the node's own folders in memory, such as /dev/shm, as a power cut does. */
   readonly emptyMemoryFolders?: () => Promise<unknown>;
   /**

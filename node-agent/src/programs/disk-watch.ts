@@ -16,7 +16,8 @@ export class DiskWatch {
   readonly #dataFolder: string;
   readonly #warn: (message: string) => void;
   /** Files in a `VOLUME` that are older than this came with the image. */
-  readonly #sinceMs: number;
+  #sinceMs: number;
+  #container: string | undefined;
   #mayBeEmpty: boolean;
 
   constructor(context: MachineContext, dataFolder: string, warn: (message: string) => void) {
@@ -26,6 +27,12 @@ export class DiskWatch {
     this.#sinceMs = context.host.clock.wallTime();
     // Without an image, a program has no VOLUME, and no other folder that ends with its machine.
     this.#mayBeEmpty = context.config.image !== undefined;
+  }
+
+  /** Call this before the program first starts in a new container. */
+  follow(container: string | undefined): void {
+    this.#container = container;
+    this.#sinceMs = this.#context.host.clock.wallTime();
   }
 
   /** Measures until `signal` aborts. Never rejects. */
@@ -53,6 +60,7 @@ export class DiskWatch {
       dataFolder: this.#dataFolder,
       sinceMs: this.#sinceMs,
       ignored,
+      container: this.#container,
     });
     return place === this.#dataFolder ? undefined : defined({ imageVolume: place?.slice(0, 300) });
   }

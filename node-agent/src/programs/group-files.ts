@@ -6,7 +6,7 @@ import type { MachineContext } from '../ports/service.ts';
 
 type Command = Pick<RunProgram, 'packs' | 'directory'>;
 
-const MAX_FAILURES = 8;
+const FILE_TRIES = 8;
 const retry: Backoff = { firstMs: 500, maxMs: 30_000 };
 const DOWNLOAD_MS = 600_000;
 
@@ -23,39 +23,46 @@ export function startFolder(context: MachineContext, { packs, directory }: Comma
   return context.config.image ? undefined : directory;
 }
 
-/** Call this only while the program is down. Rejects if a download fails too often, or with the signal's reason. */
-export async function fetchFiles(context: MachineContext, { packs }: Command, signal: AbortSignal) {
-  if (packs === undefined) return;
-  const { host, shareFiles } = context;
-  // An earlier version or machine may have left a copy. Removing it can fail if an image's user owns a file in it.
-  await host.files.remove(folderOf(context)).catch(() => undefined);
-  const downloadTo = (folder: string) => download(context, packs, folder, signal);
-  if (shareFiles === undefined) await downloadTo(folderOf(context));
-  else await shareFiles(packs, folderOf(context), downloadTo);
-}
-
-async function download(
+/**
+ * Downloads the files without touching the present ones. Resolves with a function that puts them in their place, which needs the
+ * program to be down. Rejects if a download fails too often, or with the signal's reason.
+ */
+export async function downloadFiles(
   context: MachineContext,
   packs: readonly string[],
-  folder: string,
   signal: AbortSignal,
-) {
-  const { host, config, client, unpack, log } = context;
-  let failures = 0;
-  let at = 0;
-  while (at < packs.length) {
+): Promise<() => Promise<void>> {
+  const { config, client, unpack, stageFiles } = context;
+  const install = await stageFiles!(packs, async (folder) => {
+    for (const pack of packs)
+      await withRetries(
+        context,
+        { subject: 'the files of the group', tries: FILE_TRIES, signal },
+        async () => {
+          const params = { cluster: config.cluster, pack };
+          const { body } = await client().getPack({ params, signal, timeoutMs: DOWNLOAD_MS });
+          await unpack!(body!, pack, folder);
+        },
+      );
+  });
+  return () => install(folderOf(context));
+}
+
+/** Tries a download several times. The pauses vary, because all nodes of a group begin at the same moment. */
+export async function withRetries<T>(
+  { host, log }: Pick<MachineContext, 'host' | 'log'>,
+  { subject, tries, signal }: { subject: string; tries: number; signal: AbortSignal },
+  download: () => Promise<T>,
+): Promise<T> {
+  for (let failures = 1; ; failures++) {
     try {
-      const params = { cluster: config.cluster, pack: packs[at]! };
-      const { body } = await client().getPack({ params, signal, timeoutMs: DOWNLOAD_MS });
-      await unpack!(body!, params.pack, folder);
-      at += 1;
+      return await download();
     } catch (error) {
       signal.throwIfAborted();
-      const problem = `Cannot get the files of the group: ${messageOf(error)}`;
-      failures += 1;
-      if (failures === MAX_FAILURES) throw new Error(problem);
+      const problem = `Cannot get ${subject}: ${messageOf(error)}`;
+      if (failures === tries) throw new Error(problem);
       log.warn(problem);
-      await sleep(host.clock, backoffMs(retry, failures), signal);
+      await sleep(host.clock, backoffMs(retry, failures, host.random), signal);
     }
   }
 }

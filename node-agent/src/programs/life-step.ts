@@ -14,6 +14,8 @@ export type LifeCommand = Pick<
   | 'stopGracePeriodMs'
   | 'isLasting'
   | 'desired'
+  | 'heldFor'
+  | 'awaitsMachines'
 > &
   Partial<Pick<ListedProgram, 'hasActiveFaults' | 'nodes' | 'specVersion'>>;
 

@@ -17,6 +17,7 @@
  * A fault can take effect late, so it also holds the program until its whole duration has passed since then.
  *
  * An operator's stop is no fault. It keeps the program down through new versions and all faults, until the operator starts it.
+ * An update does the same with `heldFor`, while it stops the whole group.
  */
 
 import type { ProgramFault, ProgramState, ProgramStatus } from '@skep/contract';
@@ -163,7 +164,7 @@ export class ProgramLife {
     if (this.#work !== undefined || this.#closing !== undefined) return Infinity;
     const { holding } = this.#faults;
     if (holding.length > 0) return Math.min(...holding.map((fault) => this.#endOf(fault)));
-    return phase.name === 'down' && !this.#isStopped ? phase.startAtMs : Infinity;
+    return phase.name === 'down' && !this.#mustStayDown ? phase.startAtMs : Infinity;
   }
 
   get state(): ProgramState {
@@ -181,10 +182,21 @@ export class ProgramLife {
     return this.#command?.desired?.isStopped ?? false;
   }
 
+  get #mustStayDown(): boolean {
+    return this.#isStopped || this.#command?.heldFor !== undefined;
+  }
+
+  get #hasProcesses(): boolean {
+    return this.#phase.name === 'running' || this.#work?.task.kind === 'stop';
+  }
+
   /** The operator's latest stop or start. A stop counts only when no process is left. */
   get #performed(): DesiredState | undefined {
-    const hasProcesses = this.#phase.name === 'running' || this.#work?.task.kind === 'stop';
-    return this.#isStopped && hasProcesses ? undefined : this.#command?.desired;
+    return this.#isStopped && this.#hasProcesses ? undefined : this.#command?.desired;
+  }
+
+  get #heldFor(): number | undefined {
+    return this.#hasProcesses ? undefined : this.#command?.heldFor;
   }
 
   /** The number of the latest start on this machine. It is 0 before the first. */
@@ -220,6 +232,7 @@ export class ProgramLife {
       state: this.state,
       starts: this.start,
       specVersion: this.#history.specVersion,
+      heldFor: this.#heldFor,
       appliedFaults: this.#faults.applied,
       waitsFor: phase.name === 'new' ? undefined : phase.waitsFor,
       waitedMs:
@@ -238,7 +251,7 @@ export class ProgramLife {
   }
 
   #summary(): string {
-    return `${this.state} ${this.start} ${this.#faults.applied.at(-1)} ${this.#performed?.atMs}`;
+    return `${this.state} ${this.start} ${this.#faults.applied.at(-1)} ${this.#performed?.atMs} ${this.#heldFor}`;
   }
 
   // ---- Inputs
@@ -370,10 +383,10 @@ export class ProgramLife {
   }
 
   #keepWaiting(nowMs: number, running: Running, missing: string, outputs: LifeOutput[]): void {
-    const { ready, isLasting, hasActiveFaults } = this.#command!;
+    const { ready, isLasting, hasActiveFaults, awaitsMachines } = this.#command!;
     const withinMs = ready?.withinMs ?? READY_WITHIN_MS;
     const ranMs = runTimeMs(running, nowMs);
-    if (hasActiveFaults) running.waitsSinceMs = ranMs;
+    if (hasActiveFaults || awaitsMachines) running.waitsSinceMs = ranMs;
     const isLate = ranMs - running.waitsSinceMs > withinMs;
     const problem = `was not ready after ${withinMs / 1_000} s: ${missing}`;
     if (isLate && !isLasting) {
@@ -436,7 +449,7 @@ export class ProgramLife {
       this.#begin({ task: { kind: 'stop', graceMs: 0 } }, outputs);
     } else if (this.#closing !== undefined) this.#close(nowMs, this.#closing, outputs);
     else if (this.#command === undefined) return;
-    else if (phase.name === 'running' && this.#isStopped) this.#stopOnRequest(nowMs, outputs);
+    else if (phase.name === 'running' && this.#mustStayDown) this.#stopOnRequest(nowMs, outputs);
     else if (phase.name === 'new' || this.#command.specVersion !== this.#fetchedVersion)
       this.#takeVersion(nowMs, outputs);
     else if (this.#faults.waiting.length > 0) this.#applyFault(nowMs, this.#faults.waiting.shift()!, outputs);
@@ -507,7 +520,7 @@ export class ProgramLife {
   /** Resumes or starts the program, unless a fault or an operator still holds it. */
   #recover(nowMs: number, phase: Running | Down, outputs: LifeOutput[]): void {
     this.#endFaults((fault) => nowMs >= this.#endOf(fault), outputs);
-    if (this.#faults.holding.length > 0 || this.#isStopped) return;
+    if (this.#faults.holding.length > 0 || this.#mustStayDown) return;
     if (this.state === 'paused') this.#begin({ task: { kind: 'resume' } }, outputs);
     if (phase.name === 'down' && nowMs >= phase.startAtMs) this.#launch(nowMs, outputs);
   }

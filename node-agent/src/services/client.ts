@@ -8,7 +8,7 @@ import { warmUpDiskCheck } from '../clients/disk-check.ts';
 import { adapters } from '../clients/index.ts';
 import { announceUrl, serveRelay } from '../clients/tracker.ts';
 import type { Service, ServiceContext } from '../ports/service.ts';
-import { fetchFiles, startFolder } from '../programs/group-files.ts';
+import { downloadFiles, startFolder } from '../programs/group-files.ts';
 import { createTorrentService } from './torrents.ts';
 
 export class ClientService implements Service {
@@ -59,7 +59,8 @@ export class ClientService implements Service {
     }
     const tracker = announceUrl({ ...command, tracker: this.#relay?.local ?? command.tracker });
     const { signal } = this.#end;
-    await fetchFiles(this.#context, command, signal);
+    const installFiles = command.packs && (await downloadFiles(this.#context, command.packs, signal));
+    await installFiles?.();
     const onFailure = (error: Error) => this.#fail(error);
     const client = await adapters[command.client]({
       ...command,

@@ -60,6 +60,7 @@ export class Registry {
   }
 
   async stop(): Promise<void> {
+    if (this.#child.killed) return;
     const ended = once(this.#child, 'exit');
     this.#child.kill('SIGKILL');
     await ended;

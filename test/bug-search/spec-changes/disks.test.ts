@@ -95,7 +95,7 @@ describe('a size', () => {
     launcher.growthProblem = 'Too often.';
     expect(await apply({ disk: '20GiB' })).toMatchObject({
       state: 'complete',
-      warnings: ['db-1', 'db-2'].map((slot) => `The disk of ${slot} has kept its old size. Too often.`),
+      warnings: ['db-2', 'db-1'].map((slot) => `The disk of ${slot} has kept its old size. Too often.`),
     });
     expect([await machines(), disks()]).toEqual(['db-1@2 db-2@2', firstDisks]);
   });

@@ -36,6 +36,8 @@ export class Lab {
   isCutOff: (slot: string) => boolean = () => false;
   /** The disk as each program reports it. */
   usageOf: (machine: Machine) => DiskUsage | undefined = () => undefined;
+  /** The time that a machine needs to pull an image. */
+  pullMs = 3_000;
   /** All machines so far, by their tokens. */
   readonly #machines = new Map<string, Machine>();
 
@@ -117,6 +119,7 @@ export class Lab {
       group: () => this.membersOf(prefixOf(slot)),
       usageOf: (machine) => this.usageOf(machine),
       onReadyStop: () => this.onReadyStop?.(slot),
+      pullMs: () => this.pullMs,
       onLaunch: () => this.onLaunch?.(slot),
     });
   }

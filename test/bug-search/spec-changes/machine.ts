@@ -1,5 +1,5 @@
 /** A machine without processes. It has the agent's real state machine, and plays the program that its settings name. */
-import type { AgentEvent, DiskUsage, Report, RunProgram } from '@skep/contract';
+import type { AgentEvent, DiskUsage, Download, ProgramStatus, Report, RunProgram } from '@skep/contract';
 import type { FakeAgent } from '@skep/control-api/testing';
 import { ProgramLife } from '../../../node-agent/src/programs/life.ts';
 import type { LifeInput, LifeOutput } from '../../../node-agent/src/programs/life-step.ts';
@@ -7,7 +7,7 @@ import type { LifeInput, LifeOutput } from '../../../node-agent/src/programs/lif
 /**
  * The commands of bad programs. `crash` fails at once, and `crash late` after 15 s. `hang` stops answering after 3 s, and `exit` ends
  * with 0 at that time. `break quorum` then makes all checks of its group fail. The command `quorum` is good, but
- * it is ready only while most of its group runs.
+ * it is ready only while most of its group runs. No machine can pull the image `missing`.
  */
 export const badCommands = ['crash', 'crash late', 'hang', 'exit', 'break quorum'];
 
@@ -19,15 +19,24 @@ export interface Surroundings {
   /** Called when the program starts. */
   onLaunch(): void;
   usageOf(machine: Machine): DiskUsage | undefined;
+  /** The time that the pull of an image takes. */
+  pullMs(): number;
 }
 
 export class Machine {
   readonly agent: FakeAgent;
   readonly slot: string;
-  /** The settings of the program's latest start. The image is that of the machine. */
+  /** The settings of the program's latest start, with the image that the machine then had. */
   started: RunProgram | undefined;
+  isRunning = false;
   readonly #life = new ProgramLife({ scrapeEveryMs: 1_000 });
   #command: RunProgram | undefined;
+  /** The image in use, and the one before it. */
+  images: (string | undefined)[];
+  #pulled: string | undefined;
+  /** The pull in progress. Without `update`, the state machine waits for it. */
+  #pull: (Download & { update?: number | undefined; endMs: number }) | undefined;
+  #download: ProgramStatus['download'];
   #hasJoined = false;
   #events: AgentEvent[] = [];
   #eventCount = 0;
@@ -41,6 +50,7 @@ export class Machine {
     this.#surroundings = surroundings;
     this.agent = agent;
     this.slot = agent.id.slot;
+    this.images = [agent.launched.config.image];
   }
 
   get isReady(): boolean {
@@ -63,9 +73,11 @@ export class Machine {
     if (!this.#hasJoined) await this.agent.join();
     this.#hasJoined = true;
     this.#endIfDue();
+    this.#finishPull();
     this.#step({ kind: 'timer' });
+    const status = { ...this.#life.status(nowMs), image: this.images[0], download: this.#download };
     const fields: Partial<Report> = this.#isProgram
-      ? { program: { ...this.#life.status(nowMs), metrics: {}, disk: this.#surroundings.usageOf(this) } }
+      ? { program: { ...status, metrics: {}, disk: this.#surroundings.usageOf(this) } }
       : {};
     const state = this.#isProgram && !this.#life.hasStartedUp ? 'joined' : 'serving';
     const { commands = [], eventsTaken } = await this.agent.report(state, {
@@ -80,14 +92,41 @@ export class Machine {
     for (const command of commands) {
       const stops =
         command.kind === 'stop' ||
-        (command.kind === 'run-program' && command.specVersion !== this.started?.specVersion);
+        (command.kind === 'run-program' &&
+          (command.specVersion !== this.started?.specVersion || command.heldFor));
       const isByOperator = command.kind === 'run-program' && command.desired?.isStopped;
       if (stops && wasReady && this.#isProgram && !isByOperator) this.#surroundings.onReadyStop();
       if (command.kind !== 'run-program') continue;
       this.#command = command;
       this.#step({ kind: 'command', command });
+      const { next } = command;
+      const isKnown = [this.#pull?.update, this.#download?.update].includes(next?.update);
+      if (next && !isKnown && (this.#pull === undefined || this.#pull.update)) this.#beginPull(next);
     }
     return commands.some(({ kind }) => kind === 'stop');
+  }
+
+  #beginPull(wanted: Download): void {
+    const isThere =
+      !this.agent.launched.config.imageKey || [...this.images, this.#pulled].includes(wanted.image);
+    this.#pull = { ...wanted, endMs: this.#nowMs + (isThere ? 0 : this.#surroundings.pullMs()) };
+    this.#finishPull();
+  }
+
+  #finishPull(): void {
+    if (this.#pull === undefined) return;
+    const { image, specVersion, update, endMs } = this.#pull;
+    const isAbandoned = update === undefined && specVersion !== this.#command!.specVersion;
+    if (this.#nowMs < endMs && !isAbandoned) return;
+    const problem = image === 'missing' && !this.images.includes(image) ? 'not found' : undefined;
+    if (update !== undefined || problem) this.#download = { specVersion, update, problem };
+    if (update === undefined && problem && !isAbandoned) return;
+    this.#pull = undefined;
+    if (!problem && !isAbandoned) this.#pulled = image;
+    if (update !== undefined) return;
+    if (!isAbandoned && this.agent.launched.config.imageKey && image !== this.images[0])
+      this.images = [image, this.images[0]];
+    this.#step({ kind: 'task-done' });
   }
 
   crashProgram(): void {
@@ -95,12 +134,13 @@ export class Machine {
   }
 
   #step(input: LifeInput): void {
+    if (input.kind === 'exited') this.isRunning = false;
     for (const output of this.#life.step(this.#nowMs, input)) this.#perform(output);
   }
 
   /** Undefined while the program is down. */
   get #behaviour(): unknown {
-    if (!['starting', 'ready', 'unready'].includes(this.#life.state)) return undefined;
+    if (!this.isRunning || this.#life.state === 'paused') return undefined;
     return this.started?.image === 'crash' ? 'crash' : this.started?.command;
   }
 
@@ -142,8 +182,14 @@ export class Machine {
       });
     }
     if (output.kind !== 'task') return;
+    if (output.task.kind === 'fetch-files') {
+      this.#beginPull(this.#command!);
+      return;
+    }
+    if (output.task.kind === 'stop') this.isRunning = false;
     if (output.task.kind === 'launch') {
-      this.started = { ...this.#command!, image: this.agent.launched.config.image };
+      this.isRunning = true;
+      this.started = { ...this.#command!, image: this.images[0] };
       this.#startedAtMs = this.#nowMs;
       this.#surroundings.onLaunch();
       this.#endIfDue();

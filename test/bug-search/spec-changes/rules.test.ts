@@ -220,10 +220,10 @@ it('does not spread a version that breaks only the other nodes, and names the wa
   for (const _ of [1, 2])
     expect(await apply({ groups: db({ command: 'break others' }) })).toMatchObject({
       state: 'failed',
-      pending: ['db-2@1', 'db-3@1'],
+      pending: ['db-1@1', 'db-2@1'],
     });
-  expect((await apply({ groups: db() })).message).toContain('redeploy db-1 with --force');
-  await api.redeployNode({ params: { ...params, slot: 'db-1' } });
+  expect((await apply({ groups: db() })).message).toContain('redeploy db-3 with --force');
+  await api.redeployNode({ params: { ...params, slot: 'db-3' } });
   expect(await apply({ groups: db() })).toMatchObject({ state: 'complete' });
 });
 
@@ -266,8 +266,8 @@ it('stops if an operator removes the node that has a bad version', async () => {
   const { lab, api, put } = await start({ groups: db() });
   await put({ groups: db({ command: 'hang' }) });
   await lab.pass(20);
-  await api.removeNode({ params: { ...params, slot: 'db-1' } });
-  expect(await lab.finish()).toMatchObject({ state: 'failed', pending: ['db-2@1', 'db-3@1'] });
+  await api.removeNode({ params: { ...params, slot: 'db-3' } });
+  expect(await lab.finish()).toMatchObject({ state: 'failed', pending: ['db-1@1', 'db-2@1'] });
 });
 
 it('repairs a group whose programs have all exited with 0', async () => {
@@ -278,8 +278,8 @@ it('repairs a group whose programs have all exited with 0', async () => {
 it('keeps a late crash on the first node with a longer `minReady`, and counts the failures', async () => {
   const { api, apply } = await start({ groups: db() });
   const groups = db({ command: 'crash late', minReadyMs: 60_000 });
-  expect(await apply({ groups })).toMatchObject({ state: 'failed', pending: ['db-2@1', 'db-3@1'] });
+  expect(await apply({ groups })).toMatchObject({ state: 'failed', pending: ['db-1@1', 'db-2@1'] });
   expect(await (await api.getMetrics({ query: { peers: 'each' } })).text()).toMatch(
-    /program_failures_total.*db-1.* [1-9]/,
+    /program_failures_total.*db-3.* [1-9]/,
   );
 });

@@ -24,9 +24,9 @@ const group = fc.record({
     { weight: 4, arbitrary: fc.constantFrom('serve', 'quorum', 'quorum') },
     { weight: 1, arbitrary: fc.constantFrom(...badCommands) },
   ),
-  image: rarely('crash', 'one', 'one', 'two'),
+  image: fc.oneof(rarely('crash', 'one', 'one', 'two'), rarely('missing', 'one', 'two')),
   ready: rarely({ command: 'check more' }, { command: 'check' }),
-  maxUnavailable: fc.constantFrom(1, 2),
+  maxUnavailable: fc.constantFrom(1, 2, '100%'),
   disk: fc.constantFrom('10GiB', '10GiB', '20GiB'),
 });
 const wish = fc.record({
@@ -47,7 +47,7 @@ const round = fc.record({
   during: fc.oneof(fc.constant([]), fc.array(interference, { maxLength: 3 })),
 });
 const story = fc.record({
-  runner: fc.constantFrom('docker', 'kubernetes'),
+  runner: fc.constantFrom('docker', 'kubernetes', 'aws', 'aws'),
   hasRing: rarely(true, false),
   first: wish,
   rounds: fc.array(round, { minLength: 1, maxLength: 5 }),
@@ -67,8 +67,14 @@ function specFrom({ groups, torrentPeers }: ValueOf<typeof wish>, hasRing: boole
 
 const isGood = ({ groups }: ClusterSpec) =>
   Object.values(groups!).every(
-    ({ command, image }) => image !== 'crash' && !badCommands.includes(String(command)),
+    ({ command, image }) =>
+      image !== 'crash' && image !== 'missing' && !badCommands.includes(String(command)),
   );
+/** A group's `maxUnavailable`. A group that the spec no longer has may lose two nodes at once. */
+function limitOf({ groups }: ClusterSpec, name: string): number {
+  const { maxUnavailable = 2 } = groups![name] ?? {};
+  return maxUnavailable === '100%' ? Infinity : Number(maxUnavailable);
+}
 const settingsOf = ({ command, image, ready }: Partial<NonNullable<Machine['started']>> = {}) => ({
   command,
   image,
@@ -96,14 +102,19 @@ class Operator {
   /** The nodes that the user has started since the last spec. */
   readonly #started = new Set<string>();
 
+  /** The nodes that the latest update restarts or replaces, each with the version that it ran before. */
+  #outdated = new Map<string, number | undefined>();
+
   constructor(lab: Lab, first: ClusterSpec) {
     this.#lab = lab;
     this.specs = [first];
     // A machine hears of the stop in its next report.
-    lab.onLaunch = (slot) =>
+    lab.onLaunch = (slot) => {
       expect(lab.seconds, `${slot} stays stopped`).toBeLessThanOrEqual(
         (this.#stopped.get(slot) ?? Infinity) + 1,
       );
+      this.#expectOneVersion(slot);
+    };
   }
 
   async interfere({ kind, node }: Interference): Promise<void> {
@@ -150,7 +161,7 @@ class Operator {
     const [, name] = /stopped, and maxUnavailable of (\w+)/.exec(dryRun.message) ?? [];
     if (name === undefined) throw dryRun;
     expect(this.#stoppedIn(body, name).length).toBeGreaterThanOrEqual(
-      Number(body.groups![name]!.maxUnavailable),
+      Math.min(limitOf(body, name), Number(body.groups![name]!.count)),
     );
     const { specVersion } = await api.getCluster({ params });
     await expect(api.applySpec({ params, body })).rejects.toThrow('skep nodes start');
@@ -184,7 +195,12 @@ class Operator {
     this.#started.clear();
     const isQuiet = during.length === 0;
     lab.surplus = plan.remove;
-    lab.onReadyStop = (slot) => this.#expectAvailability(slot);
+    const updated = [...plan.restart, ...plan.replace].map(({ slot }) => slot);
+    this.#outdated = new Map(updated.map((slot) => [slot, lab.living().get(slot)?.started?.specVersion]));
+    lab.onReadyStop = (slot) => {
+      this.#expectAvailability(slot);
+      if (updated.includes(slot) && !this.#removed.has(slot)) this.#expectDownload(slot, body);
+    };
     const isWell = (name: string) =>
       lab
         .membersOf(name)
@@ -198,6 +214,7 @@ class Operator {
         for (const action of during)
           if (action.second === second) await this.interfere(action).catch(ignoreRefusal);
       }));
+    this.#outdated.clear();
     for (const slot of ended?.removed ?? []) this.#added.delete(slot);
     const { state = 'complete', message } = ended ?? {};
     const lacksQuorum = Object.entries(body.groups!).some(
@@ -205,7 +222,7 @@ class Operator {
     );
     if (isQuiet && isGood(body) && !lacksQuorum)
       expect(state, `a good spec succeeds: ${message}`).toBe('complete');
-    for (const name of isQuiet ? healthyGroups : []) {
+    for (const name of isQuiet ? healthyGroups.filter((each) => limitOf(body, each) < Infinity) : []) {
       const reached = lab
         .membersOf(name)
         .filter(
@@ -242,10 +259,34 @@ class Operator {
     const notReady = this.#lab
       .membersOf(prefixOf(slot))
       .filter(({ notReadySinceMs }) => notReadySinceMs < nowMs - 1_000);
-    const { maxUnavailable = 2 } = this.specs.at(-1)!.groups![prefixOf(slot)] ?? {};
     expect(notReady.length, `${slot} stops only while enough of its group is ready`).toBeLessThan(
-      Number(maxUnavailable),
+      limitOf(this.specs.at(-1)!, prefixOf(slot)),
     );
+  }
+
+  #expectDownload(slot: string, { groups }: ClusterSpec): void {
+    const { agent, images } = this.#lab.living().get(slot)!;
+    if (agent.launched.config.imageKey && groups![prefixOf(slot)]!.image === 'missing')
+      expect(images, `${slot} stops only when it has the new image`).toContain('missing');
+  }
+
+  /** In a group that stops together, a node starts its new version only when no outdated program runs. */
+  #expectOneVersion(slot: string): void {
+    const isOld = ({ slot, started }: Machine) =>
+      this.#outdated.has(slot) && started?.specVersion === this.#outdated.get(slot);
+    const { started } = this.#lab.living().get(slot)!;
+    const newest = Math.max(...[...this.#outdated.values()].map((version) => version ?? 0));
+    if (
+      limitOf(this.specs.at(-1)!, prefixOf(slot)) < Infinity ||
+      !this.#outdated.has(slot) ||
+      started!.specVersion <= newest
+    )
+      return;
+    const running = this.#lab.membersOf(prefixOf(slot)).filter((each) => each.isRunning && isOld(each));
+    expect(
+      running.map((each) => each.slot),
+      `${slot} starts after the old programs have stopped`,
+    ).toEqual([]);
   }
 
   /** By slot: a text that changes with each new machine and each new version. Undefined for a program that has not started. */
@@ -287,7 +328,7 @@ class Operator {
             ),
           'ready nodes leave last',
         ).toEqual([]);
-        expect(length).toBeLessThanOrEqual(Number(this.specs.at(-1)!.groups![name]?.maxUnavailable ?? 2));
+        expect(length).toBeLessThanOrEqual(limitOf(this.specs.at(-1)!, name));
       }
     };
   }
@@ -379,6 +420,26 @@ const forgetRemovals: Bug = ({ update }) => {
 const healWithoutStop: Bug = ({ slots, redeployments }) => {
   if (slots && redeployments) Object.assign(slots, { desired: undefined });
 };
+
+const db = { count: 3, command: 'quorum', ready: { command: 'check' }, disk: '10GiB' };
+
+it.each([1, '100%'])(
+  'a new image survives a death in each phase (maxUnavailable %s)',
+  async (maxUnavailable) => {
+    const specWith = (image: string) =>
+      ClusterSpec.parse({ name: params.cluster, groups: { db: { ...db, image, maxUnavailable } } });
+    // These seconds cover the download, the stop, the start, and the time in which the update watches a node.
+    for (let second = 0; second < 12; second++) {
+      const lab = await Lab.open('aws');
+      const operator = new Operator(lab, specWith('one'));
+      await lab.api.applySpec({ params, body: specWith('one') });
+      await lab.pass(10);
+      await operator.apply(specWith('two'), [{ kind: 'kill', node: 2 * second, second }]);
+      await operator.apply(specWith('two'), []);
+      await lab.close();
+    }
+  },
+);
 
 it.each([
   ['healing starts a stopped node', healWithoutStop, 'stays stopped'],

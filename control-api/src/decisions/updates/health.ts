@@ -115,6 +115,10 @@ export function hasNothingToLose({ health, machine }: JudgedNode): boolean {
   return health === 'down' && !(runsProgram(machine.slot) && machine.hasServed);
 }
 
+/** Whether the node's program has become ready or has run for long, and has not ended. */
+export const isRunningProgram = ({ report }: JudgedNode): boolean =>
+  ['ready', 'unready', 'paused'].includes(report?.program?.state ?? '');
+
 export const describeNode = ({ name, status }: JudgedNode): string => `${name} ${status}.`;
 
 /** Whether the machine has joined, and has not begun to end. */

@@ -16,13 +16,20 @@
  * removes or stops becomes idle.
  */
 
-import { formatMachineId, formatTime, isUpdating, MAX_STARTING, runsProgram } from '@skep/contract';
+import {
+  formatMachineId,
+  formatTime,
+  isUpdating,
+  MAX_STARTING,
+  MIN_READY_MS,
+  runsProgram,
+} from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { firstLineOf } from '@skep/contract/words';
 import { type Change, type ClusterState, type DecidedEvent, put } from '../decision.ts';
 import { policyOf, startTimeOf, stopGraceOf } from '../groups.ts';
 import type { MachineRow, NodeRecord, UpdateFailure, UpdateRow } from '../rows.ts';
-import { isFailing, isWellSince, type JudgedNode } from './health.ts';
+import { isFailing, isUp, isWellSince, type JudgedNode } from './health.ts';
 import { enter, inPhase, pack, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { remedyOf, slotChanges, staysEmpty, stopped } from './update-row.ts';
 
@@ -68,7 +75,17 @@ export function withProgress(
   }
   const judged: NodeRecord[] = [];
   const warnings = new Set(update.warnings);
-  for (const before of starting) {
+  // A program may lack its quorum because another machine has not come. That machine is then to blame, so it goes first.
+  const hasCome = ({ slot }: Starting) => Number(isUp(bySlot.get(slot)!.machine));
+  for (const before of starting.toSorted((one, other) => hasCome(one) - hasCome(other))) {
+    const { slot, report } = bySlot.get(before.slot)!;
+    const { specVersion, problem } = report?.program?.download ?? {};
+    if (
+      problem !== undefined &&
+      specVersion === slot.specVersion &&
+      report!.program!.specVersion !== specVersion
+    )
+      return fail({ cause: 'download', message: describeDownload(before.slot, problem) });
     const node = afterRestart(before, bySlot.get(before.slot)!);
     const next = judgeStarting(state, withSignsOfLife(before, node, timing), node, timing);
     if ('cause' in next) return fail(next);
@@ -84,6 +101,9 @@ export function withProgress(
   });
   return { ...update, nodes: pack(checked), warnings: [...warnings], changedAtMs };
 }
+
+export const describeDownload = (slot: string, problem: string): string =>
+  `${slot} could not download the new version. ${problem.replace(/\.?$/, '.')}`;
 
 interface Observation {
   readonly state: ClusterState;
@@ -166,7 +186,8 @@ function diskWarning({ disks }: ClusterState, { slot: { slot }, report }: Judged
 
 /** How long a new node must stay ready. */
 function watchTimeOf(state: ClusterState, entry: Starting, timing: Timing): number {
-  const { minReadyMs = timing.minReadyMs } = policyOf(state, state.slots.get(entry.slot)!);
+  const usualMs = entry.isRestart ? Math.min(MIN_READY_MS, timing.minReadyMs) : timing.minReadyMs;
+  const { minReadyMs = usualMs } = policyOf(state, state.slots.get(entry.slot)!);
   return Math.max(entry.minReadyMs ?? 0, minReadyMs);
 }
 

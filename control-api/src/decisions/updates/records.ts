@@ -1,4 +1,5 @@
 /** Reads and changes the records that a rolling update keeps for its nodes. */
+import { isUpdating } from '@skep/contract';
 import type { MachineRow, NodeFacts, NodeRecord, UpdateRow } from '../rows.ts';
 
 type Phase = NodeRecord['phase'];
@@ -25,10 +26,16 @@ export function isAddingTo({ nodes }: UpdateRow, group: string): boolean {
   return nodes.records.some((record) => record.phase === 'to-add' && record.group === group);
 }
 
+/** The slots whose programs the update keeps down now. */
+export function heldSlots(update: UpdateRow | undefined): string[] {
+  if (!isUpdating(update) || !update!.nodes.records.some(({ isHeld }) => isHeld)) return [];
+  return recordsOf(update).flatMap(({ slot, isHeld }) => (isHeld ? slot : []));
+}
+
 /** Moves a node to the phase of `next`. It keeps its facts, and loses the fields of its old phase. */
 export function enter<Next extends NodeRecord>(before: NodeFacts | undefined, next: Next): Next & NodeFacts {
-  const { notReady, isServer, diedOnce, givenUp, toAdopt, inRemovalBatch, killed } = before ?? {};
-  const facts = { notReady, isServer, diedOnce, givenUp, toAdopt, inRemovalBatch, killed };
+  const { notReady, isServer, isHeld, diedOnce, givenUp, toAdopt, inRemovalBatch, killed } = before ?? {};
+  const facts = { notReady, isServer, isHeld, diedOnce, givenUp, toAdopt, inRemovalBatch, killed };
   return { ...next, ...(facts satisfies Record<keyof NodeFacts, unknown>) };
 }
 

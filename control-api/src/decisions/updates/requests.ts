@@ -1,6 +1,7 @@
 /** Starts and cancels rolling updates. A cluster has one update at a time. */
 
 import {
+  dataLossRefusal,
   isUpdating,
   MAX_STARTING,
   type NewUpdate,
@@ -21,7 +22,7 @@ import {
   refuse,
 } from '../decision.ts';
 import type { NodeFacts, NodeRecord, UpdateRow } from '../rows.ts';
-import { enter, inPhase, pack, type RecordIn, recordsOf, watched } from './records.ts';
+import { enter, heldSlots, inPhase, pack, type RecordIn, recordsOf, watched } from './records.ts';
 import { runningCluster, slotsOf, withUndoneOverride } from './update-row.ts';
 
 /** Replaces the outdated machines. If an update does that already, answers with that one. */
@@ -42,7 +43,7 @@ export function decideUpdateOutdated(
   const nodes = running.nodes.map((node) => withUndoneOverride(state, node));
   const work = planOutdated({ ...running, nodes }, { spec, base: state.baseRevision });
   const slots = slotsOf([...work.replace, ...work.restart, ...work.stayOutdated]);
-  return beginOnRequest(state, slots, { request, takesOutdated: true }, now);
+  return beginOnRequest(state, slots, slotsOf(work.replace), { request, takesOutdated: true }, now);
 }
 
 /** Replaces the machines of `slots`, which the request's selector has chosen. */
@@ -65,13 +66,14 @@ export function decideUpdateSelected(
       'update-not-possible',
       `${first} is stopped, so an update could not tell whether a new machine works. Start it, or redeploy it with --force.`,
     );
-  return beginOnRequest(state, slots, { request }, now);
+  return beginOnRequest(state, slots, slots, { request }, now);
 }
 
-/** Leaves the stopped ones among `slots` alone, and says so. */
+/** Leaves the stopped ones among `slots` alone, and says so. `replaced` are those that get new machines. */
 function beginOnRequest(
   state: ClusterState,
   slots: readonly string[],
+  replaced: readonly string[],
   work: Work,
   now: number,
 ): Decision<UpdateRow> {
@@ -79,7 +81,10 @@ function beginOnRequest(
   const { updated = [], stopped = [] } = Object.groupBy(slots, (slot) =>
     running.stopped.includes(slot) ? 'stopped' : 'updated',
   );
-  const refusal = stoppedRefusal(running, running.spec, { updated }, work.request?.maxUnavailable);
+  const override = work.request?.maxUnavailable;
+  const refusal =
+    stoppedRefusal(running, running.spec, { updated }, override) ??
+    dataLossRefusal(running, running.spec, replaced, override);
   if (refusal !== undefined) return refuse('update-not-possible', refusal);
   const warnings =
     stopped.length > 0 ? [`The update leaves these stopped nodes alone: ${shortList(stopped)}.`] : [];
@@ -128,6 +133,8 @@ export function begin(
   const known = idleRecords({
     ...facts,
     notReady,
+    // Otherwise these programs would start while the rest of their group is still stopping.
+    isHeld: heldSlots(state.update),
     isServer: slotsOf(last.filter(({ isServer }) => isServer)),
   });
   const pending = slots.map(

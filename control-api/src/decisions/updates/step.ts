@@ -3,8 +3,9 @@
  * update's row. So a control API that restarts simply goes on.
  *
  * 1. New groups start, removed programs return, and old machines that are not healthy get their update.
- * 2. The other machines follow group by group: the bootstrap nodes with the leader last, the index nodes, the groups of peers,
- *    and the groups of programs. The first machine of a group goes alone. All of them wait while the cluster heals.
+ * 2. When all healthy programs have downloaded their new version, the other machines follow group by group: the bootstrap nodes
+ *    with the leader last, the index nodes, the groups of peers, and the groups of programs from their highest numbers down.
+ *    The first machine of a group goes alone, unless together.ts applies. All of them wait while the cluster heals.
  * 3. The groups grow.
  * 4. Surplus nodes leave when all other work has succeeded, because a rollback could not bring their data back.
  */
@@ -13,30 +14,33 @@ import {
   clusterKindOf,
   formatTime,
   isUpdating,
+  keepsContainer,
   MAX_STARTING,
   misplacedDataRefusal,
   programTimesOf,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
+import { shortList } from '@skep/contract/words';
 import { formatActor } from '../actor.ts';
 import { type ClusterState, type Decided, put, storedSpecs } from '../decision.ts';
 import { type CurrentGroup, declaredSpec, groupOf } from '../groups.ts';
 import { isHeld } from '../healing/lease.ts';
 import { replace } from '../healing/redeployment.ts';
-import { withCurrentSpec } from '../programs.ts';
+import { nextDownload, withCurrentSpec } from '../programs.ts';
 import type { UpdateRow } from '../rows.ts';
 import {
   describeNode,
   hasNothingToLose,
   isFailing,
+  isRunningProgram,
   isUp,
   isWell,
   isWellSince,
   type JudgedNode,
   judgeNodes,
 } from './health.ts';
-import { isLate, withProgress } from './progress.ts';
+import { describeDownload, isLate, withProgress } from './progress.ts';
 import { enter, inPhase, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { addNext, adoptNext, growNext, removeNext, removeUseless, withFinishedRemovals } from './resize.ts';
 import { countCopies, lastCopyRefusal, riskToRing, riskToTorrents } from './safety.ts';
@@ -49,7 +53,17 @@ import {
   type Step,
   type StepInput,
 } from './situation.ts';
-import { ended, groupNameOf, isAdded, remedyOf, save, staysEmpty, stopped } from './update-row.ts';
+import { goTogether, hold, nextOfHeld } from './together.ts';
+import {
+  ended,
+  groupNameOf,
+  isAdded,
+  remedyOf,
+  save,
+  slotChanges,
+  staysEmpty,
+  stopped,
+} from './update-row.ts';
 
 export function decideUpdateStep(state: ClusterState, input: StepInput, now: number): Decided<Next> {
   const stored = state.update;
@@ -70,12 +84,18 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const isRunning = update.state === 'running';
   const refusal = isRunning ? (lastCopyRefusal(copies, update) ?? dataRefusal(situation)) : undefined;
   if (refusal !== undefined) return save(state, stopped(update, { cause: 'data', message: refusal }, now));
+  const failedDownload = isRunning ? downloadFailure(situation) : undefined;
+  if (failedDownload !== undefined)
+    return save(state, stopped(update, { cause: 'download', message: failedDownload }, now));
 
-  const step = isRunning ? nextStep(situation) : undefined;
+  // A group that has begun to stop together goes on even after a cancellation, or it would start with mixed versions.
+  const ofHeld = nextOfHeld(situation, (node) => updateNode(situation, node));
+  const step = ofHeld ?? (isRunning ? nextStep(situation) : undefined);
   if (typeof step === 'object') return step;
   const [starting] = inPhase(records, 'starting');
   const awaited = nodes.find(({ slot }) => slot.slot === starting?.slot);
-  if (awaited !== undefined) return save(state, { ...update, message: describeNode(awaited) });
+  if (awaited !== undefined)
+    return save(state, { ...update, message: ofHeld === undefined ? describeNode(awaited) : step! });
   if (step === undefined) return ended(update, isRunning ? 'complete' : 'cancelled', now);
   // The update may be waiting for a program that stops, or for one that catches up after healing.
   const { readyMs } = programTimesOf(declaredSpec(state.about.spec));
@@ -87,16 +107,32 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   return save(state, stopped(update, { cause: 'deadline', message }, now));
 }
 
-/** Protects the data that a program keeps in a `VOLUME` of its image, because that would end with the machine. */
+/** Protects the data that a program keeps in a `VOLUME` of its image, because that would end with the container. */
 function dataRefusal({ state, update, nodes }: Situation): string | undefined {
   for (const { slot, machine } of nodes) {
     const imageVolume = machine.emptyData?.imageVolume;
     if (imageVolume === undefined || !isUp(machine)) continue;
     const { phase, givenUp } = recordOf(update, slot.slot);
-    if (phase === 'pending' && !givenUp && remedyOf(state, update, machine) !== 'restart')
-      return misplacedDataRefusal(slot.slot, imageVolume);
+    const isKept = update.takesOutdated && keepsContainer(slotChanges(state, slot));
+    if (phase === 'pending' && !givenUp && !isKept) return misplacedDataRefusal(slot.slot, imageVolume);
   }
   return undefined;
+}
+
+/** The healthy programs that must download their new version before the first one stops, each with its result so far. */
+function downloadsOf({ state, update, staying }: Situation) {
+  return staying
+    .filter((node) => recordOf(update, node.slot.slot).phase === 'pending' && !isFailing(node))
+    .filter(({ slot }) => !recordOf(update, slot.slot).isHeld && nextDownload(state, slot))
+    .map(({ slot: { slot }, report }) => {
+      const { download } = report?.program ?? {};
+      return { slot, result: download?.update === update.id ? download : undefined };
+    });
+}
+
+function downloadFailure(situation: Situation): string | undefined {
+  const failed = downloadsOf(situation).find(({ result }) => result?.problem !== undefined);
+  return failed && `${describeDownload(failed.slot, failed.result!.problem!)} Its program keeps running.`;
 }
 
 function nextStep(situation: Situation): Step {
@@ -111,9 +147,12 @@ function nextStep(situation: Situation): Step {
 
 /** New nodes can take the quorum from the old ones. Those must not then count as broken from the start, or they would all get the new version. */
 function addFirst(situation: Situation, group: string): Step {
-  const mustWait = situation.staying.some(
-    (node) => node.slot.group === group && hasOpenCheck(situation, node),
+  const pending = situation.staying.filter(
+    ({ slot }) => slot.group === group && recordOf(situation.update, slot.slot).phase === 'pending',
   );
+  // A node that returns has the new version, so it must not meet the old one.
+  if (pending.length > 0 && goTogether(situation, pending)) return undefined;
+  const mustWait = pending.some((node) => hasOpenCheck(situation, node));
   return mustWait ? `The nodes of ${group} must pass their checks.` : addNext(situation, group);
 }
 
@@ -129,16 +168,27 @@ function updateNext(situation: Situation): Step {
   // The groups of peers alternate in the slots. Their order must not change with each node that the update takes.
   const groups = [...Map.groupBy(nodes, ({ slot }) => slot.group).values()]
     .map((members) => members.filter(isPending))
-    .filter((pending) => pending.length > 0);
+    .filter((pending) => pending.length > 0)
+    // As in a StatefulSet. The first node is often the primary, which must not be newer than its replicas.
+    .map((pending) => (pending[0]!.slot.role === 'program' ? pending.toReversed() : pending));
   for (const pending of inPhase(records, 'starting').length < MAX_STARTING ? groups : []) {
-    const failing = nextFailing(situation, pending);
-    if (failing !== undefined) return updateNode(situation, failing);
+    const repair = repairIn(situation, pending);
+    if (typeof repair === 'object') return repair;
   }
+  const downloading = downloadsOf(situation).flatMap(({ slot, result }) => (result ? [] : slot));
+  if (downloading.length > 0) return `These nodes download the new version first: ${shortList(downloading)}.`;
   // Skep's own groups keep their order. A group of programs that must wait lets the next one pass.
   const hasOnlyPrograms = groups.every(([first]) => first!.slot.role === 'program');
   return firstStep(hasOnlyPrograms ? groups : groups.slice(0, 1), (pending) =>
     updateInGroup(situation, pending),
   );
+}
+
+/** Updates the unhealthy nodes of a group before its turn. */
+function repairIn(situation: Situation, pending: readonly JudgedNode[]): Step {
+  if (goTogether(situation, pending)) return pending.every(isFailing) ? hold(situation, pending) : undefined;
+  const failing = nextFailing(situation, pending);
+  return failing && updateNode(situation, failing);
 }
 
 /**
@@ -174,6 +224,7 @@ function updateInGroup(situation: Situation, candidates: readonly JudgedNode[]):
   const mustWait = inPhase(records, 'starting').some((entry) =>
     groupNameOf(state, entry) === group.name ? isAdded(state, update, entry) : !entry.wasDown,
   );
+  if (goTogether(situation, candidates)) return mustWait ? MACHINES_START : hold(situation, candidates);
   const limit = limitIn(situation, group);
   if (typeof limit === 'string') return limit;
   if (mustWait || roomIn(situation, group) < 1) return MACHINES_START;
@@ -217,7 +268,7 @@ function troubleOf(
   });
   if (troubled !== undefined && isWell(troubled)) return `The nodes of ${group} must pass their checks.`;
   if (troubled !== undefined && runsProgram(troubled.name)) {
-    const next = inPhase(records, 'pending').find((record) => groupNameOf(state, record) === group)!.slot;
+    const next = inPhase(records, 'pending').findLast((record) => groupNameOf(state, record) === group)!.slot;
     return `The group must heal first: ${describeNode(troubled)} To go on anyway, redeploy ${next} with --force.`;
   }
   if (troubled !== undefined) return `The cluster must heal first: ${describeNode(troubled)}`;
@@ -242,12 +293,13 @@ function updateNode(situation: Situation, node: JudgedNode): Decided<Next> {
   const entry: RecordIn<'starting'> = {
     ...watched(isRestart ? machine : { slot: slot.slot, generation: slot.generation + 1 }, now),
     ...(isRestart && { isRestart }),
-    ...(runsProgram(slot.slot) && isFailing(node) && { wasDown: true }),
+    ...(runsProgram(slot.slot) &&
+      isFailing(node) &&
+      !recordOf(update, slot.slot).isHeld && { wasDown: true }),
   };
-  const wasRunning = ['ready', 'unready', 'paused'].includes(node.report?.program?.state ?? '');
   const record = {
     ...enter(recordOf(update, slot.slot), entry),
-    ...(wasRunning && { isServer: true as const }),
+    ...(isRunningProgram(node) && { isServer: true as const }),
   };
   const next = defined({ ...withRecords(update, [record]), message: undefined, changedAtMs: now });
   return { answer: 'again', changes: [...changes, put.update(next)], guards: ['lease', 'ring'], events };

@@ -53,8 +53,13 @@ export function slotChanges(
   machine = currentMachine(state, slot),
 ): NodeChange[] {
   const { about, baseRevision: base } = state;
+  const { pullsImages } = about;
   const node = withUndoneOverride(state, runningNode(state, slot, machine));
-  return changesOf(node, templateOf(state, slot), { group: targetGroups(about).get(slot.group), base });
+  return changesOf(node, templateOf(state, slot), {
+    group: targetGroups(about).get(slot.group),
+    base,
+    pullsImages,
+  });
 }
 
 export function withUndoneOverride(
@@ -140,6 +145,7 @@ export function runningCluster(state: ClusterState): RunningCluster {
     ),
     shaping: about.shaping,
     orphanMs: about.orphanMs,
+    pullsImages: about.pullsImages,
     lastNumbers: about.lastNumbers,
     disks: [...state.disks.keys()],
     stopped: slotsOf(

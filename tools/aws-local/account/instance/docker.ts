@@ -3,7 +3,7 @@
  * Fake Docker CLI for emulated instances, which have no Docker engine.
  * - `login` saves the password, which `pull` needs.
  * - `pull` unpacks an image from ECR, unless it is the Skep image that this guest was built on.
- * - `image inspect` prints an image's command.
+ * - `image inspect` prints an image's configuration, and `rmi` forgets an image.
  * - `run` starts the image's program directly, with its user, its environment and its cgroup. Skep's image gets only
  *   the added capabilities, and its mounts become symbolic links. Another image gets its own root folder and process
  *   namespace, with real mounts. As root, it has the guest's capabilities except NET_ADMIN and those that were dropped.
@@ -16,6 +16,7 @@ import {
   chownSync,
   existsSync,
   mkdirSync,
+  openSync,
   readFileSync,
   rmSync,
   statSync,
@@ -48,6 +49,7 @@ interface Manifest {
 }
 
 const STATE = '/run/emulated-docker';
+const CONSOLE = '/proc/1/fd/1';
 const IMAGES = '/var/lib/emulated-docker';
 const DEFAULT_PATH = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 const MANIFEST_TYPE = 'application/vnd.docker.distribution.manifest.v2+json';
@@ -56,7 +58,8 @@ const [command, ...rest] = withoutConfig(process.argv.slice(2));
 if (command === 'pull') await pull(rest.at(-1)!);
 else if (command === 'login') writeFileSync(loginFile(rest.at(-1)!), readFileSync(0, 'utf8').trim());
 else if (command === 'run') await run(rest);
-else if (command === 'image' && rest[0] === 'inspect') inspectImage(rest.at(-2)!, rest.at(-1)!);
+else if (command === 'image' && rest[0] === 'inspect') console.log(JSON.stringify(readImage(rest.at(-1)!)));
+else if (command === 'rmi') rmSync(imageFile(rest.at(-1)!));
 else if (command === 'rm') remove(rest.at(-1)!);
 else fail(`the fake docker does not support ${command}`);
 
@@ -98,11 +101,12 @@ function readImage(reference: string): ImageConfig {
   return JSON.parse(readFileSync(imageFile(reference), 'utf8'));
 }
 
-/** Knows the two formats of the user data: the configuration as JSON, and each word of the command with a NUL after it. */
-function inspectImage(format: string, reference: string): void {
-  const config = readImage(reference);
-  const words = [...(config.Entrypoint ?? []), ...(config.Cmd ?? []), ''];
-  console.log(format === '{{json .Config}}' ? JSON.stringify(config) : words.join('\0'));
+/** Gives a container its own root folder. Hard links make that quick, so only new files are really its own. */
+function withOwnRoot(image: ImageConfig): ImageConfig {
+  if (image.root === undefined) return image;
+  const root = `${image.root}-${process.pid}`;
+  execFileSync('cp', ['--archive', '--link', image.root, root]);
+  return { ...image, root };
 }
 
 async function run(args: string[]): Promise<void> {
@@ -133,7 +137,7 @@ async function run(args: string[]): Promise<void> {
       detach: flag,
     },
   });
-  const image = readImage(reference);
+  const image = withOwnRoot(readImage(reference));
   const mounts = (values.mount ?? []).map(mountOf);
   if (image.root === undefined) for (const mount of mounts) link(mount);
   else bindInto(image.root, mounts);
@@ -183,7 +187,10 @@ async function run(args: string[]): Promise<void> {
       env: Object.fromEntries(environment.map(variable)),
       // Start a new process group, so that `rm` can kill all of it.
       detached: true,
-      stdio: ['ignore', 'inherit', 'inherit'],
+      // The caller of a detached container may read this command's output until its end.
+      stdio: values.detach
+        ? ['ignore', openSync(CONSOLE, 'a'), openSync(CONSOLE, 'a')]
+        : ['ignore', 'inherit', 'inherit'],
     },
   );
   writeFileSync(pidFile(values.name!), String(child.pid));
