@@ -195,7 +195,7 @@ describe('options', () => {
     expect(JSON.stringify(chosen)).not.toContain('SKEP_BUILD_FUNCTION');
     chosen.hasResourceProperties('AWS::Lambda::Function', {
       Environment: {
-        Variables: { SKEP_BASE_REVISION: JSON.stringify({ image, instanceTypes: ['t4g.small'] }) },
+        Variables: { SKEP_BASE_REVISION: JSON.stringify({ image, instanceTypes: ['t3.small'] }) },
       },
     });
     const policies = JSON.stringify(chosen.findResources('AWS::IAM::Policy'));
@@ -388,9 +388,9 @@ describe('validation', () => {
   });
 
   it.each([
-    [{ cluster: { placement: { instanceTypes: ['m7i.large'] } } }, 'm7i.large is x86_64'],
+    [{ cluster: { placement: { instanceTypes: ['m7g.large'] } } }, 'm7g.large is arm64'],
     [{ cluster: { placement: { zones: ['Frankfurt'] } } }, 'There is no zone Frankfurt'],
-    [{ controlInstanceType: new ec2.InstanceType('t3.small') }, 't3.small is x86_64'],
+    [{ controlInstanceType: new ec2.InstanceType('t4g.small') }, 't4g.small is arm64'],
     [{ image: 'registry.example/skep:latest' }, 'has no registry or no digest'],
     [{ budgetUsd: 50 }, 'Set alertEmail'],
     [{ cluster: { groups: { app: { command: './app', files: ['app'] } } } }, 'cluster.groups.app.files'],

@@ -110,7 +110,7 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    * @default - the zones of the cluster's placement, or else the region's first two
    */
   readonly zones?: readonly string[];
-  /** @default arm64 */
+  /** @default x86_64 */
   readonly architecture?: Architecture;
   /**
    * The groups that run on Spot instances, such as `['cache']`. A role, such as `peer`, stands for all its groups.
@@ -125,12 +125,12 @@ export interface ClusterProps extends VolumeProps, AlertProps {
   readonly onDemandFallback?: boolean;
   /**
    * Instance type of the nodes for which neither the group nor the cluster's placement lists one.
-   * @default - the first type of the declared cluster, or else t4g.small, or t3.small for x86_64
+   * @default - the first type of the declared cluster, or else t3.small, or t4g.small for arm64
    */
   readonly nodeInstanceType?: ec2.InstanceType;
   /**
    * Instance type of the control API.
-   * @default t4g.small, or t3.small for x86_64
+   * @default t3.small, or t4g.small for arm64
    */
   readonly controlInstanceType?: ec2.InstanceType;
   /**

@@ -11,11 +11,11 @@ export type Architecture = 'arm64' | 'x86_64';
 
 /** The kind of instance that runs Skep's container. */
 export interface ContainerHostProps {
-  /** @default arm64 */
+  /** @default x86_64 */
   readonly architecture?: Architecture;
   /**
    * Must match `architecture`. For nodes, the cluster's placement can override it.
-   * @default t4g.small, or t3.small for x86_64
+   * @default t3.small, or t4g.small for arm64
    */
   readonly instanceType?: ec2.InstanceType;
   /**
@@ -25,7 +25,7 @@ export interface ContainerHostProps {
   readonly machineImage?: ec2.IMachineImage;
 }
 
-export const DEFAULT_ARCHITECTURE: Architecture = 'arm64';
+export const DEFAULT_ARCHITECTURE: Architecture = 'x86_64';
 
 export const DEFAULT_VOLUME_GIB = 30;
 export const defaultInstanceTypes: Record<Architecture, string> = { arm64: 't4g.small', x86_64: 't3.small' };

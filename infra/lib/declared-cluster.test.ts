@@ -41,7 +41,7 @@ describe('a company’s stack', () => {
     own: { image: { repository: new ecr.Repository(stack, 'OwnImages'), imageTag: 'v2' } },
     named: {
       image: '123456789012.dkr.ecr.eu-west-1.amazonaws.com/team/app:1',
-      instanceTypes: ['m7g.large'],
+      instanceTypes: ['m7i.large'],
       secrets: {
         key: 'validators/$SKEP_SLOT',
         password: new Secret(stack, 'Password', { encryptionKey: new kms.Key(stack, 'SecretKey') }),
@@ -133,7 +133,7 @@ it.each<[GroupSpec, string]>([
     { build, files: ['a.py'] },
     'cluster.groups.app.files: A deployment cannot send files. Copy them into the image',
   ],
-  [{ build, instanceTypes: ['m7i.large'] }, 'm7i.large is x86_64, but the image is built for arm64'],
+  [{ build, instanceTypes: ['c7g.large'] }, 'Choose another type, or set architecture=arm64'],
   [{ build, secrets: { key: 'keys/$SKEP_SLOT' } }, 'keys/app-4 lies in the context of a build'],
   [{ build, ready: { tcp: 70_000 } }, 'cluster.groups.app.ready.tcp: '],
   [{ build, region: 'eu-central-1' }, 'cluster.groups.app.region: '],

@@ -19,7 +19,7 @@ export interface GroupBuilderProps {
   readonly logGroup: logs.ILogGroup;
   /** The `build` function, which starts, follows and stops the builds. */
   readonly build: lambda.Function;
-  /** @default arm64 */
+  /** @default x86_64 */
   readonly architecture?: Architecture;
 }
 

@@ -53,11 +53,10 @@ describe('an image builder', () => {
     });
   });
 
-  it('builds on Arm in privileged mode, within the Lambda timeout', () => {
+  it('builds on x86_64 in privileged mode, within the Lambda timeout', () => {
     template.hasResourceProperties('AWS::CodeBuild::Project', {
       Environment: {
-        Type: 'ARM_CONTAINER',
-        Image: 'aws/codebuild/amazonlinux-aarch64-standard:3.0',
+        Type: 'LINUX_CONTAINER',
         PrivilegedMode: true,
       },
       TimeoutInMinutes: 14,
@@ -92,10 +91,10 @@ describe('the source', () => {
   });
 });
 
-it('builds x86_64 images on an x86_64 machine', () => {
-  build({ source: source('x86', small), architecture: 'x86_64' }).template.hasResourceProperties(
+it('builds arm64 images on an arm64 machine', () => {
+  build({ source: source('arm', small), architecture: 'arm64' }).template.hasResourceProperties(
     'AWS::CodeBuild::Project',
-    { Environment: { Type: 'LINUX_CONTAINER' } },
+    { Environment: { Type: 'ARM_CONTAINER', Image: 'aws/codebuild/amazonlinux-aarch64-standard:3.0' } },
   );
 });
 

@@ -27,7 +27,7 @@ export interface ImageBuilderProps {
    * @default - node:24-slim from Amazon ECR Public
    */
   readonly baseImage?: string;
-  /** @default arm64 */
+  /** @default x86_64 */
   readonly architecture?: Architecture;
   /**
    * Number of recent images to keep.

@@ -61,12 +61,12 @@ describe('a fleet', () => {
     all({ InstanceMarketOptions: Match.absent() });
   });
 
-  it('uses the ECS-optimised arm64 AMI by default', () => {
+  it('uses the ECS-optimised x86_64 AMI by default', () => {
     template.hasParameter('*', {
       Type: 'AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>',
-      Default: '/aws/service/ecs/optimized-ami/amazon-linux-2023/arm64/recommended/image_id',
+      Default: '/aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id',
     });
-    all({ InstanceType: 't4g.small' });
+    all({ InstanceType: 't3.small' });
   });
 
   it('allows only traffic between nodes, above the ports of SSH and the freezer', () => {
@@ -111,12 +111,12 @@ describe('a fleet with custom properties', () => {
     expect(() => fleetTemplate({ onDemandFallback: true })).toThrow('Set spot too');
   });
 
-  it('selects a matching AMI and instance type for x86_64', () => {
-    const template = fleetTemplate({ architecture: 'x86_64' });
+  it('selects a matching AMI and instance type for arm64', () => {
+    const template = fleetTemplate({ architecture: 'arm64' });
     template.hasParameter('*', {
-      Default: '/aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id',
+      Default: '/aws/service/ecs/optimized-ami/amazon-linux-2023/arm64/recommended/image_id',
     });
-    template.allResourcesProperties('AWS::EC2::LaunchTemplate', data({ InstanceType: 't3.small' }));
+    template.allResourcesProperties('AWS::EC2::LaunchTemplate', data({ InstanceType: 't4g.small' }));
   });
 
   it('uses a custom machine image', () => {
@@ -126,9 +126,12 @@ describe('a fleet with custom properties', () => {
   });
 
   it.each([
-    [{ instanceType: 'm7i.large' }, 'm7i.large is x86_64, but the image is built for arm64'],
-    [{ instanceType: 'c7g.large', architecture: 'x86_64' as const }, 'c7g.large is arm64'],
-    [{ instanceType: 'large' }, 'large is not an instance type. Use a name such as t4g.small'],
+    [
+      { instanceType: 'm7i.large', architecture: 'arm64' as const },
+      'm7i.large is x86_64, but the image is built for arm64',
+    ],
+    [{ instanceType: 'c7g.large' }, 'c7g.large is arm64'],
+    [{ instanceType: 'large' }, 'large is not an instance type. Use a name such as t3.small'],
   ])('rejects %j', (props, message) => {
     expect(() => fleetTemplate({ ...props, instanceType: new ec2.InstanceType(props.instanceType) })).toThrow(
       message,

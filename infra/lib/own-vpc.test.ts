@@ -17,7 +17,7 @@ describe('a cluster in the user’s VPC', () => {
     (stack) => {
       new Cluster(stack, 'Cluster', {
         network: { vpc: new ec2.Vpc(stack, 'Own', { maxAzs: 1 }), nodeSubnets, peerSubnets, controlSubnets },
-        nodeInstanceType: ec2.InstanceType.of(ec2.InstanceClass.C7G, ec2.InstanceSize.LARGE),
+        nodeInstanceType: ec2.InstanceType.of(ec2.InstanceClass.C7I, ec2.InstanceSize.LARGE),
         controlInstanceType: new ec2.InstanceType(new CfnParameter(stack, 'Size').valueAsString),
         machineImage: ec2.MachineImage.genericLinux({ [env.region]: 'ami-0123456789abcdef0' }),
       });
@@ -46,7 +46,7 @@ describe('a cluster in the user’s VPC', () => {
   });
 
   it.each([
-    ['nodes', 'c7g.large', 1],
+    ['nodes', 'c7i.large', 1],
     ['control API', { Ref: 'Size' }, 1],
   ])('applies the instance type and machine image to the %s', (_, InstanceType, count) => {
     const LaunchTemplateData = { InstanceType, ImageId: 'ami-0123456789abcdef0' };
@@ -73,14 +73,14 @@ describe('a cluster in the user’s stack', () => {
     const { Outputs } = templateOf((stack) => {
       new Cluster(stack, 'Table', {
         spotGroups: ['peer'],
-        nodeInstanceType: new ec2.InstanceType('c7g.large'),
+        nodeInstanceType: new ec2.InstanceType('c7i.large'),
       });
       new Cluster(stack, 'Second', { deploymentName: 'Wasps' });
     }).toJSON();
     expect(Outputs).toMatchObject({
       ControlGroup: { Value: { Ref: expect.stringMatching(/^Table/) } },
       DeployFunction: { Value: { Ref: expect.stringMatching(/^Table/) } },
-      NodeInstanceType: { Value: 'c7g.large' },
+      NodeInstanceType: { Value: 'c7i.large' },
       Spot: { Value: 'peer' },
     });
   });

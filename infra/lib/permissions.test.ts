@@ -479,7 +479,7 @@ describe('function roles', () => {
       action: 'ssm:GetParameters',
       resource: `arn:aws:ssm:${REGION}:${ACCOUNT}:parameter/${name}`,
     });
-    const ami = 'aws/service/ecs/optimized-ami/amazon-linux-2023/arm64/recommended/image_id';
+    const ami = 'aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id';
     // The simulator cannot evaluate the ARN of a public parameter, which has no account.
     const readers = Object.entries(resources).filter(([, each]) =>
       JSON.stringify(each).includes(`"::parameter/${ami}"`),

@@ -67,7 +67,7 @@ function environment() {
 const skep = (...args: string[]) => runCli(args, state, environment());
 
 it('a new account fails before the confirmation, and learns what fits and how to get more', async () => {
-  quotas = { 'L-1216C47A': 5, 'L-5ED1D25B': 0, lambda: 5 };
+  quotas = { 'L-1216C47A': 5, 'L-9D07B6EF': 0, lambda: 5 };
   const { code, stderr } = await skep('aws', 'deploy');
   expect(stderr).toContain('Run: npx cdk bootstrap aws://123456789012/eu-central-1');
   expect(stderr).toContain('Skep needs 18 for 9 instances. Only 2 would fit');
@@ -81,12 +81,12 @@ it('a new account fails before the confirmation, and learns what fits and how to
 });
 
 it.each([
-  ['PAID', /ok +on-demand vCPUs\n.*Skep needs 4 for 4 instances.*c7g.medium/],
+  ['PAID', /ok +on-demand vCPUs\n.*Skep needs 4 for 4 instances.*c7a.medium/],
   ['FREE', /ok +a plan that allows.*\n.*Free plan.*\n.*\n.*Skep needs 8 for 4 instances/],
   ['AccessDeniedException', /^Warning: the account's plan is unknown.*Skep needs 4 for 4 instances/s],
 ] as const)('the acceptance run chooses its instance type if the plan is %s', async (answer, expected) => {
   // The missing CodeBuild quota ends the run before it deploys.
-  quotas = { 'L-1216C47A': 5, 'L-5ED1D25B': 0 };
+  quotas = { 'L-1216C47A': 5, 'L-9D07B6EF': 0 };
   plan = answer;
   const script = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
   const options = { cwd: state, env: { ...process.env, ...environment() } };
@@ -122,7 +122,8 @@ it.each([
     plan = answer;
     const spec = join(state, 'large.yaml');
     writeFileSync(spec, '{ name: lab, placement: { instanceTypes: [t4g.small, c7g.large] } }');
-    const { code, stderr } = await skep('aws', 'deploy', spec, '--control-instance-type', 'm7g.large');
+    const options = ['--control-instance-type', 'm7g.large', '--set', 'architecture=arm64'];
+    const { code, stderr } = await skep('aws', 'deploy', spec, ...options);
     expect(stderr).toMatch(text);
     // With 2, the command has passed its checks and asks for --yes.
     expect(code).toBe(exitCode);
@@ -134,7 +135,7 @@ it('a zone that lacks an instance type fails before the confirmation', async () 
   const spec = join(state, 'zones.yaml');
   const deploy = (placement: string, ...args: string[]) => {
     writeFileSync(spec, `{ name: lab, placement: ${placement} }`);
-    return skep('aws', 'deploy', spec, '--region', 'us-east-1', ...args);
+    return skep('aws', 'deploy', spec, '--region', 'us-east-1', '--set', 'architecture=arm64', ...args);
   };
   const lacking = await deploy('{ zones: [us-east-1a, us-east-1e], instanceTypes: [c7g.large, m7g.large] }');
   expect(lacking.stderr).toMatch(
@@ -209,6 +210,12 @@ describe('the advice for a ring of three nodes', () => {
       expect(advised.stderr).toMatch(/ok +on-demand vCPUs.*ok +the instance types.*Use --yes/s);
     },
   );
+
+  it('says what to set if only the instance type is arm64', async () => {
+    quotas = {};
+    const { stderr } = await skep('aws', 'deploy', spec, '--instance-type', 'c7g.medium');
+    expect(stderr).toContain('Choose another type, or set architecture=arm64.');
+  });
 
   it("shows the CDK app's own error before it builds", async () => {
     quotas = {};

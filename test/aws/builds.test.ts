@@ -59,8 +59,8 @@ async function startBuild(name: string, instructions: string): Promise<string> {
 beforeAll(async () => {
   user = await emulatedUser();
   await user.bootstrap();
-  // The stack has the default architecture, which need not be the one that really runs.
-  const context = user.settings.filter((each) => each !== '--set' && !each.startsWith('architecture='));
+  // The stack declares arm64, which need not be the architecture that really runs.
+  const context = [...user.settings.filter((each) => each !== '--set'), 'architecture=arm64'];
   const options = [...context, 'cluster=false'].flatMap((each) => ['--set', each]);
   const { code, stderr } = await skep('aws', 'deploy', '--yes', ...options);
   expect(code, stderr).toBe(0);

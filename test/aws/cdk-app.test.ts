@@ -98,7 +98,7 @@ describe('the app', () => {
     const other = synthesise({
       context: {
         'aws:cdk:bundling-stacks': [],
-        architecture: 'x86_64',
+        architecture: 'arm64',
         spot: 'true',
         onDemandFallback: 'true',
         volumeThroughput: '500',

@@ -61,7 +61,6 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
   /** The script works in the state directory, so its report and its folder `runs` are there. */
   function startAcceptance(...args: string[]) {
     mkdirSync(user.state, { recursive: true });
-    // The price table lacks the default type for x86_64.
     const options = ['--stack', STACK, '--yes', '--instance-type', 't3.small', ...user.settings, ...args];
     const child = spawn(process.execPath, [ACCEPTANCE, ...options], {
       cwd: user.state,

@@ -1,5 +1,5 @@
 /**
- * `npm run test:arm64` builds the image for arm64, the default architecture on AWS, with the buildspec that CodeBuild
+ * `npm run test:arm64` builds the image for arm64, which is an option on AWS, with the buildspec that CodeBuild
  * runs. It then starts compose.yaml with that image, and checks that a file travels from one container to another.
  * On another architecture, it needs Debian's `qemu-user-static`. The emulation is too slow for CI.
  */

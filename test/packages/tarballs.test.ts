@@ -59,7 +59,7 @@ const projectFiles = {
         peerSubnets: { subnetType: ec2.SubnetType.PUBLIC },
         controlSubnets: { subnetType: ec2.SubnetType.PUBLIC },
       },
-      nodeInstanceType: new ec2.InstanceType('c7g.large'),
+      nodeInstanceType: new ec2.InstanceType('m7i.large'),
     });
     app.synth();
     console.log(cluster.imageBuilder?.sourceHash);`,

@@ -44,7 +44,7 @@ const USAGE = `Usage: npm run aws:acceptance -- [options]
   --stack NAME                      name of the new stack (default: SkepAcceptance- and a random suffix)
   --set KEY=VALUE                   option for skep aws deploy; repeatable
   --instance-type TYPE              default: a type with one vCPU that the region offers.
-                                    On AWS's Free plan: t4g.small, or t3.small for x86_64
+                                    On AWS's Free plan: t3.small, or t4g.small for arm64
   --local-build                     build all images with your Docker engine, for an account without CodeBuild
   --base-image IMAGE                image with Node 24 for the program that it builds (default: from ECR Public)
   --report FILE                     default: aws-acceptance.md
@@ -90,6 +90,7 @@ const { region, profile, stack } = flags;
 const isLocalBuild = flags['local-build'] === true;
 if (isLocalBuild && !flags.set.some((each) => each.startsWith('architecture=')))
   flags.set.push(`architecture=${nativeArchitecture}`);
+const architecture = flags.set.includes('architecture=arm64') ? 'arm64' : 'x86_64';
 const option = (name: string, value: string | undefined) => (value === undefined ? [] : [`--${name}`, value]);
 const inAccount = [...option('region', region), ...option('profile', profile)];
 const type = flags['instance-type'] ?? (await defaultInstanceType());
@@ -116,7 +117,6 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 
 /** The type of all instances, also of those of the study. */
 async function defaultInstanceType(): Promise<string> {
-  const architecture = flags.set.includes('architecture=x86_64') ? 'x86_64' : 'arm64';
   const asked = new AwsAccount({ region, profile, signal: AbortSignal.timeout(PLAN_MS) });
   const isFree = await isOnFreePlan(asked).catch((error) => {
     console.log(
@@ -227,7 +227,7 @@ async function exercise(
     const params = { cluster: CLUSTER };
     const before = await api.listNodes({ params });
     // A second choice changes the revision. It needs no quota while EC2 has the first, and the Free plan allows it.
-    const family = flags.set.includes('architecture=x86_64') ? 't3' : 't4g';
+    const family = architecture === 'arm64' ? 't4g' : 't3';
     writeSpec([type, type === `${family}.small` ? `${family}.micro` : `${family}.small`]);
     await deploy();
     for (const { slot, state, machine, outdated } of await api.listNodes({ params })) {

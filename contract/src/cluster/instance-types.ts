@@ -34,8 +34,9 @@ export function architectureRefusal(spec: TypedParts, usual?: string): string | 
   const [first = ''] = usual === undefined ? types : [usual];
   const other = types.find((type) => architectureOfType(type) !== architectureOfType(first));
   if (other === undefined) return undefined;
+  const orDeploy = usual === undefined ? '' : `, or deploy it with architecture=${architectureOfType(other)}`;
   return (
     `${first} and ${other} mix arm64 and x86_64, but a deployment has one image. ` +
-    'Use types of its architecture.'
+    `Use types of its architecture${orDeploy}.`
   );
 }

@@ -88,7 +88,7 @@ export function instanceWarnings(runs: readonly Pick<RunRecord, 'instances'>[]):
   return [
     burstable.size > 0 &&
       `Burstable instances (${[...burstable].join(', ')}) change their speed over time. For measurements, set ` +
-        'placement.instanceTypes to a type such as c7g.large.',
+        'placement.instanceTypes to a type such as m7i.large.',
     steal > MAX_STEAL_SHARE &&
       `EC2 withheld up to ${Math.round(steal * 100)}% of an instance's CPU time. Use another instance type.`,
     limits.size > 0 &&

@@ -89,7 +89,7 @@ export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUs
     TUNNEL_SESSIONS: `http://127.0.0.1:${sessions.port}`,
     TUNNEL_LOG: join(directory, 'tunnels'),
   };
-  const values = ['architecture=x86_64', `amiParameter=${account.amiParameter}`, `cidr=${account.vpcCidr}`];
+  const values = [`amiParameter=${account.amiParameter}`, `cidr=${account.vpcCidr}`];
   return {
     account,
     state,

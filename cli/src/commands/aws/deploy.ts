@@ -199,7 +199,7 @@ function imageContexts(
 ) {
   if (!localBuild) return { forCheck: given, forPlan: async () => given, forDeployment: async () => given };
   const { baseImage, ...rest } = given;
-  const architecture = rest.architecture === 'x86_64' ? 'amd64' : 'arm64';
+  const architecture = rest.architecture === 'arm64' ? 'arm64' : 'amd64';
   const args = { CLIENTS: '1', VERSION: version, ...(baseImage && { BASE_IMAGE: baseImage }) };
   let built: string | undefined;
   const repository = `${account}.dkr.ecr.${deployment.region}.amazonaws.com/${repositoryOf(deployment.stack)}`;

@@ -113,8 +113,8 @@ function alternatives({ options, placement, size }: AccountNeeds, lacksCodeBuild
   // Earlier advice may have named the smallest type. That is no reason to build with emulation.
   const chosenTypes = givenTypes.filter((type) => !smallestTypes[architectureOfType(type)].includes(type));
   const [ofTypes] = [...specTypes, ...chosenTypes].map(architectureOfType);
-  const usual = localBuild ? nativeArchitecture : 'arm64';
-  const { architecture = usual } = costSettings({ architecture: ofTypes ?? usual, ...options.context });
+  const usual = localBuild ? nativeArchitecture : deploymentDefaults.architecture;
+  const { architecture } = costSettings({ architecture: ofTypes ?? usual, ...options.context });
   const base = { ...options, localBuild, context: { ...options.context, architecture } };
 
   const hasArchitecture = (type: string) => architectureOfType(type) === architecture;
@@ -131,7 +131,7 @@ function alternatives({ options, placement, size }: AccountNeeds, lacksCodeBuild
 /** The needs of the same nodes and their control API, after a deployment with these options. */
 function withOptions(needs: AccountNeeds, options: DeployOptions): AccountNeeds {
   const context = { ...needs.context, ...options.context };
-  const usual = deploymentDefaults.instanceTypes[costSettings(context).architecture!];
+  const usual = deploymentDefaults.instanceTypes[costSettings(context).architecture];
   const { instanceType = usual, controlInstanceType = instanceType } = options;
   const nodeType = needs.placement?.instanceTypes?.[0] ?? instanceType;
   const nodes = needs.size.nodes.map((each) => ({

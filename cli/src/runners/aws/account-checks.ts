@@ -261,7 +261,7 @@ async function checkLambda(account: AwsAccount): Promise<Finding> {
 }
 
 async function checkBuilds(account: AwsAccount, { context }: AccountNeeds): Promise<Finding> {
-  const quota = quotas[costSettings(context).architecture ?? 'arm64'];
+  const quota = quotas[costSettings(context).architecture];
   const limit = await limitOf(account, quota);
   const note = `The quota is ${limit}. Skep needs 1 to build its image.`;
   if (limit >= 1) return { state: 'ok', note };

@@ -24,9 +24,9 @@ describe('--set', () => {
   });
 
   it('extracts the settings that affect the cost', () => {
-    expect(costSettings({})).toEqual({ architecture: 'arm64', loadBalancer: false, hasCluster: true });
-    expect(costSettings({ architecture: 'x86_64', domain: '{}', cluster: 'false' })).toEqual({
-      architecture: 'x86_64',
+    expect(costSettings({})).toEqual({ architecture: 'x86_64', loadBalancer: false, hasCluster: true });
+    expect(costSettings({ architecture: 'arm64', domain: '{}', cluster: 'false' })).toEqual({
+      architecture: 'arm64',
       loadBalancer: true,
       hasCluster: false,
     });

@@ -3,7 +3,7 @@ import { GroupName } from '@skep/contract';
 import { InvalidArgumentError } from 'commander';
 import { usageError } from '../../basics/failure.ts';
 import type { AppContext } from '../interface/flags.ts';
-import type { SizeOptions } from './cost/deployment-size.ts';
+import { type Architecture, deploymentDefaults, type SizeOptions } from './cost/deployment-size.ts';
 
 /** Keys that have their own flag or spec field. The CLI needs them to estimate costs and find the stack. */
 export const reservedKeys: Readonly<Record<string, string>> = {
@@ -45,8 +45,8 @@ export function parseContext(text: string, previous: AppContext = {}): AppContex
 /** Returns the settings that affect the cost. Throws `CliError` for an invalid value. */
 export function costSettings(
   context: AppContext,
-): Omit<SizeOptions, 'region'> & { readonly hasCluster: boolean } {
-  const { architecture = 'arm64', domain, cluster = 'true' } = context;
+): Omit<SizeOptions, 'region'> & { readonly architecture: Architecture; readonly hasCluster: boolean } {
+  const { architecture = deploymentDefaults.architecture, domain, cluster = 'true' } = context;
   if (architecture !== 'arm64' && architecture !== 'x86_64') {
     throw usageError('The architecture must be arm64 or x86_64.');
   }

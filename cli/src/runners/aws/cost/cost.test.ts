@@ -238,7 +238,7 @@ it('counts the disks of programs, also after the expiry', () => {
 it('prices a group with its own instance type, also the nodes that join it later', () => {
   const groups = { big: { count: 1, instanceTypes: ['c7g.xlarge', 't4g.large'] }, small: { count: 2 } };
   const spec = ClusterSpec.parse({ name: 'lab', bootstrap: 1, peers: 4, groups });
-  const { items } = costOf(plain, deploymentSize(spec, { ...size, joining: ['big'] }));
+  const { items } = costOf(plain, deploymentSize(spec, { ...size, architecture: 'arm64', joining: ['big'] }));
   expect(items.filter(({ what }) => what.endsWith(' nodes'))).toMatchObject([
     { what: 'bootstrap nodes', quantity: '1 × t4g.small' },
     { what: 'big nodes', quantity: '2 × c7g.xlarge', perHour: 4 },

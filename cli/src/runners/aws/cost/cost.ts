@@ -37,7 +37,7 @@ export interface NodeGroup {
 
 export interface CostItem {
   readonly what: string;
-  /** Display text, such as `3 × t4g.small`. */
+  /** Display text, such as `3 × t3.small`. */
   readonly quantity: string;
   readonly perHour: number;
 }

@@ -4,17 +4,18 @@ import { type DeploymentSize, defaultVolume } from './cost.ts';
 
 /** These must match the defaults in infra/. */
 export const deploymentDefaults = {
+  architecture: 'x86_64',
   instanceTypes: { arm64: 't4g.small', x86_64: 't3.small' },
   zones: 2,
   hours: 8,
 } as const;
 
-type Architecture = keyof typeof deploymentDefaults.instanceTypes;
+export type Architecture = keyof typeof deploymentDefaults.instanceTypes;
 
 export interface SizeOptions {
   readonly region: string;
   readonly hours?: number | undefined;
-  /** @default arm64 */
+  /** @default x86_64 */
   readonly architecture?: Architecture | undefined;
   readonly controlInstanceType?: string | undefined;
   /** Applies if the spec lists no instance types. */
@@ -33,7 +34,7 @@ export interface SizeOptions {
 /** Assumes the first instance type of each list, because the other types are only fallbacks. */
 export function deploymentSize(spec: GroupsSpec, options: SizeOptions): DeploymentSize {
   const { placement, leaseMs } = spec;
-  const usualType = deploymentDefaults.instanceTypes[options.architecture ?? 'arm64'];
+  const usualType = deploymentDefaults.instanceTypes[options.architecture ?? deploymentDefaults.architecture];
   const nodes = [...resolveGroups(spec).values()].map(({ name, role, count, template }) => {
     const joining = options.joining?.filter((group) => group === name).length ?? 0;
     const { instanceTypes } = template.machine;
