@@ -80,7 +80,7 @@ it('etcd returns from snapshots after its data was ruined, and leaves a failed z
         ),
       ).toMatch(/exit 0$/);
     expect(await run('kill', 'db-1')).toMatch(/exit 0$/);
-    await expect.poll(() => node('db-1'), patiently).toMatchObject({ generation: 2, health: 'crashing' });
+    await expect.poll(() => node('db-1'), patiently).toMatchObject({ generation: 2, health: 'failed' });
 
     const machines = user.machines();
     expect(await run('nodes', 'restore', 'db', '--yes')).toContain(
