@@ -115,7 +115,8 @@ async function populate(
     gateway: new Gateway(host, '/gateway', onError),
   });
 
-  const idle = Object.assign(new MemoryLauncher(), { abilities: { runsPrograms: true } });
+  const idle = Object.assign(new MemoryLauncher(), { abilities: { runsPrograms: true, hasVolumes: true } });
+  idle.sources.push({ ...examples.restoreNodes.response.nodes[0]!.source!, slot: 'app-1' });
   const programApi = await start(world.createHost({ address: '10.0.0.3' }), { launcher: idle });
   const groups = { app: { count: 2, command: 'app' } };
   await clientOf(programApi).createCluster({

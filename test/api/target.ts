@@ -177,6 +177,7 @@ async function withRealValues(
     .toString('latin1')
     .replace(the.secret, route?.name === 'join' ? agent.join.joinSecret! : signInCode)
     .replace(examples.join.body.tokenSha256, agent.join.tokenSha256!)
+    .replace(`"${examples.restoreNodes.body.nodes[0]!.slot}"`, '"app-1"')
     // The fixture already has the example's cluster.
     .replace(`"${the.spec.name}"`, (name) => (route?.name === 'createCluster' ? '"wasps"' : name));
   return new Request(url, {
