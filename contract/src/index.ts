@@ -67,6 +67,7 @@ export * from './cluster/torrent-holding.ts';
 export * from './cluster/traffic.ts';
 export * from './cluster/update.ts';
 export * from './cluster/workload.ts';
+export * from './cluster/zones.ts';
 export * from './events/events.ts';
 export * from './events/lamport.ts';
 export * from './events/merged-order.ts';

@@ -27,7 +27,7 @@ import { GroupBuilder } from './group-builder.ts';
 import { ImageBuilder, localImage } from './image-builder.ts';
 import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
-import { DEFAULT_CIDR, type INetwork, Network } from './network.ts';
+import { checkRegionOfZones, DEFAULT_CIDR, type INetwork, Network } from './network.ts';
 import { NodeFleet } from './node-fleet.ts';
 import { ProgramDisks } from './program-disks.ts';
 import { grantSecrets, type SecretSource } from './secret-grants.ts';
@@ -106,10 +106,10 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    */
   readonly cidr?: string;
   /**
-   * Zones of the new VPC. Not allowed together with `network`.
+   * Zones of the new VPC. A number takes the first zones of the region, and a list names them. Not allowed together with `network`.
    * @default - the zones of the cluster's placement, or else the region's first two
    */
-  readonly zones?: readonly string[];
+  readonly zones?: number | readonly string[];
   /** @default x86_64 */
   readonly architecture?: Architecture;
   /**
@@ -227,6 +227,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
         ...(cidr === undefined ? {} : { cidr }),
         ...(zones === undefined ? {} : { zones }),
       });
+    this.#checkPlacement(spec?.placement, props);
     const logGroup = deploymentLogs(this, deploymentName);
     this.logGroup = logGroup;
     this.functions = new Functions(this, 'Functions', { logGroup });
@@ -401,15 +402,27 @@ export class Cluster extends Construct implements ec2.IConnectable {
     return image.getAttString('Image');
   }
 
+  /** A network that the placement has not described itself may not fit it. */
+  #checkPlacement(placement: ClusterSpec['placement'], { network, zones }: ClusterProps): void {
+    if (network === undefined && zones === undefined) return;
+    const names = contract.zoneNamesOf(placement);
+    if (names !== undefined) checkRegionOfZones(this, names);
+    const { availabilityZones, isPendingLookup } = this.network.vpc.selectSubnets(this.network.nodeSubnets);
+    const refusal = contract.zoneCountRefusal(placement, availabilityZones);
+    if (refusal !== undefined && !isPendingLookup) throw new Error(refusal);
+  }
+
   /** A node with a disk keeps its zone, so the zones decide whether a group survives the loss of one. */
   #checkDisks(spec: ClusterSpec | undefined): void {
     const { vpc, nodeSubnets } = this.network;
-    const zones = new Set(spec?.placement?.zones ?? vpc.selectSubnets(nodeSubnets).availabilityZones).size;
+    const zones = new Set(
+      contract.zoneNamesOf(spec?.placement) ?? vpc.selectSubnets(nodeSubnets).availabilityZones,
+    ).size;
     for (const { name, count } of this.#cluster?.groupsWithDisks ?? []) {
       const inOneZone = Math.ceil(count / zones);
       if (count < 3 || inOneZone * 2 < count) continue;
       const moreZones =
-        "Name 3 zones before the first deployment, in `zones` or the spec's `placement.zones`.";
+        "Set `zones: 3` before the first deployment, on the construct or in the spec's `placement`.";
       // Four is the only size that loses half of its nodes even with one of three zones.
       const otherSize = count === 4 ? ' In 3 zones, the group also needs 3 or 5 nodes.' : '';
       const advice = zones < 3 ? moreZones + otherSize : 'Give the group 3 or 5 nodes.';

@@ -150,7 +150,6 @@ it('names the version of Node that it needs', () => {
 });
 
 describe('groups with disks', () => {
-  const zones = ['a', 'b', 'c'].map((letter) => `eu-north-1${letter}`);
   function declare(db: Partial<GroupSpec>, props: Partial<ClusterProps>): Stack {
     const stack = new Stack(newApp(), 'Test');
     new Cluster(stack, 'Bees', { cluster: { groups: { db: { image: 'etcd', ...db } } }, ...props });
@@ -158,21 +157,30 @@ describe('groups with disks', () => {
   }
 
   it.each<[Partial<GroupSpec>, number, string[]]>([
-    [{ count: 3 }, 2, ['2 of the 3 .* Name 3 zones']],
-    [{ count: 4 }, 2, ['2 of the 4 .* Name 3 zones .* also needs 3 or 5 nodes']],
+    [{ count: 3 }, 2, ['2 of the 3 .* Set `zones: 3`']],
+    [{ count: 4 }, 2, ['2 of the 4 .* Set `zones: 3` .* also needs 3 or 5 nodes']],
     [{ count: 4 }, 3, ['2 of the 4 .* Give the group 3 or 5 nodes']],
-    [{ count: 6 }, 2, ['3 of the 6 .* Name 3 zones']],
+    [{ count: 6 }, 2, ['3 of the 6 .* Set `zones: 3`']],
     [{ count: 3 }, 3, []],
     [{ count: 5 }, 3, []],
     [{ count: 6 }, 3, []],
     [{ count: 2 }, 2, []],
     [{ count: 3, disk: 'none' }, 2, []],
   ])('get a warning if one zone holds at least half of the group: %j in %i zones', (db, count, expected) => {
-    const annotations = Annotations.fromStack(declare(db, { zones: zones.slice(0, count) }));
+    const annotations = Annotations.fromStack(declare(db, { zones: count }));
     const warnings = annotations.findWarning('*', Match.stringLikeRegexp('One zone holds'));
     expect(warnings.map(({ entry }) => entry.data)).toEqual(
       expected.map((each) => expect.stringMatching(each)),
     );
+  });
+
+  it('get the number of zones in the spec, unless the network has fewer', () => {
+    const cluster = { placement: { zones: 3 }, groups: { db: { image: 'etcd', count: 3 } } };
+    Annotations.fromStack(declare({}, { cluster })).hasNoWarning(
+      '*',
+      Match.stringLikeRegexp('One zone holds'),
+    );
+    expect(() => declare({}, { cluster, zones: 2 })).toThrow('asks for 3 zones, but the deployment has 2');
   });
 
   it('cannot run on Spot', () => {

@@ -95,6 +95,11 @@ describe('readDeployment', () => {
     expect(readDeployment({ cidr: '10.90.0.0/16' }, noFile).props.cidr).toBe('10.90.0.0/16');
   });
 
+  it('takes a number of zones', () => {
+    const { props } = readDeployment({ zones: '3' }, () => '');
+    expect(props.cluster).toEqual({ placement: { zones: 3 } });
+  });
+
   it('converts the instance type and the AMI parameter to CDK types', () => {
     const { props } = readDeployment({ controlInstanceType: 'c7g.large', amiParameter: '/mine/ami' }, noFile);
     expect(props.controlInstanceType).toEqual(new ec2.InstanceType('c7g.large'));

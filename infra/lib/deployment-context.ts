@@ -62,7 +62,7 @@ const Settings = z.strictObject({
   bootstrap: count(0, 100),
   index: count(0, 100),
   peers: count(0, 10_000),
-  zones: list(z.string().min(1)).optional(),
+  zones: z.union([z.coerce.number().int(), list(z.string().min(1))]).optional(),
   instanceTypes: list(z.string().min(1)).optional(),
   /** Names of secrets that the programs of later clusters may use, such as `lab/*`. */
   readableSecrets: list(z.string().min(1)).optional(),

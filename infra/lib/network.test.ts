@@ -1,5 +1,5 @@
 /** Checks new and imported networks, and the validation of their properties. */
-import { CfnResource, Fn, Stack } from 'aws-cdk-lib';
+import { App, CfnResource, Fn, Stack } from 'aws-cdk-lib';
 import { describe, expect, it } from 'vitest';
 import { newApp, templateOf } from '../testing/synthesis.ts';
 import { Network, type NetworkProps, selectNodeSubnets } from './network.ts';
@@ -45,10 +45,13 @@ describe('a new network', () => {
     expect(selectNodeSubnets(networkOf({ cidr: '10.9.0.0/18', zones }).network)).toHaveLength(3);
   });
 
-  it('uses the region’s first two zones by default', () => {
-    const { network, stack } = networkOf({});
+  it.each([
+    [{}, [0, 1]],
+    [{ zones: 3 }, [0, 1, 2]],
+  ])('with %j, uses the zones %j of any region', (props, indexes) => {
+    const { network, stack } = networkOf(props);
     expect(selectNodeSubnets(network).map(({ zone }) => stack.resolve(zone))).toEqual(
-      [0, 1].map((index) => stack.resolve(Fn.select(index, Fn.getAzs()))),
+      indexes.map((index) => stack.resolve(Fn.select(index, Fn.getAzs()))),
     );
   });
 
@@ -58,10 +61,32 @@ describe('a new network', () => {
     ['a duplicate zone', { zones: ['eu-central-1a', 'eu-central-1a'] }, '1 to 3 different zones'],
     ['four zones', { zones: ['a', 'b', 'c', 'd'].map((end) => `eu-central-1${end}`) }, '1 to 3 different'],
     ['an empty zone list', { zones: [] }, '1 to 3 different zones, not none'],
+    ['the number 4', { zones: 4 }, '1 to 3 zones, not 4'],
     ['a range that is too small', { cidr: '10.0.0.0/24' }, 'from /16 to /18'],
     ['an invalid range', { cidr: 'wide' }, 'from /16 to /18'],
   ])('rejects %s', (_, props, message) => {
     expect(() => templateOf((stack) => new Network(stack, 'Network', props), inRegion)).toThrow(message);
+  });
+
+  it('rejects more zones than the account has in the region', () => {
+    const context = {
+      'availability-zones:account=123456789012:region=us-west-1': ['us-west-1a', 'us-west-1c'],
+    };
+    const stack = new Stack(new App({ context }), 'Test', {
+      env: { account: '123456789012', region: 'us-west-1' },
+    });
+    expect(() => new Network(stack, 'Two', { zones: 2 })).not.toThrow();
+    expect(() => new Network(stack, 'Three', { zones: 3 })).toThrow('only 2 zones in us-west-1');
+  });
+
+  it.each([
+    [['eu-west-1a'], { 'Fn::Equals': [{ Ref: 'AWS::Region' }, 'eu-west-1'] }, 'zones: 1'],
+    [3, { 'Fn::Not': [{ 'Fn::Equals': [{ Ref: 'AWS::Region' }, 'us-west-1'] }] }, 'zones: 2'],
+  ])('lets CloudFormation check the zones %j first if the stack has no region', (zones, Assert, advice) => {
+    const { Rules } = templateOf((stack) => new Network(stack, 'Network', { zones })).toJSON();
+    expect(Object.values(Rules)).toContainEqual({
+      Assertions: [{ Assert, AssertDescription: expect.stringContaining(advice) }],
+    });
   });
 
   it('rejects zones from two regions even if the stack has no region', () => {

@@ -1,4 +1,4 @@
-import { Annotations, Fn, Stack, Token, Validations } from 'aws-cdk-lib';
+import { Annotations, Aws, CfnRule, Fn, Stack, Token, Validations } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { Construct } from 'constructs';
 
@@ -33,10 +33,10 @@ export interface NetworkProps {
    */
   readonly cidr?: string;
   /**
-   * One to three availability zone names.
-   * @default - the region's first two zones
+   * One to three availability zones. A number takes the first zones of the region, and a list names them.
+   * @default 2
    */
-  readonly zones?: readonly string[];
+  readonly zones?: number | readonly string[];
 }
 
 /** The IDs of an existing VPC and its subnets, for `Network.fromAttributes`. */
@@ -54,6 +54,8 @@ export const DEFAULT_CIDR = '10.83.0.0/16';
 /** The default is two zones, because some regions offer no more. */
 const DEFAULT_ZONES = 2;
 const MAX_ZONES = 3;
+/** The only region in which AWS gives a new account fewer than three zones. */
+const REGION_WITH_TWO_ZONES = 'us-west-1';
 /** Prefix length. A /20 subnet has 4,091 usable addresses for the peers of one zone. */
 const PEER_SUBNET_BITS = 20;
 const NODE_SUBNET_BITS = 22;
@@ -69,7 +71,7 @@ const CONTROL_SUBNET_BITS = 26;
  * The constructor throws if `cidr` or `zones` is not valid.
  *
  * @example
- * const network = new Network(stack, 'Network', { cidr: '10.90.0.0/16', zones: ['eu-central-1a'] });
+ * const network = new Network(stack, 'Network', { cidr: '10.90.0.0/16', zones: 3 });
  * new Cluster(stack, 'Bees', { network });
  */
 export class Network extends Construct implements INetwork {
@@ -110,13 +112,18 @@ export class Network extends Construct implements INetwork {
   readonly peerSubnets: ec2.SubnetSelection = { subnetGroupName: 'Peers' };
   readonly controlSubnets: ec2.SubnetSelection = { subnetGroupName: 'Control' };
 
-  constructor(scope: Construct, id: string, { cidr = DEFAULT_CIDR, zones }: NetworkProps = {}) {
+  constructor(
+    scope: Construct,
+    id: string,
+    { cidr = DEFAULT_CIDR, zones = DEFAULT_ZONES }: NetworkProps = {},
+  ) {
     super(scope, id);
     checkCidr(cidr);
-    if (zones !== undefined) checkZones(zones, Stack.of(this).region);
+    if (typeof zones === 'number') checkZoneCount(this, zones);
+    else checkZones(this, zones);
     const vpc = new ec2.Vpc(this, 'Vpc', {
       ipAddresses: ec2.IpAddresses.cidr(cidr),
-      availabilityZones: zones === undefined ? firstZones(DEFAULT_ZONES) : [...zones],
+      availabilityZones: typeof zones === 'number' ? firstZones(zones) : [...zones],
       natGateways: 0,
       restrictDefaultSecurityGroup: false,
       subnetConfiguration: [
@@ -179,7 +186,7 @@ function checkSubnets(
   }
 }
 
-/** CloudFormation resolves these zones during deployment. */
+/** CloudFormation resolves these zones during deployment. The CDK's own list has only two in a stack without an account and a region. */
 function firstZones(count: number): string[] {
   return Array.from({ length: count }, (_, index) => Fn.select(index, Fn.getAzs()));
 }
@@ -193,17 +200,45 @@ function checkCidr(cidr: string): void {
   }
 }
 
-function checkZones(zones: readonly string[], region: string): void {
+function checkZoneCount(scope: Construct, count: number): void {
+  if (!Number.isInteger(count) || count < 1 || count > MAX_ZONES)
+    throw new Error(`Choose 1 to ${MAX_ZONES} zones, not ${count}.`);
+  if (count <= DEFAULT_ZONES) return;
+  const { availabilityZones, region } = Stack.of(scope);
+  const advice = `Set \`zones: ${DEFAULT_ZONES}\`, or choose another region.`;
+  if (availabilityZones.some(Token.isUnresolved)) {
+    const assert = Fn.conditionNot(Fn.conditionEquals(Aws.REGION, REGION_WITH_TWO_ZONES));
+    const assertDescription = `Most accounts have only 2 zones in ${REGION_WITH_TWO_ZONES}. ${advice} If yours has 3, name them.`;
+    new CfnRule(scope, 'EnoughZones', { assertions: [{ assert, assertDescription }] });
+  } else if (availabilityZones.length < count) {
+    throw new Error(`The account has only ${availabilityZones.length} zones in ${region}. ${advice}`);
+  }
+}
+
+function checkZones(scope: Construct, zones: readonly string[]): void {
   if (zones.length < 1 || zones.length > MAX_ZONES || new Set(zones).size !== zones.length) {
     throw new Error(`Choose 1 to ${MAX_ZONES} different zones, not ${zones.join(', ') || 'none'}.`);
   }
+  checkRegionOfZones(scope, zones);
+}
+
+/** Throws if a zone is not in the stack's region. If that is unknown, CloudFormation checks it before it creates anything. */
+export function checkRegionOfZones(scope: Construct, zones: readonly string[]): void {
+  const { region } = Stack.of(scope);
+  const advice = `Set \`zones: ${zones.length}\` to take the first zones of the region`;
   const home = Token.isUnresolved(region) ? regionOf(zones[0]!) : region;
   for (const zone of zones) {
     if (regionOf(zone) !== home || home === undefined) {
       const place = home === undefined ? '' : ` in ${home}`;
-      throw new Error(`There is no zone ${zone}${place}. Use a name such as ${home ?? 'eu-central-1'}a.`);
+      throw new Error(
+        `There is no zone ${zone}${place}. ${advice}, or use a name such as ${home ?? 'eu-central-1'}a.`,
+      );
     }
   }
+  if (!Token.isUnresolved(region)) return;
+  const assert = Fn.conditionEquals(Aws.REGION, home);
+  const assertDescription = `The zone ${zones[0]} is not in the region of this stack. ${advice}, or deploy to ${home}.`;
+  new CfnRule(scope, 'RegionOfZones', { assertions: [{ assert, assertDescription }] });
 }
 
 /** Returns the region of a zone (`eu-central-1a`) or a Local Zone (`us-west-2-lax-1a`). */

@@ -148,6 +148,18 @@ it('a zone that lacks an instance type fails before the confirmation', async () 
   );
 });
 
+it.each([
+  ['3', 'eu-central-1', 2, 'Use --yes'],
+  ['3', 'us-west-1', 5, 'The account has only 2 zones in us-west-1.'],
+  ['[us-east-1a]', 'eu-central-1', 2, 'The zone us-east-1a is not in eu-central-1.'],
+])('a deployment with the zones %s in %s exits with %i', async (zones, region, code, text) => {
+  quotas = {};
+  const spec = join(state, 'zones.yaml');
+  writeFileSync(spec, `{ name: lab, placement: { zones: ${zones} } }`);
+  const result = await skep('aws', 'deploy', spec, '--region', region);
+  expect(result).toMatchObject({ code, stderr: expect.stringContaining(text) });
+});
+
 describe('the advice for a ring of three nodes', () => {
   const spec = join(state, 'ring.yaml');
   /** The second region has no c7a.medium. */

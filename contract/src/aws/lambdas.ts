@@ -14,6 +14,7 @@ import { AgentConfig } from '../cluster/agent.ts';
 import { BuildId, BuildView, LogCursor } from '../cluster/builds.ts';
 import { MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
 import { Disk, DiskOrder, Volume } from '../cluster/disks.ts';
+import { PlacementNames } from '../cluster/group-spec.ts';
 import { type GroupsSpec, groupsWithDisks } from '../cluster/groups.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
 import { Declaration, RunningCluster } from '../cluster/plan.ts';
@@ -94,7 +95,7 @@ export const MachineOrder = z.strictObject({
     listen: AgentConfig.shape.listen.partial({ host: true }),
   }),
   placement: MachinePlacement.optional(),
-  choices: Placement.optional(),
+  choices: Placement.extend({ zones: PlacementNames.optional() }).optional(),
   disk: DiskOrder.optional(),
 });
 export type MachineOrder = z.infer<typeof MachineOrder>;

@@ -23,10 +23,14 @@ import { NodeTraffic } from './traffic.ts';
 export const Placement = z
   .strictObject({
     instanceTypes: PlacementNames.optional().describe('Instance types, in order of preference.'),
-    zones: PlacementNames.optional().describe(
-      'Zones that the slots are assigned to in turn. On AWS, only a peer or a program without a disk can move to another ' +
-        'zone later, because other nodes keep their addresses.',
-    ),
+    zones: z
+      .union([z.int().min(1), PlacementNames], { error: 'Write a number, or a list of names in brackets.' })
+      .optional()
+      .describe(
+        'The number of zones, or the names of the zones that the slots are assigned to in turn. With a number, a new ' +
+          'deployment takes the first zones of its region. An existing one needs at least that many, and the nodes use all of them. ' +
+          'On AWS, only a peer or a program without a disk can move to another zone later, because other nodes keep their addresses.',
+      ),
   })
   .meta({ id: 'Placement' });
 
@@ -196,7 +200,7 @@ export const ClusterSpec = z
       'Permanent latency, loss and link rates. Faults work without this field.',
     ),
     placement: Placement.optional().describe(
-      'Instance types and zones. Only the aws runner accepts them. By default, it chooses.',
+      'Instance types and zones. By default, the aws runner chooses. Other runners ignore a number of zones, and refuse the rest.',
     ),
   })
   .meta({ id: 'ClusterSpec', description: 'The desired state of a cluster.' });

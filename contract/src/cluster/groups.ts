@@ -24,6 +24,7 @@ import {
 } from './members.ts';
 import { PROGRAM_STOP_MS, READY_WITHIN_MS } from './programs.ts';
 import type { StrategyConfig } from './strategy.ts';
+import { zoneNamesOf } from './zones.ts';
 
 type Section<Name extends keyof typeof groupFields> = Pick<
   GroupSpec,
@@ -141,7 +142,7 @@ function templateOf(spec: GroupsSpec, role: Role, group: GroupSpec, policy: Grou
     client: group.client,
     attack: group.attack && { behaviour: group.attack, ...addressCounts(group) },
     builtImage,
-    zones: spec.placement?.zones,
+    zones: zoneNamesOf(spec.placement),
     directory: spec.directory,
     diskGiB: policy.diskGiB,
     stopGracePeriodMs: policy.stopGracePeriodMs,

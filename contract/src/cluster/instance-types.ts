@@ -2,13 +2,13 @@
 import { defined } from '../unknown-values.ts';
 import type { NodeTemplate } from './groups.ts';
 
-interface Choices {
+export interface PlacementChoices {
   instanceTypes?: string[] | undefined;
   zones?: string[] | undefined;
 }
 interface TypedParts {
-  readonly placement?: Choices | undefined;
-  readonly groups?: Readonly<Record<string, Choices>> | undefined;
+  readonly placement?: Pick<PlacementChoices, 'instanceTypes'> | undefined;
+  readonly groups?: Readonly<Record<string, Pick<PlacementChoices, 'instanceTypes'>>> | undefined;
 }
 
 /** The name of a Graviton type has a `g` after its generation, except for the first one. */
@@ -19,7 +19,7 @@ export const architectureOfType = (instanceType: string) =>
 export function placementOf({
   machine: { instanceTypes },
   launch: { zones },
-}: NodeTemplate): Choices | undefined {
+}: NodeTemplate): PlacementChoices | undefined {
   return (instanceTypes ?? zones) && defined({ instanceTypes, zones });
 }
 

@@ -119,6 +119,8 @@ it.each([
   [{ groups: { app: { image: 'app', user: 'nobody' } } }, {}, 'docker', undefined],
   [{ placement }, {}, 'kubernetes', 'cluster.placement'],
   [{ placement }, {}, 'aws', undefined],
+  [{ placement: { zones: 3 } }, {}, 'docker', undefined],
+  [{ placement: { zones: 3, instanceTypes: ['t3.small'] } }, {}, 'docker', 'cluster.placement'],
 ])('judges %j with %j on %s: refuses %s', (cluster, rest, runner, field) => {
   const file = {
     name: 'bees',

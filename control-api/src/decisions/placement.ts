@@ -4,11 +4,11 @@
  * and disk are tied to their zone.
  */
 import {
-  type ClusterSpec,
   isPeerOrProgram,
   type MachinePlacement,
   type NodeTemplate,
   numberOf,
+  type PlacementChoices,
   placementOf,
 } from '@skep/contract';
 import type { SlotRow } from './rows.ts';
@@ -16,7 +16,7 @@ import type { SlotRow } from './rows.ts';
 type PlacedSlot = Pick<SlotRow, 'slot' | 'role' | 'addresses'>;
 
 /** A program with an address of its own has a disk. Its address decides its zone, so only its instance type can change. */
-function zonesFor(placement: ClusterSpec['placement'], { role, addresses }: PlacedSlot) {
+function zonesFor(placement: PlacementChoices | undefined, { role, addresses }: PlacedSlot) {
   const hasFixedZone = isPeerOrProgram(role) && addresses.listen.host !== undefined;
   return hasFixedZone ? [undefined] : (placement?.zones ?? [undefined]);
 }

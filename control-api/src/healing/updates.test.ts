@@ -163,6 +163,15 @@ const programs = (store: object = {}) => ({
   groups: { store: { count: 2, image: 'store:1', ...store } },
 });
 
+it('a cluster cannot ask for more zones than its deployment has', async () => {
+  const { api, world } = await serving({});
+  Object.assign(world.launcher, { zones: ['a', 'b'] });
+  const create = (zones: number) =>
+    api.createCluster({ query: {}, body: ClusterSpec.parse({ name: 'wasps', placement: { zones } }) });
+  await expect(create(3)).rejects.toThrow('asks for 3 zones, but the deployment has 2');
+  await expect(create(2)).resolves.toMatchObject({ spec: { placement: { zones: 2 } } });
+});
+
 describe('a rolling update', () => {
   it('shows the outdated machines, and replaces them in order without a spare one', async () => {
     const cluster = await serving({ bootstrap: 3, index: 2, peers: 7 });

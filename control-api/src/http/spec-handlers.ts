@@ -21,6 +21,7 @@ import {
   runnerSettingsOf,
   runSettingsRefusal,
   withDiskPlan,
+  zoneCountRefusal,
 } from '@skep/contract';
 import { toHex } from '@skep/host/bytes';
 import { allocate } from '../clusters/allocate.ts';
@@ -51,7 +52,9 @@ export function createSpecHandlers(
     if (run !== undefined && owner !== 'run')
       throw badRequest('Only the cluster of a run has the field `run`. Remove it.');
     const refusal =
-      clusterRefusal(spec, launcher.abilities) ?? runSettingsRefusal(run ?? {}, spec, launcher.abilities);
+      clusterRefusal(spec, launcher.abilities) ??
+      zoneCountRefusal(spec.placement, launcher.zones) ??
+      runSettingsRefusal(run ?? {}, spec, launcher.abilities);
     if (refusal !== undefined) throw badRequest(refusal);
     const base = instanceTypesOf(spec).length > 0 ? await launcher.baseRevision?.() : undefined;
     const mixed = architectureRefusal(spec, base?.instanceTypes?.[0]);

@@ -21,6 +21,7 @@ import type {
   DiskStore,
   MachinePlacement,
   OwnerRules,
+  PlacementChoices,
   RestoreSource,
   Revision,
   Role,
@@ -113,7 +114,7 @@ export interface LaunchRequest {
   /** Instance type and zone. Runners without these concepts ignore it. */
   readonly placement?: MachinePlacement;
   /** All instance types and zones that the cluster allows. A runner may choose from them instead. */
-  readonly choices?: ClusterSpec['placement'];
+  readonly choices?: PlacementChoices | undefined;
 }
 
 export interface LaunchedMachine {

@@ -177,16 +177,16 @@ class ClusterFileNetworkLinks(TypedDict):
 
 class ClusterFilePlacement(TypedDict):
     """
-    Instance types and zones. Only the aws runner accepts them. By default, it chooses.
+    Instance types and zones. By default, the aws runner chooses. Other runners ignore a number of zones, and refuse the rest.
     """
 
     instanceTypes: NotRequired[list[str]]
     """
     Instance types, in order of preference.
     """
-    zones: NotRequired[list[str]]
+    zones: NotRequired[int | list[str]]
     """
-    Zones that the slots are assigned to in turn. On AWS, only a peer or a program without a disk can move to another zone later, because other nodes keep their addresses.
+    The number of zones, or the names of the zones that the slots are assigned to in turn. With a number, a new deployment takes the first zones of its region. An existing one needs at least that many, and the nodes use all of them. On AWS, only a peer or a program without a disk can move to another zone later, because other nodes keep their addresses.
     """
 
 
@@ -544,9 +544,9 @@ class Placement(TypedDict):
     """
     Instance types, in order of preference.
     """
-    zones: NotRequired[list[PlacementZone]]
+    zones: NotRequired[int | list[PlacementZone]]
     """
-    Zones that the slots are assigned to in turn. On AWS, only a peer or a program without a disk can move to another zone later, because other nodes keep their addresses.
+    The number of zones, or the names of the zones that the slots are assigned to in turn. With a number, a new deployment takes the first zones of its region. An existing one needs at least that many, and the nodes use all of them. On AWS, only a peer or a program without a disk can move to another zone later, because other nodes keep their addresses.
     """
 
 
@@ -1589,7 +1589,7 @@ class ClusterFile(TypedDict):
     """
     placement: NotRequired[ClusterFilePlacement]
     """
-    Instance types and zones. Only the aws runner accepts them. By default, it chooses.
+    Instance types and zones. By default, the aws runner chooses. Other runners ignore a number of zones, and refuse the rest.
     """
     setup: NotRequired[str]
     """
@@ -2715,7 +2715,7 @@ class ClusterSpec(TypedDict):
     """
     placement: NotRequired[Placement]
     """
-    Instance types and zones. Only the aws runner accepts them. By default, it chooses.
+    Instance types and zones. By default, the aws runner chooses. Other runners ignore a number of zones, and refuse the rest.
     """
 
 

@@ -5,6 +5,7 @@ import {
   deploymentRefusal,
   describeDisk,
   runnerAbilities,
+  zoneNamesOf,
 } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import { version } from '@skep/host/version';
@@ -26,7 +27,7 @@ import { deploymentDefaults, deploymentSize } from '../../runners/aws/cost/deplo
 import { nativeArchitecture } from '../../runners/aws/deploy-options.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { describeKept, openDisks } from '../../runners/aws/disks.ts';
-import { withStackOptions } from '../../runners/aws/flags.ts';
+import { checkZones, withStackOptions } from '../../runners/aws/flags.ts';
 import { describeDeployment, firstPlan, type Plan, planUpdate, withDisks } from '../../runners/aws/plan.ts';
 import { pushedDigest, pushToEcr, repositoryOf } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
@@ -77,6 +78,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   if (refusal !== undefined) throw usageError(refusal);
   const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
+  checkZones(spec.placement, region);
   const options = { ...flags, spec: specPath, context: flags.set ?? {} };
   const { instanceType, controlInstanceType = instanceType, localBuild } = flags;
   const appContext: AppContext = {
@@ -124,7 +126,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const store = await openDisks(account, stack);
   const disks = await store.list();
   if (declared !== undefined) {
-    const zones = appContext.network ? undefined : spec.placement?.zones;
+    const zones = appContext.network ? undefined : zoneNamesOf(spec.placement);
     const situation = {
       disks,
       zones,

@@ -1,7 +1,7 @@
 /** Checks whether an account can hold a deployment or a run. Without this, they fail only after many minutes. */
 
 import type { _InstanceType, Instance } from '@aws-sdk/client-ec2';
-import { type ClusterSpec, isPeerOrProgram, tagKeys, usesSpot } from '@skep/contract';
+import { type ClusterSpec, isPeerOrProgram, tagKeys, usesSpot, zoneNamesOf } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
 import { countOf } from '@skep/contract/words';
 import * as z from 'zod';
@@ -216,7 +216,11 @@ async function checkOfferings(account: AwsAccount, needs: AccountNeeds): Promise
     own && kinds.flatMap((kind) => own[kind] ?? []).flatMap(({ zone }) => zone ?? []);
   const { nodeTypes, controlTypes, types } = typesOf(needs);
   const { all, offered } = await offeringsOf(account, types);
-  const zones = placement?.zones ?? ownZones('nodeSubnets', 'peerSubnets') ?? all.slice(0, size.zones);
+  const zones = zoneNamesOf(placement) ?? ownZones('nodeSubnets', 'peerSubnets') ?? all.slice(0, size.zones);
+  if (own === undefined && zones.length < size.zones) {
+    const problem = `The account has only ${all.length} zones in ${await account.region()}.`;
+    return { state: 'missing', note: `${problem} Lower placement.zones, or choose another region.` };
+  }
   const lacking = (types: readonly string[], zones: readonly string[]) =>
     types.flatMap((type) => zones.map((zone) => `${type} in ${zone}`)).filter((each) => !offered.has(each));
   const controlZones = ownZones('controlSubnets') ?? zones;

@@ -1,6 +1,9 @@
 /** Options that select the AWS account, region and stack. */
+
+import { type ClusterSpec, zoneNamesOf } from '@skep/contract';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Context } from '../../basics/context.ts';
+import { usageError } from '../../basics/failure.ts';
 import type { RegionFlags } from '../interface/flags.ts';
 
 export const DEFAULT_STACK = 'Skep';
@@ -59,5 +62,14 @@ function parseStackName(text: string): string {
   if (/^[a-z][a-z0-9-]{0,37}[a-z0-9]$/i.test(text)) return text;
   throw new InvalidArgumentError(
     'Use 2 to 39 letters, digits and dashes. Start with a letter, and do not end with a dash.',
+  );
+}
+
+/** Throws `CliError` if the placement names a zone of another region. */
+export function checkZones(placement: ClusterSpec['placement'], region: string): void {
+  const stray = zoneNamesOf(placement)?.find((zone) => !zone.startsWith(region));
+  if (stray === undefined) return;
+  throw usageError(
+    `The zone ${stray} is not in ${region}. Change --region, or set placement.zones to a number to take the region's first zones.`,
   );
 }

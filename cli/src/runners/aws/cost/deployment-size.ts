@@ -34,6 +34,7 @@ export interface SizeOptions {
 /** Assumes the first instance type of each list, because the other types are only fallbacks. */
 export function deploymentSize(spec: GroupsSpec, options: SizeOptions): DeploymentSize {
   const { placement, leaseMs } = spec;
+  const zones = placement?.zones ?? deploymentDefaults.zones;
   const usualType = deploymentDefaults.instanceTypes[options.architecture ?? deploymentDefaults.architecture];
   const nodes = [...resolveGroups(spec).values()].map(({ name, role, count, template }) => {
     const joining = options.joining?.filter((group) => group === name).length ?? 0;
@@ -50,7 +51,7 @@ export function deploymentSize(spec: GroupsSpec, options: SizeOptions): Deployme
     volumeGiB: options.volumeGiB ?? defaultVolume.gib,
     volumeThroughput: options.volumeThroughput,
     isPrebuilt: options.isPrebuilt,
-    zones: placement?.zones?.length ?? deploymentDefaults.zones,
+    zones: typeof zones === 'number' ? zones : zones.length,
     leaseMs,
     contentBytes: options.contentBytes ?? 0,
     loadBalancer: options.loadBalancer === true,

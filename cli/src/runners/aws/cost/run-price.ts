@@ -1,9 +1,8 @@
 import { joiningGroups } from '@skep/contract';
 import type { RunSize } from '@skep/experiments';
 import type { Context } from '../../../basics/context.ts';
-import { usageError } from '../../../basics/failure.ts';
 import type { RegionFlags } from '../../interface/flags.ts';
-import { priceRegion } from '../flags.ts';
+import { checkZones, priceRegion } from '../flags.ts';
 import { costOf, type NodeGroup } from './cost.ts';
 import { deploymentSize } from './deployment-size.ts';
 import { priceTable } from './price-table.ts';
@@ -18,8 +17,7 @@ export function priceOfRun(
   const spec = plan.cluster;
   const joining = joiningGroups(plan);
   const region = priceRegion(context, flags);
-  const stray = flags.region && spec.placement?.zones?.find((zone) => !zone.startsWith(region));
-  if (stray) throw usageError(`The zone ${stray} is not in ${region}. Change placement.zones or --region.`);
+  if (flags.region) checkZones(spec.placement, region);
   const size = deploymentSize(spec, {
     region,
     hours: timeMs / 3_600_000,
