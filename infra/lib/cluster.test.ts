@@ -138,6 +138,12 @@ describe('deploying again', () => {
     expect(unchecked.filter((id) => JSON.stringify(before[id]).includes('SKEP_EXPIRES_AT'))).toEqual([]);
   });
 
+  it('after AWS has released a new AMI keeps the declared cluster', () => {
+    const declared = Object.values(before).filter(({ Type }) => Type === 'Custom::SkepCluster');
+    expect(declared).toHaveLength(1);
+    expect(JSON.stringify(declared)).not.toContain('ecsoptimizedami');
+  });
+
   it('after AWS has released a new AMI keeps the control API', () => {
     const [, control] = Object.entries(before).find(([id]) => /^ClusterControlPlaneTemplate\w{8}$/.test(id))!;
     expect(control.Properties.LaunchTemplateData).toMatchObject({
@@ -195,7 +201,18 @@ describe('options', () => {
     expect(JSON.stringify(chosen)).not.toContain('SKEP_BUILD_FUNCTION');
     chosen.hasResourceProperties('AWS::Lambda::Function', {
       Environment: {
-        Variables: { SKEP_BASE_REVISION: JSON.stringify({ image, instanceTypes: ['t3.small'] }) },
+        Variables: {
+          SKEP_BASE_REVISION: {
+            'Fn::Join': [
+              '',
+              [
+                `{"image":"${image}","instanceTypes":["t3.small"],"defaultAmi":"`,
+                { Ref: Match.stringLikeRegexp('ecsoptimizedami') },
+                '"}',
+              ],
+            ],
+          },
+        },
       },
     });
     const policies = JSON.stringify(chosen.findResources('AWS::IAM::Policy'));

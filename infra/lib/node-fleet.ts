@@ -139,6 +139,15 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     return { image, instanceTypes: [this.instanceType.toString()], ...(ami && { ami }) };
   }
 
+  /**
+   * The revision of new machines, as JSON for an environment variable. CloudFormation looks the default AMI up at each deployment.
+   * Only this value contains that AMI, because a new release must not change the declared cluster.
+   */
+  revisionJson(image: string): string {
+    const defaultAmi = this.#declaredAmi === undefined ? this.launchTemplate.imageId : undefined;
+    return Stack.of(this).toJsonString({ ...this.baseRevision(image), defaultAmi });
+  }
+
   /** The template's ID and version, as JSON for an environment variable. */
   get launchTemplateJson(): string {
     const { launchTemplateId, latestVersionNumber } = this.launchTemplate;

@@ -3,7 +3,7 @@
  * `teardown` and `reap` may terminate them. Only `teardown` may delete a disk. Like the control API, the watchdog Lambda invokes `deploy` and
  * `teardown`.
  */
-import { Aws, Stack } from 'aws-cdk-lib';
+import { Aws } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import type * as logs from 'aws-cdk-lib/aws-logs';
@@ -46,7 +46,7 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
     SKEP_LAUNCH_TEMPLATE: fleet.launchTemplateJson,
     SKEP_SUBNETS: fleet.subnetsJson,
     SKEP_FLEET: fleet.fleetJson,
-    SKEP_BASE_REVISION: Stack.of(deploy).toJsonString(fleet.baseRevision(deployment.image)),
+    SKEP_BASE_REVISION: fleet.revisionJson(deployment.image),
     SKEP_LOG_GROUP: deployment.logGroup.logGroupName,
   });
   grantLogs(fleet.role, deployment.logGroup, 'nodes/*');

@@ -346,6 +346,13 @@ export const ClusterView = z
       .describe(
         'Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.',
       ),
+    newerAmi: z
+      .object({ id: z.string(), slots: z.array(SlotName) })
+      .optional()
+      .describe(
+        'Set if the last deployment has found a newer default AMI than the machines of `slots` have. They are not outdated, ' +
+          'so only an update that selects them replaces them.',
+      ),
     nodes: z.array(NodeView),
   })
   .meta({ id: 'Cluster' });

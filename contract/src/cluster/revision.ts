@@ -9,12 +9,16 @@ export const Revision = z
     groupImage: z.string().optional().describe('The image of the node’s group.'),
     instanceTypes: z.array(z.string()).optional().describe('The types from which EC2 could choose.'),
     ami: z.string().optional().describe('The AMI, if the user has declared one.'),
+    defaultAmi: z
+      .string()
+      .optional()
+      .describe('The AMI, if the user has declared none. Its change outdates no machine.'),
   })
   .meta({ id: 'Revision', description: 'The images and settings of a machine at its launch.' });
 export type Revision = z.infer<typeof Revision>;
 
-const launchParts = Revision.keyof().options;
-export type RevisionPart = keyof Revision;
+const launchParts = Revision.keyof().exclude(['defaultAmi']).options;
+export type RevisionPart = (typeof launchParts)[number];
 
 type InstanceTypes = Pick<Revision, 'instanceTypes'> | undefined;
 

@@ -186,6 +186,23 @@ describe('a rolling update', () => {
     expect([await cluster.outdated(), cluster.world.launcher.maxAlive]).toEqual([[], 1]);
   });
 
+  it('does not start for a newer default AMI, but the cluster lists the nodes that lack it', async () => {
+    const cluster = await serving({ peers: 1 });
+    const { api, world } = cluster;
+    const release = (defaultAmi: string) =>
+      Object.assign(world.launcher, { baseRevision: async () => ({ image: 'v1', defaultAmi }) });
+    release('ami-1');
+    await cluster.update('v1', { nodes: 'all' });
+    expect(await api.getCluster({ params })).not.toHaveProperty('newerAmi');
+    release('ami-2');
+    await cluster.pass(31);
+    const { newerAmi, update } = await api.getCluster({ params });
+    expect(newerAmi).toEqual({ id: 'ami-2', slots: ['bootstrap-1', 'peer-1'] });
+    expect([update, await cluster.outdated()]).toEqual([undefined, []]);
+    await cluster.update('v1', { nodes: 'all' });
+    expect(await api.getCluster({ params })).not.toHaveProperty('newerAmi');
+  });
+
   it('replaces one group of peers after another, although their slots alternate', async () => {
     const cluster = await serving({
       peers: 10,

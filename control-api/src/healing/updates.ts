@@ -167,8 +167,9 @@ export class Updates {
     return this.#refreshes.run(record.uid, async () => {
       const current = await launcher.baseRevision?.();
       const stored = record.baseRevision;
-      if (current === undefined || (stored !== undefined && outdatedParts(stored, current).length === 0))
-        return;
+      if (current === undefined) return;
+      const isStored = stored !== undefined && outdatedParts(stored, current).length === 0;
+      if (isStored && stored.defaultAmi === current.defaultAmi) return;
       await clusters.transact(record, () => ({ answer: undefined, changes: [put.baseRevision(current)] }));
     });
   }

@@ -72,8 +72,19 @@ export function clusterView(
     ...(reportDelayMs > 0 && { reportDelayMs }),
     ...(update && (isUpdating(update) || hasLeftWork(update, nodes, missing)) && { update }),
     ...(missing.length > 0 && { missing }),
+    ...newerAmiOf(state, nodes),
     nodes,
   };
+}
+
+function newerAmiOf(
+  { baseRevision }: ClusterState,
+  nodes: readonly NodeView[],
+): Pick<ClusterView, 'newerAmi'> {
+  const id = baseRevision?.defaultAmi;
+  if (id === undefined) return {};
+  const older = nodes.filter(({ revision }) => revision?.defaultAmi && revision.defaultAmi !== id);
+  return older.length > 0 ? { newerAmi: { id, slots: older.map(({ slot }) => slot) } } : {};
 }
 
 /** Whether an update has failed, and nobody has completed its work since, for example by force. */

@@ -45,7 +45,7 @@ export interface LaunchOptions {
   readonly subnets: readonly NodeSubnet[];
   readonly fleet: FleetSettings;
   readonly launchTemplate: { readonly id: string; readonly version: string };
-  /** Skep's image as `repository@sha256:…`, and the instance type and the declared AMI of the template. */
+  /** Skep's image as `repository@sha256:…`, and the instance type and the AMI of the template. */
   readonly baseRevision: Revision;
   /** Time after which launches are rejected, in ISO 8601. */
   readonly expiresAt?: string;

@@ -838,6 +838,10 @@ class Revision(TypedDict):
     """
     The AMI, if the user has declared one.
     """
+    defaultAmi: NotRequired[str]
+    """
+    The AMI, if the user has declared none. Its change outdates no machine.
+    """
 
 
 class Risk(TypedDict):
@@ -1262,6 +1266,15 @@ class Update(TypedDict):
     """
     The end of the log of the machine that did not become healthy.
     """
+
+
+class ClusterNewerAmi(TypedDict):
+    """
+    Set if the last deployment has found a newer default AMI than the machines of `slots` have. They are not outdated, so only an update that selects them replaces them.
+    """
+
+    id: str
+    slots: list[SlotName]
 
 
 class ClusterEvent(TypedDict):
@@ -2784,6 +2797,10 @@ class Cluster(TypedDict):
     missing: NotRequired[list[SlotName]]
     """
     Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.
+    """
+    newerAmi: NotRequired[ClusterNewerAmi]
+    """
+    Set if the last deployment has found a newer default AMI than the machines of `slots` have. They are not outdated, so only an update that selects them replaces them.
     """
     nodes: list[Node]
 

@@ -18,6 +18,7 @@ import {
   describeAbsent,
   describeFault,
   describeMetrics,
+  describeNewerAmi,
   describeOutdated,
   describeTroubles,
   describeUnknownMachines,
@@ -85,6 +86,7 @@ export function statusCommand(perform: Perform): Command {
           ...describeCluster(cluster, healing[index]!),
           ...describeAbsent(cluster, flags).map((line) => `  absent  ${line}`),
           ...[describeOutdated(cluster, flags) ?? []].flat().map((line) => `  update  ${line}`),
+          ...describeNewerAmi(cluster, flags).map((line) => `  AMI     ${line}`),
           ...faults[index]!.map((fault) => `  fault   ${describeFault(fault)}, ${timeLeft(fault, nowMs)}`),
         ]);
         for (const line of lines) context.output.line(line);

@@ -62,6 +62,15 @@ export function describeOutdated({ name, nodes, update }: ClusterView, flags: Ap
   return `${countOf(outdated.length, 'outdated machine')} (changed: ${parts}). Run \`${advisedCommand(['nodes', 'redeploy', '--outdated'], { ...flags, cluster: name })}\`.`;
 }
 
+/** The advice to replace machines that have an older default AMI. An update comes first, because it would refuse the command. */
+export function describeNewerAmi({ name, newerAmi, update }: ClusterView, flags: ApiFlags): string[] {
+  if (newerAmi === undefined || update !== undefined) return [];
+  const command = advisedCommand(['nodes', 'redeploy', 'all'], { ...flags, cluster: name });
+  return [
+    `The default AMI ${newerAmi.id} is newer than that of ${shortList(newerAmi.slots)}. \`${command}\` replaces all machines in a rolling update.`,
+  ];
+}
+
 /** One sentence for the missing nodes and one for the stopped ones, each with the command that brings them back. */
 export function describeAbsent({ name, nodes, missing = [] }: ClusterView, flags: ApiFlags): string[] {
   const command = (verb: string, slot: string) =>
