@@ -130,6 +130,15 @@ it.each([
   },
 );
 
+it("shows Skep's warnings of synthesis before the confirmation", async () => {
+  quotas = {};
+  const spec = join(state, 'even.yaml');
+  writeFileSync(spec, '{ name: lab, bootstrap: 2 }');
+  const { stderr } = await skep('aws', 'deploy', spec);
+  expect(stderr).toMatch(/Warning: 2 bootstrap nodes tolerate .* Use an odd number\.\n.*Use --yes/s);
+  expect(stderr).not.toContain('never expires');
+});
+
 it('a zone that lacks an instance type fails before the confirmation', async () => {
   quotas = {};
   const spec = join(state, 'zones.yaml');

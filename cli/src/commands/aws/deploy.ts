@@ -112,16 +112,17 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const target = { deployment, account: identity.account };
   const contexts = imageContexts(context, target, { ...own, ...appContext }, localBuild);
   const declaredSpec = hasCluster ? spec : undefined;
-  const synthesize = async (values: AppContext) => {
+  const expiry = () => new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
+  const synthesize = (values: AppContext) => {
     const args = ['synth', STACK_ID, '--quiet'];
-    return (await changeStack(context, { ...target, args, context: { ...values, stack } }))!;
+    return changeStack(context, { ...target, args, context: { ...values, stack, expiresAt: expiry() } });
   };
   // A build takes minutes, so the CDK app checks the options first.
   const checked = await synthesize(contexts.forCheck);
   let plan = firstPlan(declaredSpec);
   if (existing?.bucket !== undefined) {
-    const template = localBuild ? await synthesize(await contexts.forPlan()) : checked;
-    plan = await planUpdate(template, target, declaredSpec);
+    const { template } = localBuild ? await synthesize(await contexts.forPlan()) : checked;
+    plan = await planUpdate(template!, target, declaredSpec);
   }
   const store = await openDisks(account, stack);
   const disks = await store.list();
@@ -138,6 +139,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   }
   for (const line of describeDeployment(plan)) output.note(line);
   if (replace !== undefined) output.note(describeReplacement(replace, declared, existing!, disks));
+  for (const warning of checked.warnings) output.note(`Warning: ${warning}`);
   const action = replace === undefined ? 'Deploy' : `Delete the cluster ${replace}, and deploy`;
   await confirm(context, {
     text: `${action} the stack ${stack} to ${region} in account ${identity.account}?`,
@@ -148,7 +150,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   // The user has confirmed the plan with its risks.
   const accepted = Object.fromEntries(plan.risks.map(({ parameter }) => [parameter, 'true']));
   const withImage = { ...(await contexts.forDeployment()), ...accepted };
-  const expiresAt = new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
+  const expiresAt = expiry();
   const change = { ...target, expiresAt, context: withImage, givenContext: flags.set };
   const outputs = await deployStack(context, change).catch(async (error) => {
     const isFirst = existing?.bucket === undefined && !context.interrupts.signal.aborted;

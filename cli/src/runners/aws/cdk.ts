@@ -47,6 +47,8 @@ export interface Template {
 export interface CdkResult {
   /** Undefined if the command has failed. */
   readonly template: Template | undefined;
+  /** The warnings of Skep's own constructs. */
+  readonly warnings: readonly string[];
   readonly exitCode: number | null;
   /** The last part of the error output. */
   readonly stderr: string;
@@ -87,13 +89,23 @@ export async function runCdk(args: readonly string[], options: CdkOptions): Prom
       child.once('close', resolve);
     });
     options.signal.removeEventListener('abort', end);
-    const file = join(assembly, `${STACK_ID}.template.json`);
-    const template = exitCode === 0 && existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : undefined;
-    return { exitCode, stderr, template };
+    const read = (kind: string) => {
+      const file = join(assembly, `${STACK_ID}.${kind}.json`);
+      return exitCode === 0 && existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : undefined;
+    };
+    return { exitCode, stderr, template: read('template'), warnings: ownWarnings(read('metadata')) };
   } finally {
     closeSync(log);
     rmSync(assembly, { recursive: true, force: true });
   }
+}
+
+/** The CDK ends each warning with its id. Users cannot act on the CDK's own warnings, so those stay in the log. */
+function ownWarnings(metadata: Record<string, { type: string; data: string }[]> = {}): string[] {
+  return Object.values(metadata)
+    .flat()
+    .filter(({ type }) => type === 'aws:cdk:warning')
+    .flatMap(({ data }) => /^(.*) \[ack: skep:\w+\]$/s.exec(data)?.[1] ?? []);
 }
 
 function flagsOf({ context, profile }: CdkOptions): string[] {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
-import { runCdk, type Template } from './cdk.ts';
+import { type CdkResult, runCdk } from './cdk.ts';
 import { cdkError } from './cdk-failure.ts';
 import { advanceProgress, noProgress, progressRows } from './cdk-progress.ts';
 import type { TargetDeployment } from './deployment.ts';
@@ -18,8 +18,11 @@ export interface StackChange {
   readonly context: Readonly<Record<string, string>>;
 }
 
-/** Resolves with the template when CloudFormation is done. Rejects with `CliError`, or `Interrupted` after the CDK exits. */
-export async function changeStack(context: Context, change: StackChange): Promise<Template | undefined> {
+/** Resolves when CloudFormation is done. Rejects with `CliError`, or `Interrupted` after the CDK exits. */
+export async function changeStack(
+  context: Context,
+  change: StackChange,
+): Promise<Pick<CdkResult, 'template' | 'warnings'>> {
   const { host, output, interrupts, env } = context;
   const { account, deployment } = change;
   const { stack, region, profile } = deployment;
@@ -32,7 +35,7 @@ export async function changeStack(context: Context, change: StackChange): Promis
   const ended = new AbortController();
   const printUpdate = (text: string) => print(`  ${progress.failures.length > 0 ? 'rollback: ' : ''}${text}`);
   const watching = isDeploying && watchUpdate(deployment, host.clock, ended.signal, printUpdate);
-  const { exitCode, stderr, template } = await runCdk(change.args, {
+  const { exitCode, stderr, template, warnings } = await runCdk(change.args, {
     context: change.context,
     region,
     profile,
@@ -60,7 +63,7 @@ export async function changeStack(context: Context, change: StackChange): Promis
     );
     throw interrupts.signal.reason;
   }
-  if (exitCode === 0) return template;
+  if (exitCode === 0) return { template, warnings };
   const after =
     progress.phase === 'resources' ? await deployment.account.stack(stack).catch(() => undefined) : undefined;
   const isRolledBack = after?.status === 'UPDATE_ROLLBACK_COMPLETE';
