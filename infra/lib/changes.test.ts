@@ -32,7 +32,7 @@ const changes: Record<keyof typeof DeploymentContext.shape, [unknown, ...string[
   spot: ['bootstrap', 'FunctionsDeploy'],
   onDemandFallback: [true, 'FunctionsDeploy'],
   expiresAt: ['2030-01-01T00:00:00Z', 'Serving', 'Runningskep', 'FunctionsReap'],
-  architecture: ['x86_64', 'BuiltImage', 'ControlPlaneTemplate', 'FleetTemplate'],
+  architecture: ['arm64', 'BuiltImage', 'ControlPlaneTemplate', 'FleetTemplate'],
   controlInstanceType: ['m7i.large', 'Serving', 'ControlPlaneTemplate'],
   amiParameter: [
     '/own/ami',
