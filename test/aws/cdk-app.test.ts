@@ -147,6 +147,8 @@ describe('the app', () => {
 it('the app reports an invalid context in one line and writes no assembly', { timeout: TIMEOUT_MS }, () => {
   const { status, stderr, directory } = synthesise({ context: { zones: 'Frankfurt' } });
   expect(status).toBe(1);
-  expect(stderr).toBe('There is no zone Frankfurt. Use a name such as eu-central-1a.\n');
+  expect(stderr).toBe(
+    'There is no zone Frankfurt. Set `zones: 1` to take the first zones of the region, or use a name such as eu-central-1a.\n',
+  );
   expect(readdirSync(directory)).not.toContain('manifest.json');
 });
