@@ -218,7 +218,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
         '-c',
         `${connect}; ${secrets}; true`,
       );
-    expect(seenBy('agent', '10001')).toContain('/data/slot/agent/');
+    expect(seenBy('agent', '10001:10001')).toContain('/data/slot/agent/');
     expect(['0', '1234'].map((user) => seenBy('program', user))).toEqual(['', '']);
     expect(inspect('program').HostConfig.CapDrop.join()).toMatch(/^(CAP_)?NET_RAW$/);
     expect((await peerView()).instance?.cpuMs).toBeGreaterThan(0);
@@ -312,7 +312,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
       const update = () => client.getUpdate({ params });
       await until(
         async () => !isUpdating(await update()),
-        () => peer.console(),
+        () => peer.run('docker', 'logs', '--tail', '20', 'skep-agent'),
       );
       expect(await update()).toMatchObject({ state: 'complete' });
     }

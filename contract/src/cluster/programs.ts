@@ -314,9 +314,9 @@ export const ProgramStatus = z
     specVersion: z.int().optional().describe('The version of the spec with which the latest start began.'),
     container: z
       .string()
-      .regex(/^program-\d{1,3}$/)
+      .regex(/^program(-\d{1,3})?$/)
       .optional()
-      .describe('The container of that start, if it is not the machine’s first one.'),
+      .describe('The container of that start, once the machine has changed its image.'),
     image: z.string().max(600).optional().describe('The image of that container.'),
     download: z
       .object({ specVersion: z.int(), update: z.int().optional(), problem: z.string().max(400).optional() })
