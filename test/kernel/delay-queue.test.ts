@@ -70,7 +70,7 @@ for _ in range(${cpus().length}):
     subprocess.Popen(['sh', '-c', 'while :; do :; done'])
 `;
   const { stdout, record } = await run(spin + program(100, 0.01), '20ms', [], 2);
-  expect(stdout).toMatch(/! The computer was overloaded: the cores that Skep may use were busy for \d+%/);
+  expect(stdout).toMatch(/! The computer was overloaded: its cores were \d+% busy/);
   if (record.kernel.delay === 'nfqueue') expect(record.lateness.packets).toBeGreaterThanOrEqual(100);
 });
 

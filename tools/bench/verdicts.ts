@@ -56,6 +56,23 @@ function startLoops(runner: string): () => void {
   };
 }
 
+function startSkep(args: readonly string[], env: NodeJS.ProcessEnv) {
+  const child = spawn(process.execPath, [values.skep, ...args], { env, detached: true });
+  children.add(child);
+  let errors = '';
+  child.stderr.on('data', (chunk) => {
+    errors += chunk;
+  });
+  const finished = Promise.all([text(child.stdout), once(child, 'close')]).then(([output]) => {
+    children.delete(child);
+    return { output, errors };
+  });
+  async function hasPrinted(words: string): Promise<void> {
+    while (!errors.includes(words)) await once(child.stderr, 'data');
+  }
+  return { finished, hasPrinted };
+}
+
 /** A run that leaves no record counts as inconclusive. */
 async function perform(
   name: string,
@@ -65,23 +82,28 @@ async function perform(
 ): Promise<RunRecord['verdict']> {
   const out = join(values.out ?? folder, `${load}-${runner}-${name}-${seed}`);
   const image = runner === 'docker' ? ['--image', productImage()] : [];
-  const args = [
+  const env = { ...process.env, SKEP_STATE: mkdtempSync(join(folder, 'state-')) };
+  const skep = (...args: string[]) => startSkep(args, env);
+  const { isUpdated } = knownPrograms[name]!;
+  const place = ['--runner', runner, ...image];
+  if (isUpdated) await skep('up', join(folder, `${name}.cluster.yaml`), ...place).finished;
+  const target = isUpdated ? ['--cluster', 'lab', '--await-update', '--yes'] : place;
+  const run = skep(
     'run',
     join(folder, `${name}.yaml`),
-    '--runner',
-    runner,
-    ...image,
+    ...target,
     '--seed',
     String(seed),
     '--out',
     out,
     '--json',
-  ];
-  const env = { ...process.env, SKEP_STATE: mkdtempSync(join(folder, 'state-')) };
-  const child = spawn(process.execPath, [values.skep, ...args], { env, detached: true });
-  children.add(child);
-  const [output, errors] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);
-  children.delete(child);
+  );
+  if (isUpdated) {
+    await Promise.race([run.hasPrinted('update-awaited'), run.finished]);
+    await skep('nodes', 'redeploy', 'all').finished;
+  }
+  const { output, errors } = await run.finished;
+  if (isUpdated) await skep('down', '--delete-disks', '--yes').finished;
   const record: Partial<RunRecord> = JSON.parse(output || '{}');
   const { verdict = 'inconclusive', expectations = [], problem } = record;
   const failure = expectations.find(({ outcome }) => outcome === 'failed');
@@ -93,8 +115,12 @@ async function perform(
 cpSync(join(root, 'test/cli/stores'), folder, { recursive: true });
 mkdirSync(join(folder, 'image'));
 writeFileSync(join(folder, 'image/Dockerfile'), dockerfile(BASE_IMAGE));
-for (const name of names)
-  writeFileSync(join(folder, `${name}.yaml`), JSON.stringify({ name, ...knownPrograms[name]!.scenario }));
+for (const name of names) {
+  const { scenario, isUpdated } = knownPrograms[name]!;
+  const cluster = isUpdated ? undefined : scenario.cluster;
+  writeFileSync(join(folder, `${name}.yaml`), JSON.stringify({ name, ...scenario, cluster }));
+  writeFileSync(join(folder, `${name}.cluster.yaml`), JSON.stringify({ name: 'lab', ...scenario.cluster }));
+}
 
 const runners = values.runners.split(',');
 const seeds = Array.from({ length: Number(values.repeats) }, (_, at) => at + 1);

@@ -6,13 +6,14 @@ type Facts = Pick<NodeView, 'slot' | 'state' | 'silent' | 'heardAgoMs' | 'progra
 
 /**
  * Returns `healthy`, or one word for the reason why the node is not. A control API that has just started knows only the stored
- * state, so only a report proves that a node runs. A program that has finished with exit code 0 is healthy.
+ * state, so only a report proves that a node runs. A program that has exited with 0 is healthy, unless its `ready` command fails.
  */
 export function healthOf({ slot, state, silent, heardAgoMs, program }: Facts): NodeView['health'] {
   if (state === 'launching') return 'starting';
   if (state !== 'joined' && state !== 'serving') return state;
   if (silent || heardAgoMs === undefined) return silent || state === 'serving' ? 'silent' : 'starting';
   const ofProgram = runsProgram(slot) ? (program?.state ?? 'starting') : 'ready';
+  if (ofProgram === 'exited' && program!.waitsFor !== undefined) return 'unready';
   if (ofProgram !== 'ready' && ofProgram !== 'exited') return ofProgram;
   return state === 'serving' ? 'healthy' : 'starting';
 }

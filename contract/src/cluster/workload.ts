@@ -1,5 +1,7 @@
 /** The workload: unique values that nodes add to a program and read back. See docs/reference/workload.md. */
+
 import * as z from 'zod';
+import { MAX_OLDER_RANGES } from '../study/history.ts';
 import { RunKey } from './lasting-run.ts';
 
 const ShellCommand = z
@@ -45,6 +47,11 @@ export const WorkloadState = z
       .optional()
       .describe('From now on, a fault that ends a program keeps it down for at least this long.'),
     addsForMs: z.int().min(0).optional().describe('After this time, a node adds nothing until `final-adds`.'),
+    older: z
+      .array(z.string().regex(/^(v[0-9a-f]{6}\d{4})\d{7}(\.\.\1\d{7})?$/))
+      .max(MAX_OLDER_RANGES)
+      .optional()
+      .describe('The values of earlier runs that the final reads must have, as ranges such as `A..B`.'),
     phase: z
       .enum(['first-adds', 'faults', 'recovery', 'quiet-reads', 'final-adds', 'final-reads', 'done'])
       .describe(

@@ -20,6 +20,9 @@ interface Result extends Timing {
 export interface AddEntry extends Result {
   readonly kind: 'add';
   readonly value: string;
+  /** How long the limit on open adds has held this one back, and how many more adds were due meanwhile. */
+  readonly heldMs?: number;
+  readonly skipped?: number;
 }
 
 /** A read has only its difference from the node's previous successful read. Otherwise a history would grow too fast. */
@@ -32,6 +35,10 @@ export interface ReadEntry extends Result {
   readonly repeated?: string;
   /** With `ordered`: the first value that has changed its place, or that is new but stands before an old one. */
   readonly moved?: string;
+  /** In a node's first read on a lasting cluster: a sample of the values of earlier runs. */
+  readonly older?: readonly string[];
+  /** In a final read: how many of the owed values of earlier runs it lacks, and the first of them. */
+  readonly lacksOlder?: { readonly count: number; readonly first?: string | undefined };
 }
 
 /** The node has ended all its adds, so its earlier entries are complete. It killed the open ones between these times. */
@@ -69,6 +76,22 @@ export function makeValue(prefix: string, nodeIndex: number, count: number): str
 /** The values in a text, in their order. */
 export function valuesInText(prefix: string, text: string): string[] {
   return text.match(new RegExp(`${prefix}\\d{${NODE_DIGITS + COUNT_DIGITS}}`, 'g')) ?? [];
+}
+
+/** The limits of a sample of older values. The ranges are part of the commands of each node. */
+export const MAX_OLDER_RANGES = 200;
+const MAX_OLDER_VALUES = 100_000;
+
+/** The values of all runs in a text. */
+export const valuesOfAllRuns = (text: string): string[] => valuesInText('v[0-9a-f]{6}', text);
+
+/** Returns the longest ranges among the values. The same values always give the same sample. */
+export function sampleOfValues(values: ReadonlySet<string>): string[] {
+  const countOf = (value: string) => Number(value.slice(-COUNT_DIGITS));
+  const lengthOf = (range: string) => countOf(range) - countOf(range.split('..')[0]!);
+  return toRanges([...values].sort().slice(0, MAX_OLDER_VALUES))
+    .sort((one, other) => lengthOf(other) - lengthOf(one))
+    .slice(0, MAX_OLDER_RANGES);
 }
 
 function nextValue(value: string): string {

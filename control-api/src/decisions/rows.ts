@@ -243,8 +243,8 @@ export interface StartingMachine {
   readonly haveBytes?: number;
   /** The number of the machine's failed starts before the update began to watch it. */
   readonly failedStarts: number;
-  /** The number of the first start of its program that the update has seen. */
-  readonly firstProgramStart?: number;
+  /** How often its program had failed when the update first saw it. */
+  readonly earlierFailures?: number;
   readonly readySinceMs?: number;
   /** The number of its program's starts at that time. */
   readonly programStarts?: number;

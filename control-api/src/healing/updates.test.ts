@@ -370,7 +370,13 @@ describe('a rolling update', () => {
     const cluster = await serving(programs());
     cluster.behaviour = ({ image, seconds }) =>
       image === 'v2' && {
-        program: { state: 'ready', starts: Math.ceil(seconds / 4), appliedFaults: [], metrics: {} },
+        program: {
+          state: 'ready',
+          starts: Math.ceil(seconds / 4),
+          failures: { count: Math.ceil(seconds / 4), lastAgoMs: 0 },
+          appliedFaults: [],
+          metrics: {},
+        },
       };
     const line = JSON.stringify({ time: '2027-01-02T10:00:00Z', message: 'output', line: 'Unknown option' });
     Object.assign(cluster.world.launcher, { logs: async () => `${line}\n`.repeat(99).slice(-4_000) });
@@ -523,7 +529,13 @@ describe('a deployment', () => {
   it('fails early, and with the log, if the programs of a new cluster keep failing', async () => {
     const cluster = await serving(programs(), ({ seconds }) => ({
       state: 'joined',
-      program: { state: 'failed', starts: seconds, appliedFaults: [], metrics: {} },
+      program: {
+        state: 'failed',
+        starts: seconds,
+        failures: { count: seconds, lastAgoMs: 0 },
+        appliedFaults: [],
+        metrics: {},
+      },
     }));
     expect(await cluster.deploy({})).toMatchObject({ state: 'failed', log: 'log of store-1@1' });
   });

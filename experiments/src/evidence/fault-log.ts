@@ -213,7 +213,12 @@ export class FaultLog {
         atMs,
         `SKEP_DATA was empty on ${slot} at the power cut, so the cut could lose nothing. Keep the program's data there.`,
       );
-    if (kind === 'disk-unused')
+    if (kind === 'disk-unused' && data.fault === 'lose')
+      this.noteMissed(
+        atMs,
+        `SKEP_DATA was empty on ${slot} when it lost its disk, so it could lose nothing. Keep the program's data there, and let it write before the fault.`,
+      );
+    if (kind === 'disk-unused' && data.fault === 'full')
       this.noteMissed(
         atMs,
         `SKEP_DATA was empty on ${slot} when its disk became full, so the program may not use that disk. Keep its data there, and let it write before the fault.`,

@@ -7,8 +7,9 @@ export type Timed<Kind> = Pick<Extract<JournalEvent, { kind: Kind }>, 'data'> & 
 
 /** The events that show whether the programs of a run have failed. */
 export interface ProgramEvidence {
-  /** The first program that failed, and the first Antithesis assertion that did. */
-  readonly failure: Timed<'program-failed'> | undefined;
+  /** By slot, in the order of their times: the first failure of each program. */
+  readonly failures: ReadonlyMap<string, Timed<'program-failed'>>;
+  /** The first Antithesis assertion that failed. */
   readonly failedAssertion: Timed<'assertion-failed'> | undefined;
   /** The programs of a lasting cluster that fail their `ready` checks now, by slot. Such a cluster lets them run. */
   readonly unready: ReadonlyMap<string, Timed<'program-unready'>>;

@@ -10,6 +10,7 @@ import type {
   ScenarioPlan,
   SelfTestRun,
 } from '@skep/contract';
+import type { Stage } from '../evidence/duties.ts';
 import type { MissedFault } from '../evidence/fault-log.ts';
 import type { DeliveryEvidence } from '../evidence/ledger.ts';
 import type { Sample } from '../evidence/nodes.ts';
@@ -37,8 +38,10 @@ export interface ScriptResult {
   readonly title: string;
   readonly test: SelfTestRun;
   readonly atMs: number;
-  /** Only for a check. `skipped` has the chosen nodes that were down. */
-  readonly check?: { readonly tries: number; readonly withinMs: number; readonly skipped: readonly string[] };
+  /** The chosen nodes that owed no result. */
+  readonly skipped?: readonly string[];
+  /** Only for a check. */
+  readonly check?: { readonly tries: number; readonly withinMs: number };
 }
 
 /** How far the timeline has come. */
@@ -59,6 +62,9 @@ export interface RunEvidence extends MetricEvidence, Slowdowns, Pick<Sample, 're
   readonly messages?: DeliveryEvidence | undefined;
   readonly workload?: WorkloadEvidence | undefined;
   readonly programs?: ProgramEvidence | undefined;
+  stageOf(slot: string): Stage;
+  /** Set while the run waits for an update, and does not know yet which nodes that removes. */
+  readonly awaitsPlan?: boolean | undefined;
   readonly timeline: TimelineEvidence;
   readonly downloads: readonly Downloads[];
   /** The nodes of `waitFor` whose programs have not ended yet. */

@@ -1,5 +1,7 @@
 /** Judges that no program fails, and that none of their Antithesis assertions does. Either failure ends the run. */
+
 import { countOf } from '@skep/contract/words';
+import { duties } from '../evidence/duties.ts';
 import type { ProgramEvidence, Timed } from '../evidence/programs.ts';
 import type { Assessment } from './assessment.ts';
 import type { RunEvidence } from './judge.ts';
@@ -7,24 +9,33 @@ import { failedOutcome } from './reasons.ts';
 
 const fatal = { isCertain: true, endsRun: true };
 
-export function judgePrograms({
-  programs,
-  ending,
-  nowMs,
-}: Pick<RunEvidence, 'programs' | 'ending' | 'nowMs'>): Assessment[] {
+type Evidence = Pick<RunEvidence, 'plan' | 'programs' | 'ending' | 'nowMs' | 'stageOf' | 'awaitsPlan'>;
+
+export function judgePrograms(evidence: Evidence): Assessment[] {
+  const { plan, programs, ending, nowMs, stageOf, awaitsPlan } = evidence;
   if (programs === undefined) return [];
   const { failedAssertion, assertions } = programs;
+  const mustBeHealthy = ({ slot }: { slot: string }) => duties[stageOf(slot)].staysHealthy;
+  const mustWait = awaitsPlan && ending === undefined;
+  const failure = mustWait ? undefined : programs.failures.values().find(mustBeHealthy);
+  const exits = failure ? judgeFailure(failure, plan.target !== undefined) : judgeExits(programs);
   if (failedAssertion !== undefined) {
     const { data, slot, atMs } = failedAssertion;
     const outcome = failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });
-    return [{ ...outcome, ...fatal }, judgeExits(programs)];
+    return [{ ...outcome, ...fatal }, exits];
   }
-  const [unready] = programs.unready.values();
-  if (unready !== undefined && programs.failure === undefined && ending === 'complete')
+  const unready = programs.unready.values().find(mustBeHealthy);
+  if (unready !== undefined && failure === undefined && ending === 'complete')
     return [judgeUnready(unready, nowMs)];
-  if (assertions.size === 0 || ending === 'early') return [judgeExits(programs)];
+  if (assertions.size === 0 || ending === 'early') return [exits];
   const detail = `Skep saw ${countOf(assertions.size, 'assertion')}, and none failed`;
-  return [judgeExits(programs), { expectation: 'assertions', outcome: 'passed', detail }];
+  return [exits, { expectation: 'assertions', outcome: 'passed', detail }];
+}
+
+/** The command of a release is not the scenario's, so the release is to blame if it does not exist. */
+function judgeFailure({ data, slot, atMs }: Timed<'program-failed'>, isRelease: boolean): Assessment {
+  const outcome = failedOutcome({ kind: 'program', ...data }, { atMs, slot });
+  return { ...outcome, ...fatal, ...(isRelease && { causedBy: undefined }) };
 }
 
 function judgeUnready({ data, slot, atMs }: Timed<'program-unready'>, nowMs: number): Assessment {
@@ -35,11 +46,7 @@ function judgeUnready({ data, slot, atMs }: Timed<'program-unready'>, nowMs: num
   };
 }
 
-function judgeExits({ failure, unusualExits }: ProgramEvidence): Assessment {
-  if (failure !== undefined) {
-    const { data, slot, atMs } = failure;
-    return { ...failedOutcome({ kind: 'program', ...data }, { atMs, slot }), ...fatal };
-  }
+function judgeExits({ unusualExits }: ProgramEvidence): Assessment {
   const warnings = [...unusualExits].map(([code, [first, ...others]]) => {
     const nodes = others.length === 0 ? first : `${first} and ${others.length} more`;
     return `${nodes} ended with exit code ${code} after SIGTERM`;

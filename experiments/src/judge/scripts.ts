@@ -19,19 +19,19 @@ export const judgeScripts: Judge = ({ timeline: { scripts, openChecks }, plan })
 ];
 
 /** The first failure of a script ends the run. */
-function judgeScript({ title, test, atMs }: ScriptResult): Assessment {
+function judgeScript({ title, test, atMs, skipped }: ScriptResult): Assessment {
   const outcome = scriptOutcome(title, test.results, test.nodes);
-  return { ...outcome, isCertain: true, endsRun: outcome.outcome === 'failed', miss: { atMs } };
+  const detail = withSkipped(outcome.detail, skipped);
+  return { ...outcome, detail, isCertain: true, endsRun: outcome.outcome === 'failed', miss: { atMs } };
 }
 
-function judgeCheck({ title, test, atMs, check }: ScriptResult, recoveryMs = Infinity): Assessment {
-  const { tries, withinMs, skipped } = check!;
+function judgeCheck({ title, test, atMs, check, skipped }: ScriptResult, recoveryMs = Infinity): Assessment {
+  const { tries, withinMs } = check!;
   const subject = tries > 1 ? `\`${title}\` (try ${tries})` : `\`${title}\``;
   const { outcome, detail } = scriptOutcome(subject, test.results, test.nodes);
   const common = { expectation: 'check', expected: title, outcome, isCertain: true };
   const failed = test.results.find((each) => each.outcome === 'failed');
-  if (failed === undefined)
-    return { ...common, detail: skipped.length === 0 ? detail : `${detail} (skipped ${named(skipped)})` };
+  if (failed === undefined) return { ...common, detail: withSkipped(detail, skipped) };
   const lines = (failed.checks[0]?.output ?? '').trim().split('\n').slice(-QUOTED_LINES).map(printable);
   return {
     ...common,
@@ -41,6 +41,9 @@ function judgeCheck({ title, test, atMs, check }: ScriptResult, recoveryMs = Inf
     miss: { allowedMs: withinMs || recoveryMs },
   };
 }
+
+const withSkipped = (detail: string, skipped: readonly string[] = []) =>
+  skipped.length === 0 ? detail : `${detail} (skipped ${named(skipped)})`;
 
 /** Combines the results of all nodes, and quotes the first node that explains a bad outcome. */
 export function scriptOutcome(

@@ -1,4 +1,5 @@
 /** Watches a running cluster, passes its events and samples on, and keeps the state that metrics need. */
+
 import {
   type BundleTable,
   type ClusterView,
@@ -27,6 +28,7 @@ import type { Clock } from '@skep/host';
 import { SerialQueue } from '@skep/host/timing';
 import { isProgramBusy, slotsKilled } from '../basics/selectors.ts';
 import { InconclusiveRun, type Subject } from '../cluster/subject.ts';
+import { duties, type Stage } from '../evidence/duties.ts';
 import { FaultLog, type LoggedFault } from '../evidence/fault-log.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
@@ -145,6 +147,16 @@ export class Monitor {
     return declaredGroup(this.#view.spec, this.members.get(slot)?.group ?? OTHERS);
   }
 
+  stageOf(slot: string): Stage {
+    return this.outside?.stageOf(slot) ?? this.nodeValues.stageOf(slot);
+  }
+
+  /** The nodes that owe no answers now, each with the reason. */
+  absent(): Map<string, 'is down' | 'has left'> {
+    const absent = this.members.keys().filter((slot) => !duties[this.stageOf(slot)].answers);
+    return new Map(absent.map((slot) => [slot, this.audit.departed.has(slot) ? 'has left' : 'is down']));
+  }
+
   /** Milliseconds since the cluster became ready. */
   now(): number {
     return this.#parts.clock.now() - this.#zeroMs;
@@ -158,7 +170,7 @@ export class Monitor {
       if (view === undefined) return false;
       const atMs = this.now();
       this.#see(view);
-      const isUpdating = this.outside?.update(view);
+      const isUpdating = this.outside?.update(view, atMs);
       this.groups.update();
       this.nodeValues.update(view.nodes, atMs);
       this.attacks.update(atMs);

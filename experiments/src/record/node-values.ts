@@ -13,6 +13,7 @@ import {
   peerReportIntervalMs,
   type ScenarioPlan,
 } from '@skep/contract';
+import type { Stage } from '../evidence/duties.ts';
 import type { FaultLog } from '../evidence/fault-log.ts';
 import { isPresent, programLives, type Reading, type ValueChange } from '../evidence/nodes.ts';
 import type { Audit } from './audit.ts';
@@ -119,10 +120,11 @@ export class NodeValues {
     return [...this.#readings.values()].filter((reading) => reading.group === group);
   }
 
-  /** The nodes that owe no evidence now, each with the reason. */
-  absent(): Map<string, 'is down' | 'has left'> {
-    const absent = [...this.#readings.values()].filter((reading) => !isPresent(reading));
-    return new Map(absent.map(({ slot, life }) => [slot, life === 'left' ? 'has left' : 'is down']));
+  /** A node without a reading, such as a plain peer, counts as present. */
+  stageOf(slot: string): Stage {
+    const reading = this.#readings.get(slot);
+    if (reading === undefined || isPresent(reading)) return 'present';
+    return reading.life === 'left' ? 'left' : 'down';
   }
 
   /** The names that programs and scripts have observed so far, such as `web.getMs`. */

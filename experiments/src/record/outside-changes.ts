@@ -7,10 +7,12 @@ import {
   type Fault,
   isUpdating,
   type JournalEvent,
+  parseMachineId,
   type RunAction,
   type RunTarget,
   runsProgram,
 } from '@skep/contract';
+import type { Stage } from '../evidence/duties.ts';
 import type { FaultLog, LoggedFault } from '../evidence/fault-log.ts';
 import type { Audit } from './audit.ts';
 import type { HealingWatch } from './healing-watch.ts';
@@ -30,10 +32,19 @@ interface Monitor {
 export class OutsideChanges {
   hasUpdateStarted = false;
   updateEnd: UpdateEnd | undefined;
+  /** The nodes that the update adds. */
+  readonly added = new Set<string>();
+  /** The nodes that the update removes. Undefined until a view has shown its plan. */
+  removed: ReadonlySet<string> | undefined;
   readonly #monitor: Monitor;
   readonly #awaitsUpdate: boolean;
   /** The nodes that the update has taken down, and that do not serve again yet. */
   readonly #away = new Map<string, LoggedFault>();
+  /** The nodes that have their order to take the new version, and those that have been ready since then. */
+  #starting: ReadonlySet<string> = new Set();
+  readonly #returned = new Set<string>();
+  /** By slot: the latest time at which the update was known to be at work on that node. */
+  readonly #touchedAtMs = new Map<string, number>();
   #hasPolledSinceEnd = false;
 
   constructor(monitor: Monitor, target: RunTarget) {
@@ -45,13 +56,32 @@ export class OutsideChanges {
     return this.hasUpdateStarted && this.updateEnd === undefined;
   }
 
+  /** Undefined for a node that the update leaves alone now. */
+  stageOf(slot: string): Stage | undefined {
+    if (this.removed?.has(slot)) return 'removed';
+    const isStarting = this.#starting.has(slot) && !this.#returned.has(slot);
+    return isStarting || this.#away.has(slot) ? 'updating' : undefined;
+  }
+
+  /** Whether the update has been at work on a node at some time since `sinceMs`. */
+  hasTouched(slot: string, sinceMs: number): boolean {
+    return this.stageOf(slot) !== undefined || (this.#touchedAtMs.get(slot) ?? -Infinity) >= sinceMs;
+  }
+
   /** Call this with each view, before the audit. Returns whether the update may have changed machines since the previous view. */
-  update(view: ClusterView): boolean {
+  update(view: ClusterView, nowMs: number): boolean {
     const mayChange =
       this.#awaitsUpdate && (isUpdating(view.update) || (this.hasUpdateStarted && !this.#hasPolledSinceEnd));
     this.#hasPolledSinceEnd = this.updateEnd !== undefined;
-    for (const slot of mayChange ? (view.update?.removed ?? []) : []) this.#monitor.trackDeparture(slot);
-    return mayChange;
+    if (!mayChange) return false;
+    const { pending = [], starting = [], toRemove = [], removed = [] } = view.update ?? {};
+    const slotOf = (machine: string) => parseMachineId(machine)!.slot;
+    for (const slot of pending.map(slotOf)) this.#returned.delete(slot);
+    this.#starting = new Set(starting.map(slotOf));
+    this.removed = new Set([...(this.removed ?? []), ...toRemove, ...removed]);
+    for (const slot of removed) this.#monitor.trackDeparture(slot);
+    for (const slot of this.#starting) if (this.stageOf(slot)) this.#touchedAtMs.set(slot, nowMs);
+    return true;
   }
 
   /** Call this for each event of the journal, with the time at which it happened. */
@@ -69,7 +99,11 @@ export class OutsideChanges {
       this.#monitor.audit.flagCause(`Someone else ${change} during the run.${waiting}`);
     if (!this.#isUpdating) return;
     if (kind === 'update-ended') this.updateEnd = data;
-    if (kind === 'node-removed') this.#monitor.trackDeparture(slot);
+    if (kind === 'node-added') this.added.add(slot);
+    if (kind === 'node-removed') {
+      this.removed = new Set([...(this.removed ?? []), slot]);
+      this.#monitor.trackDeparture(slot);
+    }
     if (kind === 'redeployment-accepted' && data.cause === 'operator') this.#begin(slot, atMs);
     if (kind === 'program-stopped' && !this.#isHeldByFault(slot)) this.#begin(slot, atMs);
     if (kind === 'node-serving' || kind === 'program-ready') this.#end(slot, atMs);
@@ -109,6 +143,8 @@ export class OutsideChanges {
 
   #end(slot: string, atMs: number): void {
     const logged = this.#away.get(slot);
+    if (this.stageOf(slot) !== undefined || this.added.has(slot)) this.#touchedAtMs.set(slot, atMs);
+    this.#returned.add(slot);
     if (logged === undefined) return;
     this.#away.delete(slot);
     logged.extend(slot, atMs);

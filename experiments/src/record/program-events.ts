@@ -4,7 +4,7 @@ import { named } from '../basics/node-names.ts';
 import type { ProgramEvidence, Timed } from '../evidence/programs.ts';
 
 export class ProgramEvents implements ProgramEvidence {
-  failure: ProgramEvidence['failure'];
+  readonly failures = new Map<string, Timed<'program-failed'>>();
   failedAssertion: ProgramEvidence['failedAssertion'];
   readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   readonly unusualExits = new Map<number, Set<string>>();
@@ -14,17 +14,17 @@ export class ProgramEvents implements ProgramEvidence {
 
   /** Call this for each event of the journal, with the time at which it happened. */
   takeEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
-    if (kind === 'program-failed') this.failure ??= { data, slot, atMs };
+    if (kind === 'program-failed') this.#noteFailure({ data, slot, atMs });
     if (kind === 'update-ended' && data.program !== undefined) {
       const message = `The rolling update has stopped. ${data.message}`;
-      this.failure ??= {
+      this.#noteFailure({
         data: { message, cause: 'not-ready' },
         slot: parseMachineId(data.program)!.slot,
         atMs,
-      };
+      });
     }
     if (kind === 'program-unready') this.unready.set(slot, { data, slot, atMs });
-    if (kind === 'program-ready') this.unready.delete(slot);
+    if (kind === 'program-ready' || kind === 'program-exited') this.unready.delete(slot);
     if (kind === 'assertion-failed') this.failedAssertion ??= { data, slot, atMs };
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
       this.assertions.set(data.message, data);
@@ -36,6 +36,10 @@ export class ProgramEvents implements ProgramEvidence {
       slots.add(slot);
       this.unusualExits.set(data.exitCode, slots);
     }
+  }
+
+  #noteFailure(failure: Timed<'program-failed'>): void {
+    if (!this.failures.has(failure.slot)) this.failures.set(failure.slot, failure);
   }
 
   warnings(): string[] {

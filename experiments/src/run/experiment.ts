@@ -130,9 +130,6 @@ const logReading = { minSeconds: 10, maxSeconds: 40, perSecond: 6 };
 /** EC2 launches two instances per second, and a launch that fails takes five minutes. */
 export const SLOW_CLUSTER_MS = 1_200_000;
 
-const ONLY_OWN_VALUES =
-  'The verdict covers only the values that this run has added, and not the older data of the cluster. Those values stay in the store.';
-
 /** Rejects only if the signal aborts before the verdict. Any other error becomes a problem of the run. */
 export async function runExperiment(
   plan: ScenarioPlan,
@@ -528,7 +525,6 @@ class Experiment {
     const warnings = [...found];
     if (this.#builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));
     const { target } = this.#plan;
-    if (target && this.#workload) warnings.push(ONLY_OWN_VALUES);
     const builds = this.#builds.map(([name, { sha256 }]) => [name, sha256]);
     const files = this.#packs.map(([path, { sha256 }]) => [path, sha256]);
     const { cluster, network } = this.#plan;

@@ -149,6 +149,8 @@ export class Recording {
       messages: this.#messages?.evidence,
       workload,
       programs: hasPrograms(plan.cluster) ? monitor.programs : undefined,
+      stageOf: (slot) => monitor.stageOf(slot),
+      awaitsPlan: plan.target?.awaitsUpdate && monitor.outside!.removed === undefined,
       timeline: timeline.evidence,
       actions: () => timeline.actions.records(),
       unfinished: this.#unfinished,

@@ -18,7 +18,13 @@ import {
   type WorkloadPlan,
   type WorkloadState,
 } from '@skep/contract';
-import { differenceOf, fromRanges, type HistoryEntry, type NodeEntry } from '@skep/contract/study/history';
+import {
+  differenceOf,
+  fromRanges,
+  type HistoryEntry,
+  type NodeEntry,
+  sampleOfValues,
+} from '@skep/contract/study/history';
 import type { Clock } from '@skep/host';
 import { FailedStart, InconclusiveRun, type Subject } from '../cluster/subject.ts';
 import type { LoggedFault } from '../evidence/fault-log.ts';
@@ -57,6 +63,18 @@ const DELIVERY_MS = 30_000;
 const gapIn = (slots: readonly string[]) =>
   new InconclusiveRun(`The history of ${slots.join(', ')} has a gap. Check the log and repeat the run.`);
 
+/** The values of earlier runs that the first read of every node has. */
+function commonOlderValues(history: readonly HistoryEntry[]) {
+  let common: Set<string> | undefined;
+  for (const entry of history) {
+    if (entry.kind !== 'read' || entry.older === undefined) continue;
+    const values = new Set(fromRanges(entry.older));
+    common = common?.intersection(values) ?? values;
+  }
+  const ranges = sampleOfValues(common ?? new Set());
+  return { ranges, count: fromRanges(ranges).length };
+}
+
 export interface WorkloadParts {
   /** It must have its own position in the journal. */
   readonly subject: Subject;
@@ -79,6 +97,8 @@ export class WorkloadRun implements Recorder {
   #hasGap = false;
   #phase: WorkloadState['phase'] = 'first-adds';
   #initial: readonly string[] = [];
+  /** See `WorkloadState.older`. Set on a lasting cluster, if the store promises to be durable. */
+  #older: { readonly ranges: string[]; readonly count: number } | undefined;
   #recoverySinceMs = Infinity;
   #recoveredAtMs = Infinity;
   #retryMs = 0;
@@ -127,13 +147,16 @@ export class WorkloadRun implements Recorder {
       if (problem === undefined) {
         triedAtMs = Math.min(triedAtMs, clock.now() + FIRST_TRIES_MS + usualMs(this.#history, 'add'));
         const haveAllAdded = slotsOf(acknowledgedIn(this.#history)).size === slots.length;
-        if (haveAllAdded || clock.now() >= triedAtMs) return this.#enter('faults');
+        if (haveAllAdded || clock.now() >= triedAtMs) break;
       } else if (clock.now() > giveUpAtMs)
         throw new InconclusiveRun(
           `The workload could not start: in ${START_MS / 1_000} s without faults, ${problem}`,
         );
       else await onWait?.();
     }
+    if (this.#scenario.target && this.#plan.promises.length > 0)
+      this.#older = commonOlderValues(this.#history);
+    await this.#enter('faults');
   }
 
   begin(monitor: Monitor): void {
@@ -279,14 +302,16 @@ export class WorkloadRun implements Recorder {
 
   get evidence(): WorkloadEvidence {
     if (this.#final !== undefined) return this.#final;
-    const { view, nodeValues, faults } = this.#monitor!;
-    const absent = nodeValues.absent();
+    const { view, faults, outside } = this.#monitor!;
+    const absent = this.#monitor!.absent();
     const all = new Set([...view.nodes.map(({ slot }) => slot), ...absent.keys()]);
     const own = [...all].filter((slot) => prefixOf(slot) === this.#plan.nodes);
     return {
       plan: this.#plan,
       history: this.#history,
       initial: this.#initial,
+      added: [...(outside?.added ?? [])],
+      olderValues: this.#older?.count,
       recoveredAtMs: this.#recoveredAtMs,
       recoveryMs: this.#recoveryMs,
       quiet: this.#quiet,
@@ -314,6 +339,7 @@ export class WorkloadRun implements Recorder {
       timeoutMs,
       retryMs: this.#retryMs,
       minDownMs: this.#minDownMs,
+      ...(this.#older?.count && { older: this.#older.ranges }),
       ...(this.#quiet && { addsForMs: Math.max(0, Math.round(this.#quiet.fromMs - this.#monitor!.now())) }),
       phase,
     });

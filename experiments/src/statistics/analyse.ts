@@ -237,11 +237,12 @@ const isWholeRunOfGroup = (metric: ParsedMetric) => isOwnMetric(metric) && metri
  */
 export function runWarnings(runs: readonly RunRecord[], all = runs): string[] {
   return [
+    // These can change the meaning of a verdict. The later ones concern only the times.
+    ...recordedWarnings(runs),
+    ...assertionWarnings(runs),
+    ...overflowWarning(runs),
     ...instanceWarnings(runs),
     ...loadWarnings(all),
-    ...overflowWarning(runs),
-    ...assertionWarnings(runs),
-    ...recordedWarnings(runs),
   ];
 }
 

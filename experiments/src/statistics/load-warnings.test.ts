@@ -30,7 +30,7 @@ test('light runs, very short runs and a few late packets get no warning', () => 
 
 test('a study gets each warning once, with the figures of the worst run', () => {
   expect(loadWarnings([busy(0.9), busy(0.97), late(20, 15, 31), late(9_000, 1, 63)])).toEqual([
-    expect.stringMatching(/overloaded in 2 of 4 runs.* 97% .* 60%/),
+    expect.stringMatching(/overloaded in 2 of 4 runs.* 97% busy/),
     expect.stringMatching(/in 2 of 4 runs.* 1 ms late at the median, and 63 ms at p99/),
   ]);
 });
@@ -51,5 +51,5 @@ test.each([
 test('a run that never started gets the warning too, and a run on pods gets that of its nodes', () => {
   expect(loadWarnings([busy(1, 60_000)])).toEqual([expect.stringContaining('was overloaded')]);
   const starved = [{ fromMs: 2_000, untilMs: 9_000 }];
-  expect(loadWarnings([{ starved }])).toEqual([expect.stringContaining('during 7 s of the timeline')]);
+  expect(loadWarnings([{ starved }])).toEqual([expect.stringContaining('waited for 7 s')]);
 });

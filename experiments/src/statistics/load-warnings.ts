@@ -34,9 +34,9 @@ function starvationWarning(runs: readonly Run[]): string[] {
     )
     .filter((totalMs) => totalMs >= MIN_DURATION_MS);
   if (totalsMs.length === 0) return [];
+  const worst = formatMetric(Math.max(...totalsMs), 'ms');
   return [
-    `Other work starved the nodes${inRuns(totalsMs.length, runs)} they waited for a core during ` +
-      `${formatMetric(Math.max(...totalsMs), 'ms')} of the timeline. Measured times may be too long.`,
+    `Other work starved the nodes${inRuns(totalsMs.length, runs)} they waited for ${worst}, so times may be too long.`,
   ];
 }
 
@@ -46,14 +46,9 @@ function overloadWarning(runs: readonly Run[]): string[] {
     .filter((load) => load.forMs >= MIN_DURATION_MS && isOverload(load));
   const [worst] = loads.toSorted((one, other) => other.busyShare - one.busyShare);
   if (worst === undefined) return [];
-  const percent = (share: number) => `${Math.round(share * 100)}%`;
-  const waits = loads.flatMap(({ waitShare }) => waitShare ?? []);
-  const waiting =
-    waits.length === 0 ? '' : `, and processes waited for one for ${percent(Math.max(...waits))}`;
+  const percent = Math.round(worst.busyShare * 100);
   return [
-    `The computer was overloaded${inRuns(loads.length, runs)} the cores that Skep may use were busy for ` +
-      `${percent(worst.busyShare)} of the time${waiting}. Measured times may be too long. ` +
-      'Stop other work, or use fewer nodes or more cores.',
+    `The computer was overloaded${inRuns(loads.length, runs)} its cores were ${percent}% busy, so times may be too long.`,
   ];
 }
 

@@ -2,10 +2,12 @@
  * One machine of a cluster: a BitTorrent node or a user's program, its services and its link to the control API.
  * This is the production entry point; every runner, the simulator included, starts nodes here.
  */
+
 import type { AgentConfig, Command, NodeEvent, Report, ReportAnswer, TorrentDetail } from '@skep/contract';
 import { isForPeople } from '@skep/contract/events/raw-data';
 import type { Host, HttpServer } from '@skep/host';
 import { ShapedHost } from '@skep/host/shaped';
+import { sleep } from '@skep/host/timing';
 import { createNode, type Node, type NodeOptions } from '@skep/p2p-core';
 import type { LookupWatcher } from '@skep/p2p-core/discovery/dht';
 import type { ReputationPolicy } from '@skep/p2p-core/reputation';
@@ -84,6 +86,9 @@ export interface AgentComponents {
 }
 
 const FINAL_REPORT_TIMEOUT_MS = 1_000;
+/** How long the agent of a program tries to deliver its last events. The control API waits 5 s for the machine's end. */
+const LAST_EVENTS_MS = 3_000;
+const LAST_EVENTS_PAUSE_MS = 100;
 
 /** Starts an agent. Rejects with HostError if it cannot bind its ports. */
 export async function startAgent(components: AgentComponents, config: AgentConfig): Promise<Agent> {
@@ -332,8 +337,20 @@ class Machine implements Agent {
   async #shutDown(graceful: boolean, graceMs: number | undefined): Promise<void> {
     for (const service of this.#services.closeOrder) await service.close({ graceful, graceMs });
     await this.#node?.close();
-    if (graceful) await this.#link.sendFinalReport(FINAL_REPORT_TIMEOUT_MS);
+    if (graceful) await this.#sendFinalReports();
     else await this.#link.close();
     await this.#health.close();
+  }
+
+  /** The last events of a program can have the end of a workload's history. Without them, a run has no verdict. */
+  async #sendFinalReports(): Promise<void> {
+    const { clock } = this.#host;
+    const untilMs = clock.now() + LAST_EVENTS_MS;
+    for (;;) {
+      const answer = await this.#link.sendFinalReport(FINAL_REPORT_TIMEOUT_MS);
+      if (answer !== undefined) this.#outbox.acknowledge(answer.eventsTaken);
+      if (this.#config.role !== 'program' || this.#outbox.size === 0 || clock.now() >= untilMs) return;
+      await sleep(clock, LAST_EVENTS_PAUSE_MS);
+    }
   }
 }

@@ -136,10 +136,10 @@ export class ControlLink {
     });
   }
 
-  /** Closes the link and sends one last report. Ignores errors. */
-  async sendFinalReport(timeoutMs: number): Promise<void> {
+  /** Closes the link and sends one more report. Resolves with undefined if that fails. */
+  async sendFinalReport(timeoutMs: number): Promise<ReportAnswer | undefined> {
     await this.close();
-    await this.#report(0, { timeoutMs }).catch(() => undefined);
+    return this.#report(0, { timeoutMs }).catch(() => undefined);
   }
 
   async close(): Promise<void> {

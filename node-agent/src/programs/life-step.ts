@@ -21,7 +21,8 @@ export type LifeCommand = Pick<
 
 /** Work on the program's processes or files. It takes time, and ends with the input `task-done`. */
 export type Task =
-  | { readonly kind: 'fetch-files' | 'launch' | 'pause' | 'resume' | 'empty-disk' }
+  | { readonly kind: 'fetch-files' | 'launch' | 'pause' | 'resume' }
+  | { readonly kind: 'empty-disk'; readonly isAfterPowerCut: boolean }
   /** Ends all processes. It sends SIGTERM first if `graceMs` is above 0. There may be none left to end. */
   | { readonly kind: 'stop'; readonly graceMs: number }
   /** Silences the node, kills all processes, and discards unsynced writes. The next launch brings the power back. */

@@ -86,8 +86,10 @@ interface Down {
   readonly startAtMs: number;
   /** True after a failure, until its remaining processes have been killed. */
   needsStop: boolean;
-  /** The reason for that failure. */
-  readonly waitsFor?: string;
+  /** The reason for that failure, or why the `ready` command fails after an exit with 0. */
+  waitsFor?: string | undefined;
+  /** After such an exit: when that command runs again. Infinity while it runs. */
+  recheckAtMs?: number | undefined;
 }
 
 /** `new` lasts until the files of the program have arrived. */
@@ -150,7 +152,8 @@ export class ProgramLife {
     this.#receive(nowMs, input, outputs);
     this.#checkIfDue(nowMs, outputs);
     if (this.#work === undefined) this.#chooseTask(nowMs, outputs);
-    const isDown = this.state !== 'ready' && this.state !== 'exited' && !this.#isStopped;
+    const hasFinished = this.state === 'exited' && (this.#phase as Down).waitsFor === undefined;
+    const isDown = this.state !== 'ready' && !hasFinished && !this.#isStopped;
     this.#history.downSinceMs = isDown ? (this.#history.downSinceMs ?? nowMs) : undefined;
     if (this.#closing === undefined && this.#summary() !== before) outputs.push({ kind: 'report' });
     return outputs;
@@ -164,7 +167,8 @@ export class ProgramLife {
     if (this.#work !== undefined || this.#closing !== undefined) return Infinity;
     const { holding } = this.#faults;
     if (holding.length > 0) return Math.min(...holding.map((fault) => this.#endOf(fault)));
-    return phase.name === 'down' && !this.#mustStayDown ? phase.startAtMs : Infinity;
+    if (phase.name !== 'down' || this.#mustStayDown) return Infinity;
+    return phase.recheckAtMs ?? phase.startAtMs;
   }
 
   get state(): ProgramState {
@@ -269,6 +273,7 @@ export class ProgramLife {
     else if (input.kind === 'may-restart') this.#allowRestart(nowMs);
     else if (this.#phase.name === 'running') this.#receiveNews(nowMs, this.#phase, input, outputs);
     else if (input.kind === 'exited' && this.#work !== undefined) this.#work.exit = input.exit;
+    else if (input.kind === 'rechecked') this.#finishCheckAfterExit(nowMs, input.missing, outputs);
   }
 
   /** The operator may have repaired the program, so its earlier crashes no longer count. */
@@ -310,13 +315,14 @@ export class ProgramLife {
   }
 
   #exit(nowMs: number, running: Running, exit: ProgramExit, outputs: LifeOutput[]): void {
-    const { ready } = this.#command!;
+    const { ready, isLasting } = this.#command!;
     const isServer = ready?.tcp !== undefined || ready?.http !== undefined;
     const hasSucceeded = exit.code === 0 && !isServer;
     // A short job can end before the next check.
     if (hasSucceeded && (ready === undefined || running.hasPrintedReady)) this.#becomeReady(running, outputs);
     if (hasSucceeded && running.wasReady) {
-      this.#phase = { name: 'down', state: 'exited', startAtMs: Infinity, needsStop: false };
+      const recheckAtMs = isLasting && ready?.command ? nowMs + COMMAND_POLL_MS : undefined;
+      this.#phase = { name: 'down', state: 'exited', startAtMs: Infinity, needsStop: false, recheckAtMs };
       outputs.push({ kind: 'event', event: { kind: 'program-exited', data: {} } });
       return;
     }
@@ -348,6 +354,10 @@ export class ProgramLife {
 
   #checkIfDue(nowMs: number, outputs: LifeOutput[]): void {
     const running = this.#phase;
+    if (running.name === 'down' && nowMs >= Math.max(running.recheckAtMs ?? Infinity, this.wakeAtMs)) {
+      running.recheckAtMs = Infinity;
+      outputs.push({ kind: 'recheck' });
+    }
     if (running.name !== 'running' || this.state === 'paused' || nowMs < this.wakeAtMs) return;
     if (running.rechecks !== undefined && nowMs >= running.sinceMs + running.rechecks.nextMs) {
       running.rechecks = { ...running.rechecks, nextMs: Infinity, begunAtMs: nowMs };
@@ -415,6 +425,19 @@ export class ProgramLife {
     rechecks.failures += 1;
     running.waitsFor = shortened(missing);
     if (rechecks.failures >= FAILURE_THRESHOLD) this.#becomeUnready(running, missing, outputs);
+  }
+
+  /** Only its `ready` command tells a job that has finished from a server that has gone. */
+  #finishCheckAfterExit(nowMs: number, missing: string | undefined, outputs: LifeOutput[]): void {
+    const phase = this.#phase;
+    if (phase.name !== 'down' || phase.recheckAtMs !== Infinity) return;
+    const reason = missing && shortened(`it has exited with 0, and ${missing}`);
+    if (reason && !phase.waitsFor)
+      outputs.push({ kind: 'event', event: { kind: 'program-unready', data: { reason } } });
+    if (!reason && phase.waitsFor)
+      outputs.push({ kind: 'event', event: { kind: 'program-exited', data: {} } });
+    phase.waitsFor = reason;
+    phase.recheckAtMs = nowMs + this.#pauseMs(RECHECK_MS);
   }
 
   /** Stretches the pause between two checks in a large cluster. */
@@ -581,7 +604,11 @@ export class ProgramLife {
     );
     // A task that went wrong makes the agent close, and its fault must not count as applied.
     if (fault === undefined || this.#closing !== undefined) return;
-    if (hasStopped && fault.losesDisk) this.#begin({ task: { kind: 'empty-disk' }, fault }, outputs);
+    if (hasStopped && fault.losesDisk)
+      this.#begin(
+        { task: { kind: 'empty-disk', isAfterPowerCut: task.kind === 'cut-power' }, fault },
+        outputs,
+      );
     else this.#markApplied(fault);
   }
 

@@ -53,6 +53,12 @@ export class Pace {
     return Math.max(Math.min(afterPauseMs, this.#lastStartMs + intervalMs), this.#roomAtMs(demand));
   }
 
+  /** How long the next operation has been due at the user's rate, if only the open ones keep it from starting. Otherwise 0. */
+  heldMs(demand: Demand, nowMs: number): number {
+    if (demand.isNeeded || this.#roomAtMs(demand) <= nowMs) return 0;
+    return Math.max(0, nowMs - this.#lastStartMs - demand.intervalMs);
+  }
+
   start(nowMs: number): void {
     this.#openSinceMs.push(nowMs);
     this.#lastStartMs = nowMs;

@@ -6,9 +6,13 @@ import type { WorkloadCounts, WorkloadState } from '@skep/contract';
 import {
   differenceOf,
   firstCountOf,
+  fromRanges,
   makeValue,
   type NodeEntry,
+  type ReadEntry,
+  sampleOfValues,
   valuesInText,
+  valuesOfAllRuns,
 } from '@skep/contract/study/history';
 import { messageOf } from '@skep/contract/unknown-values';
 import { toHex } from '@skep/host/bytes';
@@ -32,6 +36,8 @@ interface Operation {
   readonly kind: Kind;
   readonly sinceMs: number;
   readonly kill: AbortController;
+  /** See `AddEntry`. */
+  readonly delay: { heldMs: number; skipped: number } | undefined;
   finished?: Promise<void>;
 }
 
@@ -180,30 +186,32 @@ export class Workload {
     const { clock, random } = this.#context.host;
     const pace = this.#paces[kind];
     let jitter = 1;
-    const waitMs = () => {
-      const phaseSinceMs = this.#stoppedMs ?? this.#phaseSinceMs;
-      const demand = {
-        phase: this.#state.phase,
-        phaseSinceMs,
-        isNeeded: this.#needs(kind),
-        intervalMs: jitter * intervalMs(),
-      };
-      return this.#hasPower && !this.#isQuiet(kind) ? pace.dueAtMs(demand) - clock.now() : Infinity;
-    };
+    let heldMs = 0;
+    const demand = () => ({
+      phase: this.#state.phase,
+      phaseSinceMs: this.#stoppedMs ?? this.#phaseSinceMs,
+      isNeeded: this.#needs(kind),
+      intervalMs: jitter * intervalMs(),
+    });
+    const mayAct = () => this.#hasPower && !this.#isQuiet(kind);
+    const waitMs = () => (mayAct() ? pace.dueAtMs(demand()) - clock.now() : Infinity);
     while ((await this.#sleep(Math.min(POLL_MS, waitMs()))) && goesOn()) {
       // An open add could arrive after the last fault, and make the store repair itself.
       for (const each of this.#open) if (this.#isQuiet(each.kind)) each.kill.abort();
+      if (mayAct()) heldMs = Math.max(heldMs, Math.round(pace.heldMs(demand(), clock.now())));
       if (waitMs() > 0) continue;
       // The intervals vary, so that the nodes do not act in step.
       jitter = 0.5 + random.float();
-      const operation: Operation = { kind, sinceMs: clock.now(), kill: new AbortController() };
+      const delay = heldMs > 0 ? { heldMs, skipped: Math.floor(heldMs / intervalMs()) } : undefined;
+      heldMs = 0;
+      const operation: Operation = { kind, sinceMs: clock.now(), kill: new AbortController(), delay };
       pace.start(operation.sinceMs);
       this.#open.add(operation);
       operation.finished = this.#perform(operation).finally(() => this.#open.delete(operation));
     }
   }
 
-  async #perform({ kind, sinceMs, kill }: Operation): Promise<void> {
+  async #perform({ kind, sinceMs, kill, delay }: Operation): Promise<void> {
     const { clock } = this.#context.host;
     if (kind === 'add') this.#valuesUsed += 1;
     const value = kind === 'add' ? makeValue(this.#prefix, this.#command.index, this.#valuesUsed) : '';
@@ -220,13 +228,24 @@ export class Workload {
     if (kind === 'add') {
       this.counts[code === 0 ? 'acknowledged' : 'unknown'] += 1;
       if (code === 0) this.#acknowledgedSinceMs = Math.max(this.#acknowledgedSinceMs, beganMs);
-      this.#record({ kind, value, ...result });
+      this.#record({ kind, value, ...result, ...delay });
     } else if (code === 0) {
       const values = valuesInText(this.#prefix, stdout);
+      const difference = differenceOf(this.#lastRead, values, this.#state.keepsOrder);
+      this.#record({ kind, ...result, ...difference, ...this.#olderIn(stdout) });
       this.counts.reads += 1;
-      this.#record({ kind, ...result, ...differenceOf(this.#lastRead, values, this.#state.keepsOrder) });
       this.#lastRead = new Set(values);
     } else this.#record({ kind, ...result });
+  }
+
+  /** Only the first read and the final ones look for the values of earlier runs, because there may be many. */
+  #olderIn(output: string): Pick<ReadEntry, 'older' | 'lacksOlder'> {
+    const { run, phase, older } = this.#state;
+    const found = () => new Set(valuesOfAllRuns(output).filter((value) => !value.startsWith(this.#prefix)));
+    if (run && phase === 'first-adds' && this.counts.reads === 0) return { older: sampleOfValues(found()) };
+    if (older === undefined || this.#stoppedMs === undefined) return {};
+    const lacking = [...new Set(fromRanges(older)).difference(found())];
+    return { lacksOlder: { count: lacking.length, first: lacking[0] } };
   }
 
   async #killAll(): Promise<void> {

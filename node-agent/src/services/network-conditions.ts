@@ -53,7 +53,7 @@ function splitTarget(context: MachineContext, kernel: KernelTarget): ConditionsT
       kernel.setConditions(conditions),
       disk?.setFull(local.disk?.full === true),
     ]);
-    if (filled?.wasEmpty) emit({ kind: 'disk-unused', data: {} });
+    if (filled?.wasEmpty) emit({ kind: 'disk-unused', data: { fault: 'full' } });
     if (disk === undefined) shapedHost.setConditions(local);
     controlHost.setConditions({ paths: controlPaths });
     return true;

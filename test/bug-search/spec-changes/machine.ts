@@ -7,7 +7,7 @@ import type { LifeInput, LifeOutput } from '../../../node-agent/src/programs/lif
 /**
  * The commands of bad programs. `crash` fails at once, and `crash late` after 15 s. `hang` stops answering after 3 s, and `exit` ends
  * with 0 at that time. `break quorum` then makes all checks of its group fail. The command `quorum` is good, but
- * it is ready only while most of its group runs. No machine can pull the image `missing`.
+ * it is ready only while most of its group runs. No machine can pull the image `missing`. The check `ask` needs a running program.
  */
 export const badCommands = ['crash', 'crash late', 'hang', 'exit', 'break quorum'];
 
@@ -157,7 +157,8 @@ export class Machine {
     const group = this.#surroundings.group().map((machine) => machine.#behaviour);
     const actsAs = (behaviour: string) => (machine: Machine) =>
       machine.#behaviour === behaviour && this.#nowMs - machine.#startedAtMs >= 3_000;
-    if (actsAs('hang')(this)) return 'no answer';
+    if (actsAs('hang')(this) || (!this.isRunning && this.started?.ready?.command === 'ask'))
+      return 'no answer';
     if (this.#surroundings.group().some(actsAs('break quorum'))) return 'no quorum';
     // Only an operator can undo this one, because an update must not stop the last ready node.
     if (own !== 'break others' && group.includes('break others')) return 'no quorum';

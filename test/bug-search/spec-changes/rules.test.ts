@@ -270,6 +270,14 @@ it('stops if an operator removes the node that has a bad version', async () => {
   expect(await lab.finish()).toMatchObject({ state: 'failed', pending: ['db-1@1', 'db-2@1'] });
 });
 
+it.each([
+  ['ask', 'unready'],
+  ['check', 'healthy'],
+])('after an exit with 0, the ready command `%s` makes a node %s', async (command, health) => {
+  const { api } = await start({ groups: db({ count: 1, command: 'exit', ready: { command } }) });
+  expect(await api.listNodes({ params })).toMatchObject([{ health, program: { state: 'exited' } }]);
+});
+
 it('repairs a group whose programs have all exited with 0', async () => {
   const { apply } = await start({ groups: db({ command: 'exit' }) });
   expect(await apply({ groups: db({ command: 'quorum' }) })).toMatchObject({ state: 'complete' });

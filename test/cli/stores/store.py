@@ -5,6 +5,7 @@ be up. $BUG plants one bug. With $SLOW, the store is correct, but each request t
 """
 
 import os
+import signal
 import socket
 import socketserver
 import threading
@@ -16,6 +17,7 @@ HAS_RESTARTED = os.environ["SKEP_INCARNATION"] != "1"
 PATH = os.environ["SKEP_DATA"] + "/values"
 lock = threading.Lock()
 cache = ""
+is_closed = False
 
 
 def ask(host: str, request: str) -> str:
@@ -38,6 +40,8 @@ def own(value: str) -> str:
     with lock, open(PATH, "a+") as file:
         if os.environ.get("SLOW"):
             work_slowly()
+        if value and is_closed:
+            return "ok"
         if value:
             print(value, file=file)
             return "ok"
@@ -74,6 +78,15 @@ class Handler(socketserver.StreamRequestHandler):
         self.wfile.write(answer.encode())
 
 
+def close_early(*_: object) -> None:
+    """The store still acknowledges values for three seconds."""
+    global is_closed
+    is_closed = True
+    threading.Timer(3, os._exit, [0]).start()
+
+
+if BUG == "shutdown":
+    signal.signal(signal.SIGTERM, close_early)
 if BUG == "amnesia":
     open(PATH, "w").close()
 socketserver.ThreadingTCPServer.allow_reuse_address = True

@@ -195,3 +195,24 @@ it('trouble with the cleanup changes no verdict', async () => {
     causedBy: 'program',
   });
 });
+
+it('a stall of one node shows in the times of the adds', async () => {
+  const { metrics } = await simulatedRun(
+    {
+      workload: { ...workload, rate: 40 },
+      timeline: [fault('pause', 'store-2', { for: '20s' })],
+    },
+    'keeps its clients waiting',
+  );
+  expect(metrics.addP95).toBeGreaterThan(8_000);
+  expect(metrics.addMedian).toBeLessThan(100);
+  expect(metrics.longestOutage).toBeLessThan(1_000);
+  expect(metrics.longestNodeOutage).toBeCloseTo(20_000, -3.3);
+  expect(metrics).toMatchObject({ failedAdds: 0, refusedAdds: 0 });
+});
+
+it('quick refusals count separately', async () => {
+  const { metrics } = await simulatedRun({ workload, timeline: [partition] });
+  expect(metrics.refusedAdds).toBeGreaterThan(5);
+  expect([metrics.failedAdds, metrics.addP99! < 100]).toEqual([0, true]);
+});

@@ -79,7 +79,100 @@ function runBeside(
   });
 }
 
+const newVersion = { env: { VERSION: '2' } };
+const restart = ({ apply }: LastingCluster) => apply(newVersion);
+/** These reach store-2, which has the bugs. */
+const versionChanges = {
+  restart,
+  replace: update,
+  'restart and add': ({ apply }: LastingCluster) => apply({ ...newVersion, count: 5 }),
+  'restart and remove': ({ apply }: LastingCluster) => apply({ ...newVersion, count: 3 }),
+};
+const changes = {
+  ...versionChanges,
+  add: ({ apply }: LastingCluster) => apply({ count: 6 }),
+  'remove a node that has exited': async ({ apply, store, sleep }: LastingCluster) => {
+    store.nodes.get('store-4')!.crash();
+    await sleep(1_000);
+    await apply({ count: 3 });
+  },
+};
+const during = { at: '6s', until: '40s' };
+const crashes = { ...during, every: '3s', fault: { kind: 'crash', nodes: 'store-3', for: '500ms' } };
+const someLoad = fc.oneof(
+  fc.constant([{ at: '8s', until: '40s', every: '1300ms', script: 'ping' }]),
+  fc.subarray([
+    crashes,
+    { ...during, every: '11s', fault: { kind: 'partition', nodes: 'store-3', for: '4s' } },
+    { ...during, every: '1700ms', script: { command: 'ping', nodes: 'store-2' } },
+  ]),
+);
+
+/** An earlier run leaves its values in the store. */
+function runAcross(name: keyof typeof changes, timeline: readonly object[], afterMs: number, bug?: Bug) {
+  return withLastingCluster(async (cluster) => {
+    await cluster.run(brief);
+    const beside = () => cluster.sleep(afterMs).then(() => changes[name](cluster));
+    return cluster.run({ ...brief, timeline }, bug, { awaitsUpdate: true, beside });
+  });
+}
+
+describe('across an update with scripts and faults', { timeout }, () => {
+  const someOf = <T extends object>(table: T) => fc.constantFrom(...(Object.keys(table) as (keyof T)[]));
+  const someDelay = fc.integer({ min: 4_000, max: 6_000 });
+
+  it('a correct store passes', async () => {
+    const property = fc.asyncProperty(
+      someOf(changes),
+      someLoad,
+      someDelay,
+      async (name, timeline, afterMs) => {
+        expect(textOf(await runAcross(name, timeline, afterMs))).toMatch(/^passed.* values of earlier runs/s);
+      },
+    );
+    await fc.assert(property, { numRuns: 2 * numRuns });
+  });
+
+  it.each(['loses writes at its shutdown', 'loses an old value in its migration'] as const)(
+    'a store that %s fails',
+    async (bug) => {
+      const property = fc.asyncProperty(
+        someOf(versionChanges),
+        someLoad,
+        someDelay,
+        async (name, timeline, afterMs) => {
+          expect(textOf(await runAcross(name, timeline, afterMs, bug))).toMatch(/^failed.*durable failed/s);
+        },
+      );
+      await fc.assert(property, { numRuns });
+    },
+  );
+});
+
 describe('an awaited update', { timeout }, () => {
+  it('says so if it has found no older data', async () => {
+    expect(textOf(await runBeside(restart, {}))).toMatch(/^passed.*older data was not checked/s);
+  });
+
+  it('fails if the command of the release does not exist', async () => {
+    expect(textOf(await runBeside(restart, {}, 'lacks its command'))).toMatch(/^failed.*exit code 127/s);
+  });
+
+  it('fails for an exit of a node that it does not remove', async () => {
+    const exitFirst = async (cluster: LastingCluster) => {
+      cluster.store.nodes.get('store-1')!.crash();
+      await cluster.sleep(3_000);
+      await cluster.apply({ count: 3 });
+    };
+    expect(textOf(await runBeside(exitFirst, {}))).toMatch(/^failed.*store-1 ended with exit code 1/s);
+  });
+
+  it('outlasts faults that go on for longer than its deadline', async () => {
+    const timeline = [{ ...crashes, every: '8s', until: '8m' }];
+    const fields = { timeline, workload: undefined, sampleInterval: '3s' };
+    expect(textOf(await runBeside(restart, fields))).toMatch(/^passed/);
+  });
+
   it('passes, appears node by node, and ends before the recovery', async () => {
     const record = await runBeside(update, {});
     expect(textOf(record)).toMatch(/^passed/);

@@ -11,6 +11,7 @@ import type { MachineParts } from '../../../node-agent/src/ports/service.ts';
 export const PORT = 7000;
 const TICK_MS = 500;
 const START_MS = 1_700;
+const SHUTDOWN_MS = 3_000;
 /** The bugs that need no fault show in this time after the start of the program. */
 const EARLY = { fromMs: 2_000, untilMs: 3_500 };
 
@@ -30,8 +31,12 @@ export type Bug =
   | 'never catches up'
   | 'catches up at the next add'
   | 'loses all values with a machine'
+  | 'loses writes at its shutdown'
+  | 'loses an old value in its migration'
+  | 'lacks its command'
   | 'never starts again'
   | 'ignores SIGTERM'
+  | 'keeps its clients waiting'
   | 'finishes early'
   | 'falls silent'
   | 'serves nothing after a restart'
@@ -134,6 +139,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   /** The program, once it listens. */
   #program: ScriptedProcess | undefined;
   #firstStartMs = Infinity;
+  #isShuttingDown = false;
   #isLocked = false;
   #isDiskFull = false;
   #isDisconnected = false;
@@ -151,11 +157,17 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     this.#missed.clear();
   }
 
+  crash(): void {
+    this.#program?.exit(1);
+  }
+
   // ---- Processes
 
   async start(spec: ProgramSpec): Promise<Program> {
     const process = new ScriptedProcess(spec);
     const command = spec.command === 'sh' ? spec.args[1]! : 'true';
+    // The agent empties a disk with this command, which prints the files.
+    if (spec.command === 'find') process.output = () => 'log';
     if (spec.hasInput) process.write = (line) => void this.#answer(process, line.trim().split(' ')[1]);
     else if (command === 'store') void this.#serve(process);
     else void this.#execute(command, process).then((code) => process.exit(code));
@@ -188,6 +200,8 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   /** Answers like the shell of a workload. Without a value, it reads. */
   async #answer(shell: ScriptedProcess, value: string | undefined): Promise<void> {
     await sleep(this.#host.clock, 10);
+    while (this.#has('keeps its clients waiting') && this.#program?.state === 'paused')
+      await sleep(this.#host.clock, 100);
     const cannotWrite = value !== undefined && this.#isDiskFull && !this.#has('ignores a full disk');
     const code = Number(!this.#serves || shell.state === 'ended' || cannotWrite);
     if (code === 0 && value) this.#add(value);
@@ -228,7 +242,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   }
 
   #add(value: string): void {
-    if (this.#showsEarly('loses values') || this.#isDiskFull) return;
+    if (this.#showsEarly('loses values') || this.#isDiskFull || this.#isShuttingDown) return;
     this.#store.log.push(value);
     for (const node of this.#store.nodes.values()) {
       if (!node.#serves) node.#missed.add(value);
@@ -251,6 +265,15 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
       const kill = program.stop.bind(program);
       program.stop = (graceMs = 0) => sleep(clock, graceMs).then(() => kill());
     }
+    const stop = program.stop.bind(program);
+    program.stop = async (graceMs = 0) => {
+      this.#isShuttingDown = graceMs > 0 && this.#has('loses writes at its shutdown');
+      if (this.#isShuttingDown) await sleep(clock, SHUTDOWN_MS);
+      this.#isShuttingDown = false;
+      return stop(graceMs);
+    };
+    if (this.#has('loses an old value in its migration')) this.#store.log.shift();
+    if (this.#has('lacks its command')) void sleep(clock, 10).then(() => program.exit(127));
     await sleep(clock, START_MS);
     if (program.state === 'ended') return;
     if (this.#has('never starts again') && this.#store.served.has(this.#slot)) return;

@@ -97,7 +97,10 @@ export async function simulatedRun(
 export interface LastingCluster {
   readonly api: ApiClient;
   readonly params: { readonly cluster: string };
+  readonly store: ScriptedStore;
   sleep(ms: number): Promise<void>;
+  /** Applies the spec with other fields for the store's group. */
+  apply(fields: object): Promise<unknown>;
   /** Waits until the cluster is fit for a run, and performs one. Only this run has the bug. */
   run(
     fields: object,
@@ -133,7 +136,9 @@ export function withLastingCluster<T>(work: (cluster: LastingCluster) => Promise
       await api.endRun({ params });
       return record;
     };
-    return work({ api, params, sleep: pause, run });
+    const apply = (fields: object) =>
+      api.applySpec({ params, body: { groups: { store: { ...cluster.groups.store, ...fields } } } });
+    return work({ api, params, store, sleep: pause, apply, run });
   });
 }
 

@@ -3,7 +3,9 @@
 export interface KnownProgram {
   readonly isCorrect: boolean;
   /** The fields of its scenario. */
-  readonly scenario: object;
+  readonly scenario: { readonly cluster: object };
+  /** The cluster is a lasting one, and the run watches the replacement of its machines. */
+  readonly isUpdated?: true;
 }
 
 /** One image has all programs. `store.py` and `ask.sh` are those of the tests. */
@@ -112,11 +114,25 @@ function pythonStore(env: object, rate = 10) {
   );
 }
 
+function acrossUpdate(env: object) {
+  const store = { build, files, command: 'exec python3 store.py', env, ready: { tcp: 7000 }, minReady: '2s' };
+  const workload = {
+    nodes: 'store',
+    add: 'bash ask.sh store-1 $SKEP_VALUE',
+    read: 'bash ask.sh store-1',
+    rate: 5,
+  };
+  const scenario = { cluster: { groups: { store } }, workload, recovery };
+  return { scenario, isUpdated: true } as const;
+}
+
 export const knownPrograms: Readonly<Record<string, KnownProgram>> = {
   etcd: { isCorrect: true, scenario: etcd },
   redis: { isCorrect: true, scenario: redis('--appendonly yes --appendfsync always') },
   'slow-store': { isCorrect: true, scenario: pythonStore({ SLOW: '1' }, 0.3) },
   'quick-service': { isCorrect: true, scenario: service(0) },
+  'updated-store': { isCorrect: true, ...acrossUpdate({}) },
+  'store-that-closes-early': { isCorrect: false, ...acrossUpdate({ BUG: 'shutdown' }) },
   'slow-service': { isCorrect: false, scenario: service(100) },
   'redis-without-disk': { isCorrect: false, scenario: redis('--appendonly no') },
   'store-that-repeats': { isCorrect: false, scenario: pythonStore({ BUG: 'twice' }) },

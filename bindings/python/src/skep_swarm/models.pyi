@@ -550,6 +550,16 @@ class Placement(TypedDict):
     """
 
 
+class ProgramStatusDownload(TypedDict):
+    """
+    The result of the latest download of a new version. With `update`, the node has fetched it in advance.
+    """
+
+    specVersion: int
+    update: NotRequired[int]
+    problem: NotRequired[str]
+
+
 ProgramStatusAppliedFault: TypeAlias = str
 
 
@@ -596,7 +606,19 @@ class ProgramStatus(TypedDict):
     """
     container: NotRequired[str]
     """
-    The container of that start, if an upgrade has changed the image.
+    The container of that start, once the machine has changed its image.
+    """
+    image: NotRequired[str]
+    """
+    The image of that container.
+    """
+    download: NotRequired[ProgramStatusDownload]
+    """
+    The result of the latest download of a new version. With `update`, the node has fetched it in advance.
+    """
+    heldFor: NotRequired[int]
+    """
+    Confirms to this update that the program has stopped, and waits for its group.
     """
     appliedFaults: list[ProgramStatusAppliedFault]
     """
@@ -2783,6 +2805,10 @@ class Cluster(TypedDict):
     orphanMs: int
     """
     The value of the spec, or else the runner’s default.
+    """
+    pullsImages: NotRequired[Literal[True]]
+    """
+    Set if a group’s new image needs no new machines.
     """
     createdAtMs: float
     lease: Lease

@@ -64,16 +64,18 @@ function downloadLines(download: DownloadSummary): string[] {
 function workloadLines({ metrics }: RunRecord): string[] {
   const { acknowledged, lost, missing, stale, longestOutage = 0, addMedian, addP99 = 0 } = metrics;
   if (acknowledged === undefined) return [];
+  const { failedAdds, refusedAdds, longestNodeOutage = 0 } = metrics;
   const figures = [
     `${acknowledged} acknowledged`,
     ...(missing ? [`${missing} missing on some nodes`] : []),
     lost === undefined ? 'losses unknown' : `${lost} lost`,
     `${stale} stale`,
-    `longest outage ${formatDuration(longestOutage)}`,
+    `longest outage ${formatDuration(longestOutage)} (of one node ${formatDuration(longestNodeOutage)})`,
   ];
+  const ofAdds = [`${failedAdds} failed`, `${refusedAdds} refused`];
   if (addMedian !== undefined)
-    figures.push(`median add ${formatDuration(addMedian)}`, `99 % ${formatDuration(addP99)}`);
-  return [`  workload      ${figures.join(', ')}`];
+    ofAdds.push(`median ${formatDuration(addMedian)}`, `99 % ${formatDuration(addP99)}`);
+  return [`  workload      ${figures.join(', ')}`, `    adds        ${ofAdds.join(', ')}`];
 }
 
 function messageLines({ messages, metrics }: RunRecord): string[] {

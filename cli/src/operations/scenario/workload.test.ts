@@ -23,14 +23,16 @@ const study = planStudy(JSON.stringify(scenario), { seed: '1', runner: 'process'
 const variant = study.variants[0]!;
 
 function runWith(lost: number, longestOutage = 3_000): RunRecord {
-  const metrics = { acknowledged: 200, lost, stale: 2, longestOutage, addMedian: 12, addP99: 80 };
+  const ofAdds = { longestNodeOutage: 9_000, failedAdds: 4, refusedAdds: 30, addMedian: 12, addP99: 80 };
+  const metrics = { acknowledged: 200, lost, stale: 2, longestOutage, ...ofAdds };
   return { ...inconclusiveRecord(study, study.runs[0]!, ''), verdict: 'passed', problem: undefined, metrics };
 }
 
-test('the summary of a run has one line of figures', () => {
-  expect(summaryLines(runWith(7))).toContain(
-    '  workload      200 acknowledged, 7 lost, 2 stale, longest outage 3.00 s, median add 12 ms, 99 % 80 ms',
-  );
+test('the summary of a run has the figures', () => {
+  expect(summaryLines(runWith(7)).slice(1, 3)).toEqual([
+    '  workload      200 acknowledged, 7 lost, 2 stale, longest outage 3.00 s (of one node 9.00 s)',
+    '    adds        4 failed, 30 refused, median 12 ms, 99 % 80 ms',
+  ]);
 });
 
 test.each([

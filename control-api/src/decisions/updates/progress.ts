@@ -38,7 +38,7 @@ export interface Timing {
   readonly minReadyMs: number;
   /** How long a new machine, or a waiting update, may make no progress. */
   readonly deadlineMs: number;
-  /** When this control API started. The time before that does not count towards a deadline. */
+  /** When this control API started, or when the latest fault ended. The time before that does not count towards a deadline. */
   readonly sinceMs: number;
   readonly now: number;
 }
@@ -243,8 +243,8 @@ function afterRestart({ isRestart }: Starting, node: JudgedNode): JudgedNode {
 }
 
 function withSignsOfLife(entry: Starting, { health, report }: JudgedNode, timing: Timing): Starting {
-  const firstProgramStart = entry.firstProgramStart ?? report?.program?.starts;
-  const { readySinceMs = timing.now, ...notReady } = { ...entry, ...defined({ firstProgramStart }) };
+  const earlierFailures = entry.earlierFailures ?? (report?.program && (report.program.failures?.count ?? 0));
+  const { readySinceMs = timing.now, ...notReady } = { ...entry, ...defined({ earlierFailures }) };
   if (health === 'ready') {
     const programStarts = report!.program?.starts ?? 0;
     const hasRestarted = programStarts !== entry.programStarts;
@@ -257,8 +257,8 @@ function withSignsOfLife(entry: Starting, { health, report }: JudgedNode, timing
   return getsMoreTime ? { ...waiting, haveBytes, sinceMs: timing.now } : waiting;
 }
 
-/** A program may fail a few times until it has found the other nodes. */
-const MAX_RESTARTS = 5;
+/** A program may fail a few times until it has found the other nodes. A restart by a fault is no failure. */
+const MAX_FAILURES = 5;
 
 function failureOf(
   state: ClusterState,
@@ -298,7 +298,7 @@ function programFailure(
   if (program === undefined) return undefined;
   const { restartsOnFailure, readyWithinMs: withinMs } = policyOf(state, node.slot);
   const subject = `The new program on ${formatMachineId(entry)}`;
-  if (program.starts - (entry.firstProgramStart ?? Infinity) >= MAX_RESTARTS)
+  if ((program.failures?.count ?? 0) - (entry.earlierFailures ?? Infinity) >= MAX_FAILURES)
     return `${subject} keeps failing.`;
   if (program.state === 'failed' && !restartsOnFailure) return `${subject} has failed: ${program.waitsFor}.`;
   if (program.state === 'exited' && node.health === 'unhealthy')

@@ -38,7 +38,7 @@ it('fits an update of 10,000 nodes into one row, also if it watches as many as i
     const facts = { ...(number % 3 === 0 && { notReady: true as const }), isServer: true as const };
     if (number > 2 * MAX_STARTING)
       return enter(facts, { slot, phase: number > 5_000 ? 'pending' : 'done', generation });
-    const signsOfLife = { firstProgramStart: 2, programStarts: 2, readySinceMs: nowMs + number };
+    const signsOfLife = { earlierFailures: 2, programStarts: 2, readySinceMs: nowMs + number };
     return enter(facts, {
       ...watched({ slot, generation }, nowMs + number),
       ...signsOfLife,

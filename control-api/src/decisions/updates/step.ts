@@ -12,6 +12,7 @@
 
 import {
   clusterKindOf,
+  faultDurationMs,
   formatTime,
   isUpdating,
   keepsContainer,
@@ -69,7 +70,11 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const stored = state.update;
   if (stored === undefined || !isUpdating(stored) || stored.failure || state.about.state === 'deleting')
     return { answer: undefined };
-  const timing = { ...input, sinceMs: input.reports.sinceMs, now };
+  // An injected fault may keep a good version from becoming healthy. A clock that stays wrong does not count as one.
+  const faultEndsMs = [...state.faults.values()].map(({ fault, injectedAtMs, untilMs }) =>
+    faultDurationMs(fault) > 0 ? Math.min(untilMs, now) : injectedAtMs,
+  );
+  const timing = { ...input, sinceMs: Math.max(input.reports.sinceMs, ...faultEndsMs), now };
   const nodes = judgeNodes(state, input.reports, now);
   const sorted = withProgress(state, stored, nodes, timing);
   if (sorted.failure) return save(state, sorted);

@@ -20,6 +20,10 @@ export interface WorkloadEvidence {
   readonly history: History;
   /** The nodes of the workload before the timeline. */
   readonly initial: readonly string[];
+  /** The nodes that an update has added to that group. */
+  readonly added?: readonly string[];
+  /** On a lasting cluster: the number of values of earlier runs that the final reads must have. */
+  readonly olderValues?: number | undefined;
   /** The nodes of the workload that must answer a final read, and those that are down or have left. */
   readonly running: readonly string[];
   readonly skipped: readonly string[];
@@ -55,10 +59,10 @@ export function addAfterFaults({ history, faults, recoveredAtMs }: WorkloadEvide
  * The running nodes that must acknowledge an add after the recovery. If one node refused before the timeline, the
  * store has replicas. Any node may then have become a replica, so none must.
  */
-export function requiredWriters({ history, initial, running }: WorkloadEvidence): string[] {
+export function requiredWriters({ history, initial, added = [], running }: WorkloadEvidence): string[] {
   const writers = slotsOf(acknowledgedIn(history).filter(({ endedMs }) => endedMs <= 0));
   const haveAllWritten = initial.length > 1 && initial.every((slot) => writers.has(slot));
-  return haveAllWritten ? initial.filter((slot) => running.includes(slot)) : [];
+  return haveAllWritten ? running.filter((slot) => initial.includes(slot) || added.includes(slot)) : [];
 }
 
 /** Those of `slots` that have not reported the end of their adds. */

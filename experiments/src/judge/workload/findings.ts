@@ -54,7 +54,15 @@ type Finals = ReturnType<typeof finalReads>;
 type Check = (evidence: WorkloadEvidence, finals: Finals) => Problem | string | undefined;
 
 /** A correct store has these problems if it is slow enough. All others are wrong data. */
-const slowProblems = ['no-add', 'node-refuses', 'no-read', 'diverged', 'needs-write', 'missing'];
+const slowProblems = [
+  'no-add',
+  'node-refuses',
+  'no-read',
+  'diverged',
+  'needs-write',
+  'missing',
+  'older-missing',
+];
 const MAX_NAMED = 8;
 
 function named(slots: Iterable<string>): string {
@@ -367,10 +375,34 @@ const durable: Check = (evidence, { finals, unanswered, lost, stoppedAtMs }) => 
       slot,
     };
   }
-  return unanswered.length > 0
-    ? undefined
-    : `the final reads have all ${acknowledged.length} acknowledged values`;
+  if (unanswered.length > 0) return undefined;
+  const passed = `the final reads have all ${acknowledged.length} acknowledged values`;
+  const { olderValues } = evidence;
+  if (olderValues === undefined) return passed;
+  if (olderValues === 0)
+    return `${passed} (older data was not checked, because the first reads had no value of an earlier run in common)`;
+  const reads = finals.map(({ read }) => read);
+  if (reads.some(({ lacksOlder }) => lacksOlder === undefined)) return undefined;
+  return (
+    olderProblem(reads, olderValues) ?? `${passed}, and ${countOf(olderValues, 'value')} of earlier runs`
+  );
 };
+
+function olderProblem(finals: readonly Read[], owed: number): Problem | undefined {
+  const lacking = finals.filter(({ lacksOlder }) => lacksOlder!.count > 0);
+  const [read] = lacking;
+  if (read === undefined) return undefined;
+  const { count, first } = read.lacksOlder!;
+  const others = lacking.slice(1).map(({ slot }) => slot);
+  const more = others.length > 0 ? ` Some are also missing on ${named(others)}.` : '';
+  return {
+    problem: lacking.length === finals.length ? 'older-lost' : 'older-missing',
+    sentence: `At the end, ${read.slot} lacks ${count} of the ${countOf(owed, 'value')} of earlier runs that all nodes had at the start, such as ${first}.${more}`,
+    shown: [read],
+    atMs: read.beganMs,
+    slot: read.slot,
+  };
+}
 
 const linearizable: Check = (evidence, { lost }) => {
   const history = hasAllAdds(evidence) ? evidence.history : withOpenAdds(evidence.history);
