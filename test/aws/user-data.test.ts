@@ -324,7 +324,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     const other = versions.pop()!;
     for (const version of versions) await deploy(version);
     await expect.poll(pulled, { timeout: 30_000 }).toEqual(versions.slice(-2));
-    expect(await peerView()).toMatchObject({ generation: 1, revision: { groupImage: versions[9] } });
+    expect(await peerView()).toMatchObject({ generation: 1, program: { image: versions[9] } });
     expect(isReachable()).toBe(true);
 
     const request = JSON.stringify({
