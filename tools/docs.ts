@@ -224,7 +224,6 @@ function runnerTable(): string {
     runsPrograms: ['[Programs](programs.md), other clients and test scripts'],
     runsImages: ['Your own images'],
     readsImages: ['An `image` without a `command`'],
-    changesImages: ['[Upgrades](programs.md#upgrade-to-another-image) to another image'],
     pullsImages: [
       '[Updates](../how-to/update-a-cluster.md#a-new-image-or-new-files) to a new image that keep the machines',
     ],
@@ -273,7 +272,7 @@ const programFields = [
   ...below('cluster', 'powerCuts'),
   'network.topology',
   ...below('timeline.fault', 'stop move reset custom'),
-  ...['timeline.upgrade', 'workload', 'messages', 'waitFor'],
+  ...['timeline.update', 'update', 'rollback', 'workload', 'messages', 'waitFor'],
 ];
 const bitTorrentFields = [
   ...below(

@@ -34,7 +34,6 @@ const harmful: readonly EndpointName[] = [
   'report',
 ];
 const needsPrograms: readonly EndpointName[] = [
-  'changeProgram',
   'setWorkload',
   'deleteDisk',
   'restoreNodes',
@@ -167,7 +166,7 @@ async function withRealValues(
     .replace(`/${the.study.id}/results`, `/${SPARE_STUDY}/results`)
     .replace(the.INFO_HASH, infoHash)
     .replace(parameterExamples.version, EMPTY_LIST_VERSION)
-    .replace(new RegExp(`/${the.node.slot}/(program|stop|start)`), '/app-1/$1')
+    .replace(new RegExp(`/${the.node.slot}/(stop|start)`), '/app-1/$1')
     .replace(parameterExamples.disk, disk);
   const headers = new Headers(request.headers);
   if (route?.access === 'agent' && headers.get('authorization') === `Bearer ${ADMIN_TOKEN}`)

@@ -63,7 +63,7 @@ it.each([
   // decisions/faults.ts approves the fault from which the first file derives this command.
   [
     'tells a program’s agent to empty its disk',
-    /\blosesDisk,|kind: 'empty-disk' }/,
+    /\blosesDisk,|task: { kind: 'empty-disk'/,
     ['control-api/src/decisions/programs.ts', 'node-agent/src/programs/life.ts'],
   ],
   // The parameter `replace` is the request. Without it, the node refuses a copy to a folder that has files.

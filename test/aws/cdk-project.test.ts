@@ -147,7 +147,7 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
     await deploy();
     const { code, stdout, stderr } = await run.finished;
     expect(code, stderr + stdout).toBe(0);
-    expect(stderr.match(/node-upgraded/g)).toHaveLength(3);
+    expect(stderr.match(/node-updated/g)).toHaveLength(3);
     await expectOnEachNode('etcdctl get colour | grep -x blue && test $ETCD_SNAPSHOT_COUNT = 20000');
     expect(user.controlInstance()!.instanceId).toBe(instanceId);
   });

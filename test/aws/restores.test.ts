@@ -93,7 +93,7 @@ it('etcd returns from snapshots after its data was ruined, and leaves a failed z
       ({ Environment }) => Environment?.Variables?.SKEP_LAUNCH_TEMPLATE,
     )!;
     const foreign = await ec2.send(
-      new CreateVolumeCommand({ AvailabilityZone: zones[0], SnapshotId: untagged }),
+      new CreateVolumeCommand({ AvailabilityZone: zones[0], SnapshotId: untagged, VolumeType: 'gp3' }),
     );
     const owner = { clusterUid: 'a'.repeat(32), cluster: 'lab', slot: 'db-1', host: '10.0.0.9' };
     for (const request of [

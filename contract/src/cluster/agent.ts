@@ -95,8 +95,6 @@ export const AgentConfig = z
     imageVolumes: z.array(z.string()).optional(),
     /** Set for a program: the time that the platform must allow for a shutdown of the machine. */
     shutdownMs: z.int().optional(),
-    /** The images to which an upgrade can change. The launcher starts an idle container for each. */
-    upgradeImages: z.array(z.string()).optional(),
     /** The key with which root on the machine checks each `imageGrant`. The launcher must keep it from the agent. */
     imageKey: z.string().optional(),
     /** The Unix socket of the service that pulls another image, and starts its container. */

@@ -58,7 +58,7 @@ const relativePath = (hint: string) =>
     .overwrite((path) => plainPath(path) || '.');
 const Context = relativePath('Write the relative path of a folder, such as . or ../..');
 
-/** The `build` of a group or an upgrade. Its fields mean what they do in Compose. */
+/** The `build` of a group. Its fields mean what they do in Compose. */
 export const BuildPlan = z.union(
   [
     Context,
@@ -193,7 +193,7 @@ interface WithBuilds {
   readonly groups?: Readonly<Record<string, GroupCode>> | undefined;
 }
 
-/** Explains why `builds` does not fit these groups and upgrades on this runner. Undefined if it does. */
+/** Explains why `builds` does not fit these groups on this runner. Undefined if it does. */
 export function buildsRefusal(
   users: readonly GroupCode[],
   builds: Builds = {},

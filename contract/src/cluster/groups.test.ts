@@ -133,7 +133,6 @@ it.each([
     { ...fault({ kind: 'stop', nodes: 'peer' }), cluster: { peers: 2, groups: { app: program } } },
     'Only programs',
   ],
-  [{ timeline: [{ at: '1s', upgrade: { nodes: 'app' } }] }, 'set command, env, image or build'],
   [{ timeline: [{ at: '1s', script: { nodes: 'app' } }] }, 'either file or command'],
   [{ network: { links: { bySlot: { 'peer-1': { up: '1 Mbit/s' } } } } }, 'no peer-1'],
   [{ cluster: { groups: { myApp: program } } }, 'myapp'],

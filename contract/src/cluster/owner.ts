@@ -1,6 +1,5 @@
 /** Who owns a cluster, and what follows from that. The cluster of a run is one whose owner is `run`. All others are lasting. */
 import * as z from 'zod';
-import { ImageName } from './builds.ts';
 import { CaptureSettings, EntryLogSettings } from './programs.ts';
 import { Watches } from './strategy.ts';
 
@@ -15,10 +14,12 @@ export const RunSettings = z
       .literal(true)
       .optional()
       .describe('Lets the cluster outlive the control API, as `skep run --keep` needs.'),
-    upgradeImages: z
-      .record(z.string(), z.array(ImageName).max(20))
+    isRehearsal: z
+      .literal(true)
       .optional()
-      .describe('By group, the images to which its nodes can change later.'),
+      .describe(
+        'Gives the programs disks and repeated checks, as an update needs. The disks end with the cluster.',
+      ),
     watches: Watches.optional().describe(
       'Bounds of metrics of groups. A node emits `metric-crossed` when a value crosses one.',
     ),
@@ -52,6 +53,10 @@ export interface Ownership {
 export interface OwnerRules {
   /** Whether its programs get disks that outlive their machines. */
   readonly hasDisks: boolean;
+  /** Whether those disks are deleted with the cluster. */
+  readonly deletesDisks: boolean;
+  /** Whether the `ready` check of a program goes on after its start. */
+  readonly repeatsChecks: boolean;
   /**
    * Whether its nodes have data and an identity to lose. Skep then leaves a node running when it is unsure, waits for a slow stop, and
    * replaces a program only with proof that the old one has ended.
@@ -69,6 +74,8 @@ export interface OwnerRules {
 
 const ofLastingCluster: OwnerRules = {
   hasDisks: true,
+  deletesDisks: false,
+  repeatsChecks: true,
   protectsNodes: true,
   raisesAlarms: true,
   healsBeforeGrowth: true,
@@ -78,6 +85,8 @@ const ofLastingCluster: OwnerRules = {
 
 const ofRun: OwnerRules = {
   hasDisks: false,
+  deletesDisks: false,
+  repeatsChecks: false,
   protectsNodes: false,
   raisesAlarms: false,
   healsBeforeGrowth: false,
@@ -85,16 +94,11 @@ const ofRun: OwnerRules = {
   endsWithControlApi: true,
 };
 
-const ofKeptRun: OwnerRules = { ...ofRun, endsWithControlApi: false };
+const ofRehearsal: OwnerRules = { ...ofRun, hasDisks: true, deletesDisks: true, repeatsChecks: true };
 
 /** The rules of a cluster, from its view or its row. */
 export function rulesOf({ owner, run }: Ownership): OwnerRules {
   if (owner !== 'run') return ofLastingCluster;
-  return run?.isKept ? ofKeptRun : ofRun;
-}
-
-/** The images to which the nodes of a group can change. Undefined if there are none. */
-export function upgradeImagesFor({ run }: Ownership, group: string): string[] | undefined {
-  const { upgradeImages = {} } = run ?? {};
-  return Object.hasOwn(upgradeImages, group) ? [...upgradeImages[group]!] : undefined;
+  const rules = run?.isRehearsal ? ofRehearsal : ofRun;
+  return run?.isKept ? { ...rules, endsWithControlApi: false } : rules;
 }

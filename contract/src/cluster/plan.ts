@@ -17,7 +17,7 @@ import { UpdateView } from './redeployment.ts';
 import { launchedRevision, outdatedParts, Revision } from './revision.ts';
 import { runsProgram } from './roles.ts';
 import { type Abilities, kernelNeed, runnerSettingsOf } from './runners.ts';
-import { prefixOf } from './slot-names.ts';
+import { numberOf, prefixOf } from './slot-names.ts';
 import { type NodeChange, specChanges, templateChanges } from './spec-changes.ts';
 import { batchSize, type NewUpdate, stopsTogether } from './update.ts';
 
@@ -31,8 +31,6 @@ const RunningNode = z.object({
   isDeclared: z.boolean(),
   /** `none`: the slot has no machine, and healing will not bring one. `coming`: its next machine has not joined yet. */
   machine: z.enum(['up', 'coming', 'none']),
-  /** Whether the program has settings that were made by hand. */
-  hasOverride: z.boolean(),
   /** Whether a secret has got another value since the machine read it. */
   hasOldSecrets: z.boolean().optional(),
   /** The largest size that a launch has asked for, even if the volume did not grow. Missing without a volume. */
@@ -44,8 +42,14 @@ export type RunningNode = z.infer<typeof RunningNode>;
 
 /** The facts about a running cluster that a plan needs. */
 export const RunningCluster = z.object({
-  ...ClusterView.pick({ spec: true, specVersion: true, shaping: true, orphanMs: true, pullsImages: true })
-    .shape,
+  ...ClusterView.pick({
+    spec: true,
+    specVersion: true,
+    shaping: true,
+    orphanMs: true,
+    pullsImages: true,
+    run: true,
+  }).shape,
   /** By version: the specs that nodes still run, and the one before `spec`. */
   earlierSpecs: z.record(z.string(), ClusterSpec),
   /** See `LastNumbers`. */
@@ -65,6 +69,8 @@ export const Declaration = z.object({
   owner: Owner.optional(),
   /** With false, outdated nodes wait for `skep nodes redeploy --outdated`. */
   rollingUpdate: z.boolean().optional(),
+  /** Updates only this many outdated nodes of each group, and leaves the sizes for a later update. */
+  maxNodes: z.int().optional(),
   /** Set in a rollback of CloudFormation, which no program's misplaced data may block. */
   isRollback: z.boolean().optional(),
   /** Accepts that only some nodes of a new cluster's group find their disks. */
@@ -115,6 +121,8 @@ export interface PlannedChange {
   readonly spec: ClusterSpec;
   /** See `Declaration`. */
   readonly rollingUpdate: boolean;
+  /** With `maxNodes`: the slots that the update may restart or replace. */
+  readonly only?: readonly string[] | undefined;
   /** The slots that a rollback replaces although they have data in a `VOLUME`. */
   readonly givenUp: readonly string[];
   /** Why the update will stop before its first step. */
@@ -166,21 +174,23 @@ function notesOnChecks(spec: ClusterSpec, slots: readonly string[]): string[] {
 /** `base` is the runner's part of the revision that new machines get. A runner may have none. */
 export function planChange(
   running: RunningCluster,
-  { spec, rollingUpdate = true, isRollback = false }: Declaration,
+  declaration: Declaration,
   { base, abilities = {} }: { base: Revision | undefined; abilities: Abilities | undefined },
 ): PlannedChange | { readonly refusal: string } {
-  const refusal = changeRefusal(running, spec, abilities);
+  const { spec, rollingUpdate = true, isRollback = false, maxNodes } = declaration;
+  const refusal = changeRefusal(running, declaration, abilities);
   if (refusal !== undefined) return { refusal };
-  const { additions, adopt, remove } = planSizes(running, resolveGroups(spec));
+  const sizes = planSizes(running, resolveGroups(spec));
+  const { additions, adopt, remove } = maxNodes === undefined ? sizes : withOnlyNewGroups(sizes, running);
   const attackers = Object.keys(additions).find((key) => spec.groups?.[key]?.attack);
   if (attackers !== undefined)
     return {
       refusal: `A node of ${attackers} was removed, and attackers cannot join later. Create the cluster again.`,
     };
 
-  const removed = new Set(remove);
+  const removed = new Set(sizes.remove);
   const staying = { ...running, nodes: running.nodes.filter(({ slot }) => !removed.has(slot)) };
-  const work = planOutdated(staying, { spec, base }, rollingUpdate);
+  const work = withLimit(planOutdated(staying, { spec, base }, rollingUpdate), maxNodes);
   const empty = staying.nodes
     .filter(({ slot, machine, isDeclared }) => machine === 'none' && (isDeclared || adopt.includes(slot)))
     .filter(({ slot }) => !running.stopped.includes(slot));
@@ -213,6 +223,7 @@ export function planChange(
   return {
     spec,
     rollingUpdate,
+    only: maxNodes === undefined ? undefined : plan.restart.concat(plan.replace).map(({ slot }) => slot),
     additions,
     givenUp: givenUp.map(({ slot }) => slot),
     obstacle,
@@ -220,16 +231,44 @@ export function planChange(
   };
 }
 
+/** An update starts new groups first, and resizes the others last. So a part of an update includes only the former. */
+function withOnlyNewGroups({ additions }: ReturnType<typeof planSizes>, { nodes }: RunningCluster) {
+  const ofNewGroups = Object.entries(additions).filter(
+    ([name]) => !nodes.some(({ group }) => group === name),
+  );
+  return { additions: Object.fromEntries(ofNewGroups), adopt: [] as string[], remove: [] as string[] };
+}
+
+/** Keeps the `maxNodes` highest numbers of each group, because an update begins with those. */
+function withLimit(work: ReturnType<typeof planOutdated>, maxNodes: number | undefined): typeof work {
+  if (maxNodes === undefined) return work;
+  const all = [...work.restart, ...work.replace].sort(
+    (one, other) => numberOf(other.slot) - numberOf(one.slot),
+  );
+  const later = [...Map.groupBy(all, ({ slot }) => prefixOf(slot)).values()].flatMap((nodes) =>
+    nodes.slice(maxNodes),
+  );
+  const isFirst = (node: OutdatedNode) => !later.includes(node);
+  return {
+    restart: work.restart.filter(isFirst),
+    replace: work.replace.filter(isFirst),
+    stayOutdated: [...work.stayOutdated, ...later],
+  };
+}
+
 /** Explains why a running cluster cannot take this spec. It accepts a field that only states the value that the cluster has. */
-function changeRefusal(running: RunningCluster, spec: ClusterSpec, abilities: Abilities): string | undefined {
+function changeRefusal(
+  running: RunningCluster,
+  { spec, owner }: Declaration,
+  abilities: Abilities,
+): string | undefined {
   const advice = 'Undo this change, or give the spec another name for a new cluster.';
   const need = abilities.runsPrograms && spec.shaping === undefined && kernelNeed(spec, abilities);
   if (need && running.shaping !== 'kernel')
     return `${need} Cluster ${spec.name} has started without it. ${advice}`;
   // The default of `shaping` depends on the groups, but a cluster keeps the network that it has started with.
   const { shaping = running.shaping } = spec;
-  // The cluster of a run takes no new spec.
-  const { orphanMs } = runnerSettingsOf(spec, rulesOf({}), abilities);
+  const { orphanMs } = runnerSettingsOf(spec, rulesOf({ owner, run: running.run }), abilities);
   const before = { ...running.spec, shaping: running.shaping, orphanMs: running.orphanMs };
   for (const { path, change } of specChanges(before, { ...spec, shaping, orphanMs })) {
     if (change.effect === 'refuse')
@@ -381,7 +420,6 @@ export function changesOf(
   if (node.diskGiB !== undefined && node.diskGiB < (group?.policy.diskGiB ?? 0))
     changes.push({ part: 'disk', effect: 'replace' });
   if (node.hasOldSecrets) changes.push({ part: 'secretValue', effect: 'replace' });
-  if (node.hasOverride) changes.push({ part: 'override', effect: 'restart' });
   return changes;
 }
 

@@ -94,10 +94,8 @@ const FilePath = Text.regex(
 /** The place of an entry of `files` in a node's copy. As in tar, `../../bin` becomes `bin`. */
 export const nodePathOf = (path: string): string => path.replace(/^(\.\.\/)+/, '');
 
-/** The name of the container that runs `image` on a node. Each of its `upgradeImages` has its own. */
-export function programContainer(upgradeImages: readonly string[] = [], image = ''): string {
-  return upgradeImages.includes(image) ? `program-${upgradeImages.indexOf(image) + 2}` : 'program';
-}
+/** The name of the container with which a machine starts its group's image. */
+export const PROGRAM_CONTAINER = 'program';
 
 const Pack = z.strictObject({
   id: Sha256.describe('The SHA-256 of the pack, which is a .tar.gz file.'),
@@ -157,16 +155,6 @@ export const programFields = {
     .describe('The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.'),
 };
 
-/** The settings with which a node starts its program from now on. */
-export const ProgramChange = z
-  .strictObject({
-    command: UserCommand.optional().describe('Replaces the command.'),
-    image: ImageName.optional().describe('Replaces the image.'),
-    env: commandFields.env.describe('Adds or replaces environment variables.'),
-  })
-  .meta({ id: 'ProgramChange' });
-export type ProgramChange = z.infer<typeof ProgramChange>;
-
 /** A fault that the agent of a program applies once for each `id`. */
 const ProgramFault = z.object({
   id: FaultId,
@@ -213,6 +201,8 @@ export const RunProgram = z.object({
   next: Download.extend({ update: z.int() }).optional(),
   /** The update with this id stops all programs of the group together. This one must stop, and stay down. */
   heldFor: z.int().optional(),
+  /** Set if the `ready` check must repeat once the program is ready. */
+  repeatsChecks: z.literal(true).optional(),
   /** Set while other machines of the group are starting. The time of `ready.within` does not run out meanwhile. */
   awaitsMachines: z.literal(true).optional(),
   /** The metrics that the agent must measure. Absent if there are none. */

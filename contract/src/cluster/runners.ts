@@ -5,7 +5,6 @@ import { isNetworkFault } from '../faults/kinds.ts';
 import type { ScenarioPlan } from '../scenario/scenario.ts';
 import { type FaultPlan, traitsOfSelected } from '../scenario/selectors.ts';
 import { joiningGroups } from '../scenario/timeline.ts';
-import { upgradeImagesOf } from '../scenario/upgrades.ts';
 import { type ParsedMetric, parseMetric } from '../study/metric-names.ts';
 import { defined } from '../unknown-values.ts';
 import type { Shaping } from './clients.ts';
@@ -45,8 +44,6 @@ export interface Abilities {
   readonly runsImages?: boolean;
   /** Whether the runner can find the command of an image that Skep has not built. */
   readonly readsImages?: boolean;
-  /** Whether an upgrade can change the image of a node. */
-  readonly changesImages?: boolean;
   /** Whether a machine can pull its group's next image, so that an update needs no new machine for that. */
   readonly pullsImages?: true;
   /** Whether the disk of a BitTorrent node ends with its machine. */
@@ -126,7 +123,6 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
   docker: {
     ...containers,
     readsImages: true,
-    changesImages: true,
     switchesUsers: true,
     isLocal: true,
     usesImage: true,
@@ -210,7 +206,8 @@ export function needsOwnDisk(spec: Spec, fault: FaultPlan): boolean {
 
 /** The scenario's cluster. It asks for kernel shaping and for disks if its faults or its metrics need them. */
 export function plannedCluster(plan: ScenarioPlan) {
-  const { cluster, network, timeline, sources, capture } = plan;
+  const { network, timeline, sources, capture } = plan;
+  const { folder: _, ...cluster } = plan.cluster;
   const hasNetworkFaults = timeline.some(({ fault }) => fault && isNetworkFault(fault));
   const needsKernel =
     capture !== undefined || countsTraffic(plan) || (hasForeignCode(cluster) && hasNetworkFaults);
@@ -228,7 +225,7 @@ export function plannedCluster(plan: ScenarioPlan) {
 export function plannedRun(plan: ScenarioPlan): RunSettings {
   const usageMetrics = usageMetricsOf(plan);
   return defined({
-    upgradeImages: upgradeImagesOf(plan),
+    isRehearsal: plan.next && (true as const),
     usageMetrics: usageMetrics.length > 0 ? usageMetrics : undefined,
     capture: plan.capture,
   });
@@ -236,8 +233,8 @@ export function plannedRun(plan: ScenarioPlan): RunSettings {
 
 /** The images that the nodes of a run may need. */
 export function imagesOfRun(plan: ScenarioPlan): string[] {
-  const later = Object.values(upgradeImagesOf(plan) ?? {}).flat();
-  return [...new Set([...imagesOf(plan.cluster, joiningGroups(plan)), ...later])];
+  const clusters = [plan.cluster, plan.next ?? []].flat();
+  return [...new Set(clusters.flatMap((cluster) => imagesOf(cluster, joiningGroups(plan))))];
 }
 
 /** The shaping that the spec asks for, or else the best one available. Skep's own nodes need none. */

@@ -54,6 +54,10 @@ export function describeStop({ id, state, message, log }: UpdateView): string {
   return log === undefined ? stop : `${stop} Its log ends with:\n${log.trimEnd()}`;
 }
 
+/** Follows the advice to go back to an earlier spec. */
+export const CHANGED_DATA_WARNING =
+  'The new version may have changed the data, so that the old one cannot use it. Take a backup before you go back.';
+
 /** The warning for programs that Skep had to kill. */
 export function describeKills(nodes: readonly string[]): string {
   return `Skep killed the program of ${shortList(nodes)}, because it did not end in time. It may have lost data. Increase its stopGracePeriod.`;

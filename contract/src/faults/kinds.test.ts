@@ -62,7 +62,7 @@ it.each([-3, 3])('the story has the same words if the journal is %i ms later tha
     { ...faultEventOf(fault), atMs: 10 * place },
     injected(fault.kind, 10 * place + offsetMs),
   ]);
-  // An upgrade restarts nodes without a `fault` event.
+  // An update restarts nodes without a `fault` event.
   events.push(injected('restart', -100));
   const { faults } = storyOf(events.sort((one, other) => one.atMs - other.atMs));
   expect(faults.map(faultWords)).toEqual(['restarted', ...cases.map(({ words }) => words)]);

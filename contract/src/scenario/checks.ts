@@ -57,9 +57,7 @@ import {
   plannedMembers,
   type ScriptPlan,
   type TimelineEntry,
-  type UpgradePlan,
 } from './timeline.ts';
-import { selectedGroups } from './upgrades.ts';
 import { workloadProblems } from './workload.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
@@ -71,6 +69,13 @@ export const Scenario = fileForm(ScenarioForm).superRefine((plan, context) => {
 /** The JSON Schema (2020-12) of scenario files, for editors and the reference docs. */
 export function scenarioJsonSchema(): object {
   const { $schema, ...schema } = z.toJSONSchema(Scenario, { io: 'input' });
+  // The skep command reads the cluster files before it checks a scenario.
+  const { cluster, update } = schema.properties as Record<string, z.core.JSONSchema.ObjectSchema>;
+  for (const section of [cluster!, update!]) Object.assign(section, { type: ['object', 'string'] });
+  cluster!.properties!.file = {
+    type: 'string',
+    description: 'The path of a cluster file, relative to this file.',
+  };
   return {
     $schema,
     title: 'Skep scenario',
@@ -88,6 +93,7 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
     ...metricProblems(plan, isClusterRefused),
     ...waitProblems(plan),
     ...workloadProblems(plan),
+    ...updateProblems(plan),
     ...below(['messages'], messageProblems(plan)),
     ...contentProblems(plan),
     ...Object.keys(plan.network?.links?.bySlot ?? {}).flatMap((slot) =>
@@ -129,6 +135,7 @@ function expectationProblems({
   messages,
   measure,
   hunt,
+  update,
 }: ScenarioPlan): Contradiction[] {
   const found: Contradiction[] = [];
   const problem = (path: (string | number)[], message: string) => found.push({ path, message });
@@ -157,6 +164,7 @@ function expectationProblems({
   }
   const waits =
     workload ??
+    update ??
     messages?.reach ??
     waitFor ??
     recoveryMs ??
@@ -285,7 +293,7 @@ function contentProblems({ content, cluster, timeline, expect }: ScenarioPlan): 
 const MAX_PER_ENTRY = 10_000;
 
 function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
-  const { atMs, everyMs, untilMs, afterMs, when, fault, leave, addContent, churn, script, upgrade } = entry;
+  const { atMs, everyMs, untilMs, afterMs, when, fault, leave, addContent, churn, script } = entry;
   const actions = actionNames.filter((name) => entry[name] !== undefined).length;
   const repeats = everyMs !== undefined;
   const count = countActions(entry);
@@ -319,7 +327,6 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
     ...topologyProblems(plan, entry),
     ...choicesOf(leave ?? []).flatMap((choice) => leaveProblems(plan, choice)),
     ...(typeof script === 'object' ? below(['script'], scriptProblems(plan, script)) : []),
-    ...(upgrade === undefined ? [] : below(['upgrade'], upgradeProblems(plan, upgrade))),
   ];
 }
 
@@ -420,30 +427,43 @@ function scriptProblems(plan: ScenarioPlan, script: Exclude<ScriptPlan, string>)
   ];
 }
 
-function upgradeProblems(
-  plan: ScenarioPlan,
-  { nodes, command, env, image, build }: UpgradePlan,
-): Contradiction[] {
-  const withoutImage = selectedGroups(plan.cluster, nodes).find((group) => !group.image && !group.build);
+function updateProblems({ update, rollback, hunt, timeline }: ScenarioPlan): Contradiction[] {
+  const hasStages = timeline.some((entry) => entry.update !== undefined);
   return [
     ...broken(
       [
-        (command ?? env ?? image ?? build) === undefined,
-        '',
-        'nothing would change: set command, env, image or build',
+        rollback !== undefined && update === undefined,
+        'rollback',
+        'there is nothing to roll back: add update',
       ],
       [
-        image !== undefined && build !== undefined,
-        'build',
-        'Skep builds this image: remove image, or remove this field',
+        rollback !== undefined && hasStages,
+        'rollback',
+        'the timeline has its own updates: remove this field',
       ],
       [
-        (image ?? build) !== undefined && withoutImage !== undefined,
-        image ? 'image' : 'build',
-        `the group ${withoutImage?.name} has no image to replace: give it an image or a build`,
+        hunt !== undefined && hasStages,
+        'timeline',
+        'a hunt chooses the stages of the update: remove them here',
       ],
     ),
-    ...selectorProblems(plan, 'nodes', nodes),
+    ...timeline.flatMap((entry, index) =>
+      below(
+        ['timeline', index],
+        broken(
+          [
+            !!entry.update && update === undefined,
+            'update',
+            'the scenario has no next version: add update beside cluster',
+          ],
+          [
+            !!entry.update && (entry.everyMs ?? entry.when) !== undefined,
+            'update',
+            'later entries wait for an update: use only at',
+          ],
+        ),
+      ),
+    ),
   ];
 }
 

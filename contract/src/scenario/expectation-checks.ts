@@ -131,7 +131,8 @@ export function windowProblems(plan: ScenarioPlan, expectation: MetricExpectatio
   if (metric.window !== undefined) return figureProblems(plan, expectation as MeasureEntry);
   if (isRecovery && withinMs === undefined)
     return [{ path: ['from'], message: 'add the time that the recovery may take, such as within: 20s' }];
-  const hasFault = timeline.some(({ fault, upgrade, churn }) => fault ?? upgrade ?? churn?.returnAfterMs);
+  const hasFault =
+    plan.update !== undefined || timeline.some(({ fault, churn }) => fault ?? churn?.returnAfterMs);
   if (isRecovery && !hunt && !hasFault)
     return [{ path: ['from'], message: 'there is no fault: add one to the timeline' }];
   const endMs = untilMs ?? fromMs + (withinMs ?? 0);

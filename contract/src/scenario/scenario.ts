@@ -144,11 +144,11 @@ export const HuntSettings = z.strictObject({
     ),
   longestMs: z.int().min(1_000).max(3_600_000).default(40_000).describe('Max duration of a fault.'),
   actions: z
-    .array(Actions.pick({ upgrade: true, join: true, leave: true }))
+    .array(Actions.pick({ join: true, leave: true }))
     .max(20)
     .optional()
     .describe(
-      'Upgrades, joins and leaves, as in a timeline but without a time. Random timelines mix them with the faults, each at most once.',
+      'Joins and leaves, as in a timeline but without a time. Random timelines mix them with the faults, each at most once.',
     ),
   loseDisks: z
     .int()
@@ -198,8 +198,33 @@ export const ScenarioForm = z.strictObject({
     restart: true,
     start: true,
   })
+    .extend({
+      folder: z
+        .string()
+        .max(500)
+        .optional()
+        .describe(
+          'The folder in which its paths start, relative to this file. `skep` sets it for a cluster file.',
+        ),
+    })
     .prefault({})
-    .describe('Size and settings of the cluster.'),
+    .describe(
+      'Size and settings of the cluster, or the path of a cluster file. With that path in `file`, the other fields override those of the file.',
+    ),
+  update: z
+    .record(z.string(), z.unknown(), {
+      error: 'Write the fields that change, or let the skep command read this file.',
+    })
+    .optional()
+    .describe(
+      'The next version of the cluster: the path of its file, or the fields that change. `null` removes a field. The run rehearses this update.',
+    ),
+  rollback: z
+    .enum(['always', 'part-way', 'never'])
+    .optional()
+    .describe(
+      'When the program can go back to its old version: `always`, which is the default, `part-way` while some nodes still have it, or `never`.',
+    ),
   network: ClusterSpec.shape.network,
   content: z
     .array(ContentPlan)
@@ -258,6 +283,8 @@ export type ScenarioPlan = z.infer<typeof ScenarioForm> &
   Pick<RunSettings, 'capture'> & {
     /** A hunt sets this while it shrinks a loss. The run then ends without a verdict as soon as values seem to be lost. */
     mayGuess?: true;
+    /** `cluster` with the changes of `update`. */
+    next?: z.infer<typeof ScenarioForm>['cluster'];
     /** Set for a run on a lasting cluster. */
     target?: RunTarget;
   };

@@ -1,9 +1,7 @@
 /** A timeline entry has a trigger (`at`, `every` or `when`) and one action. */
 
 import * as z from 'zod';
-import { BuildPlan } from '../cluster/builds.ts';
 import { arrivalPattern, type Layout, type Member, membersOf, OTHERS } from '../cluster/members.ts';
-import { ProgramChange } from '../cluster/programs.ts';
 import { Script } from '../cluster/script.ts';
 import type { CustomFaultSettings } from '../faults/fault.ts';
 import { Condition, TimeMs } from './conditions.ts';
@@ -75,12 +73,17 @@ export function scriptFields(plan: ScriptPlan): z.infer<typeof ScriptFields> {
   return typeof plan === 'string' ? ScriptFields.parse({ command: plan }) : plan;
 }
 
-export const UpgradePlan = z.strictObject({
-  nodes: NodeSelector.describe('The programs to upgrade, in this order.'),
-  ...ProgramChange.shape,
-  build: BuildPlan.optional().describe('Replaces the image by one that Skep builds before the run.'),
+export const UpdatePlan = z.strictObject({
+  to: z.enum(['new', 'old']).describe('The version of the scenario’s `update`, or that of its `cluster`.'),
+  nodes: z
+    .int()
+    .min(1)
+    .optional()
+    .describe(
+      'How many more nodes of each group get that version, the highest numbers first. By default, all.',
+    ),
 });
-export type UpgradePlan = z.infer<typeof UpgradePlan>;
+export type UpdatePlan = z.infer<typeof UpdatePlan>;
 
 /** To add an action, list it here and in experiments/src/run/timeline/actions.ts. */
 export const Actions = z.strictObject({
@@ -99,9 +102,8 @@ export const Actions = z.strictObject({
   script: ScriptPlan.optional().describe(
     'A test script or a shell command to run on the nodes. The run fails as soon as it fails on one of them.',
   ),
-  upgrade: UpgradePlan.optional().describe(
-    'Gives programs another image, another command or other variables. Stops and starts them one at a time, and ' +
-      'waits until each is ready.',
+  update: UpdatePlan.optional().describe(
+    'Performs a rolling update. The times of later entries stand still until it has ended.',
   ),
 });
 export const actionNames = Actions.keyof().options;
@@ -177,7 +179,7 @@ export function plannedMembers(plan: Growing): Member[] {
   return membersOf(plan.cluster, joiningGroups(plan));
 }
 
-/** The shell commands of the scripts and the custom faults, in the form that groups and upgrades have. */
+/** The shell commands of the scripts and the custom faults, in the form that groups have. */
 export function timelineCommands({
   timeline = [],
   hunt,

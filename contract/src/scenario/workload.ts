@@ -33,7 +33,7 @@ export function withIdleClients(scenario: unknown): unknown {
   return data;
 }
 
-/** The two commands, in the form that groups and upgrades have. */
+/** The two commands, in the form that groups have. */
 export function workloadCommands({ workload }: Pick<ScenarioPlan, 'workload'>): { command: string }[] {
   return workload ? [{ command: workload.add }, { command: workload.read }] : [];
 }
@@ -75,6 +75,11 @@ export function workloadProblems(plan: ScenarioPlan): Contradiction[] {
   const count = groups.find(({ name }) => name === workload.nodes)?.count ?? 0;
   const choices = groups.map(({ name }) => name).join(', ') || 'a group of cluster.groups';
   const found = broken(
+    [
+      !!workload.quietRecovery && !!plan.update,
+      'quietRecovery',
+      'Skep cannot tell when an update will end: remove this field',
+    ],
     [count === 0, 'nodes', `there is no group of programs with this name and with nodes: use ${choices}`],
     [
       count > 0 && workload.rate > count * MAX_RATE_PER_NODE,

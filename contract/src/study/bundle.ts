@@ -20,6 +20,7 @@ import {
   type RunAction,
 } from '../events/events.ts';
 import { faultKindNames } from '../faults/fault.ts';
+import { UpdatePlan } from '../scenario/timeline.ts';
 import { Coverage, NodeSummary, ObservationSummary } from './evidence.ts';
 import { MessageSummary } from './messages.ts';
 import { reasonFields } from './outcome-reason.ts';
@@ -137,7 +138,7 @@ export type DownloadSummary = z.infer<typeof DownloadSummary>;
 /** A fault that the run injected. `forMs` is 0 for a crash or a restart. */
 export const FaultRecord = z.strictObject({
   atMs: RunTimeMs,
-  kind: z.enum([...faultKindNames, 'upgrade', 'update']),
+  kind: z.enum([...faultKindNames, 'update']),
   /** Completes "The nodes were …". */
   words: z.string(),
   nodes: z.array(z.string()),
@@ -157,6 +158,20 @@ export const FaultRecord = z.strictObject({
   madeWith: z.array(z.string()).optional(),
 });
 export type FaultRecord = z.infer<typeof FaultRecord>;
+
+/** One update of a rehearsal, together with the time until the next one. */
+export const StageRecord = z.strictObject({
+  ...UpdatePlan.shape,
+  /** When its update began, and how long that took. Absent if it did not begin, or did not end. */
+  atMs: RunTimeMs.optional(),
+  tookMs: z.number().optional(),
+  /** The nodes that the update had to add, restart, replace or remove. */
+  slots: z.array(SlotName),
+  outcome: z.enum(['passed', 'failed', 'not-judged']),
+  /** For any outcome but `passed`: the reason. */
+  detail: z.string().optional(),
+});
+export type StageRecord = z.infer<typeof StageRecord>;
 
 /** A summary names the actions that were later than this. */
 export const MAX_LATE_MS = 1_000;
@@ -317,6 +332,11 @@ export const RunRecord = z
       .optional(),
     /** In the order in which Skep performed them. */
     actions: z.array(ActionRecord).optional(),
+    /** For a rehearsal: its stages, and the times at which Skep first saw a node start another version. */
+    stages: z.array(StageRecord).optional(),
+    versionChanges: z
+      .array(z.strictObject({ slot: SlotName, atMs: RunTimeMs, to: UpdatePlan.shape.to }))
+      .optional(),
     downloads: z.array(DownloadSummary),
     peers: z.array(PeerRecord),
     groups: z.array(GroupRecord).optional(),

@@ -6,7 +6,7 @@ import { apply, serving, T0 } from '../testing/serving-cluster.ts';
 import { currentMachine, put } from './decision.ts';
 import { isBehindNat } from './groups.ts';
 import { decideAddNode } from './healing/ring-change.ts';
-import { decideChangeProgram, programCommands } from './programs.ts';
+import { programCommands } from './programs.ts';
 
 const programs = { store: { count: 3, command: 'v1' }, client: { command: 'client' } };
 
@@ -34,17 +34,6 @@ it('remembers the group of a BitTorrent peer', () => {
   const slots = [undefined, 'store', 'home', undefined].map((group) => join(state, group).slot);
   expect(slots).toEqual(['peer-3', 'store-4', 'peer-4', 'peer-5']);
   expect(slots.filter((slot) => isBehindNat(state, slot))).toEqual(['peer-4']);
-});
-
-it('starts a new node like the node of its group that was upgraded last', () => {
-  const state = serving({ peers: 0, groups: programs });
-  const commandAfterJoin = (group: string) => programCommands(state, join(state, group))[0];
-  apply(state, decideChangeProgram(state, 'store-2', { command: 'v2' }));
-  expect(commandAfterJoin('store')).toMatchObject({ command: 'v2', index: 3 });
-  apply(state, decideChangeProgram(state, 'store-4', { env: { MODE: 'fast' } }));
-  expect(commandAfterJoin('store')).toMatchObject({ command: 'v2', env: { MODE: 'fast' } });
-  expect(commandAfterJoin('client')).toMatchObject({ command: 'client' });
-  expect(programCommands(state, state.slots.get('store-1')!)).toMatchObject([{ command: 'v1' }]);
 });
 
 function advance(state: ClusterRecord, slot: string, to: 'joined' | 'serving'): void {

@@ -13,7 +13,6 @@ import type {
   NewUpdate,
   NodeState,
   Ownership,
-  ProgramChange,
   RedeploymentView,
   Revision,
   RingConfiguration,
@@ -52,10 +51,6 @@ export interface AboutRow extends Ownership, RunnerSettings {
   readonly nextFault?: number;
   /** The number of addresses that moves have used. Missing before the first move. */
   readonly moves?: number;
-  /** For each group, the settings of the node that was upgraded last. A node that joins starts with them. */
-  readonly upgrades?: readonly { readonly group: string; readonly program: ProgramChange }[];
-  /** A later spec has undone the `program` of these slots. Each keeps those settings until an update reaches it. */
-  readonly undoneOverrides?: readonly string[];
   /** The edges with which a random topology has started. Missing as long as they follow from the spec. */
   readonly firstEdges?: readonly Edge[];
   /** The edges that a random topology has got since the start. */
@@ -97,8 +92,6 @@ export interface SlotRow extends Member {
   readonly isAddedByHand?: true;
   /** Numbers the sets of slots that were created together. The first slots of a cluster have 0. */
   readonly batch: number;
-  /** The settings in which the slot's program differs from its group. */
-  readonly program?: ProgramChange;
   /** The latest stop or start of the slot's program. */
   readonly desired?: DesiredState | undefined;
   /** The latest tags of the slot's program. Commands use `ClusterState.publishedTags`. */
@@ -255,6 +248,8 @@ export interface UpdateRow
   extends Pick<UpdateView, 'id' | 'state' | 'startedAtMs' | 'endedAtMs' | 'warnings' | 'message' | 'log'> {
   /** Whether it updates every outdated node. Otherwise it replaces only the selected ones, or none. */
   readonly takesOutdated: boolean;
+  /** See `PlannedChange`. */
+  readonly only?: readonly string[] | undefined;
   /** Missing if a spec has started the update. */
   readonly request?: NewUpdate;
   /**

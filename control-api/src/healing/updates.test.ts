@@ -482,16 +482,6 @@ describe('a deployment', () => {
     expect(await cluster.outdated()).toEqual([]);
   });
 
-  it.each(['v1', 'v2'])('undoes the settings from the REST API in a deployment of %s', async (image) => {
-    const cluster = await serving(programs({ command: 'serve' }));
-    await cluster.api.changeProgram({ params: { ...params, slot: 'store-1' }, body: { command: 'other' } });
-    cluster.image = image;
-    expect(await cluster.deploy({})).toMatchObject({ state: 'complete' });
-    await cluster.api.addNode({ params, body: { group: 'store' } });
-    await cluster.pass(5);
-    expect([...cluster.commands.values()].map(({ command }) => command)).toEqual(['serve', 'serve', 'serve']);
-  });
-
   it('gives a bad env to one program only, and restores that on its machine', async () => {
     const cluster = await serving(programs({ env: { MODE: 'old' } }));
     const modes = () =>

@@ -59,13 +59,13 @@ export function createSpecHandlers(
     const base = instanceTypesOf(spec).length > 0 ? await launcher.baseRevision?.() : undefined;
     const mixed = architectureRefusal(spec, base?.instanceTypes?.[0]);
     if (mixed !== undefined) throw badRequest(mixed);
-    for (const image of [...imagesOf(spec), ...Object.values(run?.upgradeImages ?? {}).flat()]) {
+    for (const image of imagesOf(spec)) {
       if ((await launcher.hasImage?.(image)) === false) throw badRequest(describeMissingImage(image));
     }
     const groups = Object.values(spec.groups ?? {});
     const missing = missingFiles(spec, spec.packs) ?? buildsRefusal(groups, spec.builds, launcher.abilities);
     if (missing !== undefined) throw badRequest(missing);
-    const hasDisks = rulesOf({ owner }).hasDisks && groupsWithDisks(spec).length > 0;
+    const hasDisks = rulesOf({ owner, run }).hasDisks && groupsWithDisks(spec).length > 0;
     const noDisks = hasDisks && (await launcher.diskRefusal?.(spec));
     if (noDisks) throw badRequest(noDisks);
   }
@@ -82,6 +82,10 @@ export function createSpecHandlers(
 
   async function create(spec: ClusterSpec, query: DiskQuery, run?: Ownership['run']) {
     const { owner, project } = query;
+    if (rulesOf({ owner, run }).deletesDisks && (await disks.list(spec.name)).length > 0)
+      throw badRequest(
+        `There are disks of a cluster ${spec.name}, which this run would delete. Choose another name.`,
+      );
     const plan = planCreation(spec);
     const { all, own, diskPlan, hasUnknown } = await planDisks(spec, plan.add, query);
     const cluster = {
@@ -140,7 +144,7 @@ export function createSpecHandlers(
       }
       const record = clusters.byName(name);
       if (record === undefined) throw gone(name);
-      const { owner, project, declaredAtMs, ifVersion } = query;
+      const { owner, project, declaredAtMs, ifVersion, maxNodes } = query;
       const request = {
         spec,
         owner,
@@ -148,6 +152,7 @@ export function createSpecHandlers(
         rollingUpdate: query.rollingUpdate === 'true',
         isRollback: query.isRollback === 'true',
         declaredAtMs,
+        maxNodes,
         ifVersion,
         isDryRun,
       };

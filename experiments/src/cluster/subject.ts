@@ -5,6 +5,7 @@
 import {
   type ApiClient,
   ApiError,
+  type AppliedSpec,
   arrivalPattern,
   type ClusterEvent,
   type ClusterSpec,
@@ -14,7 +15,6 @@ import {
   membersOf,
   Numbering,
   OTHERS,
-  type ProgramChange,
   type RunRecord,
   type RunSettings,
   roleOfGroup,
@@ -183,10 +183,18 @@ export class Subject {
     );
   }
 
-  /** Sets the command and the variables for the next start of a node's program. */
-  async changeProgram(slot: string, body: ProgramChange): Promise<void> {
-    const params = { ...this.#params, slot };
-    await this.#retry(`change the program of ${slot}`, () => this.#parts.api.changeProgram({ params, body }));
+  /** Starts the rolling update to this spec. It does not retry, because a second request would take more nodes. */
+  async applySpec(body: Omit<ClusterSpec, 'name'>, maxNodes: number | undefined): Promise<AppliedSpec> {
+    try {
+      return await this.#parts.api.applySpec({
+        params: this.#params,
+        query: { owner: 'run', maxNodes },
+        body,
+      });
+    } catch (error) {
+      this.#parts.signal.throwIfAborted();
+      throw new InconclusiveRun(`The update could not begin: ${messageOf(error)}`);
+    }
   }
 
   async setWorkload(body: WorkloadState): Promise<void> {

@@ -27,7 +27,7 @@ export interface MissedFault {
 
 export class LoggedFault {
   readonly fault: Fault;
-  /** The fault's kind, or the action that it belongs to, such as `upgrade`. */
+  /** The fault's kind, or `update` for a node that a rolling update has taken down. */
   readonly kind: FaultRecord['kind'];
   /** When the run sent it. That is later than planned if it had to wait, as for a leader. */
   readonly atMs: number;
@@ -286,7 +286,7 @@ export class FaultLog {
     return this.#faults.map((logged) => {
       const { fault, kind, atMs, forMs } = logged;
       const madeWith = kernel && kernelMeans(fault, kernel);
-      const words = changeWords[kind] ?? faultWords(fault);
+      const words = kind === 'update' ? 'updated' : faultWords(fault);
       const record: FaultRecord = { atMs: Math.floor(atMs), kind, words, nodes: fault.nodes, forMs };
       const lateMs = Math.round(Math.min(...fault.nodes.map((slot) => logged.startOn(slot))) - atMs);
       if (isImmediate(fault) && lateMs > MAX_LATE_MS) record.lateMs = lateMs;
@@ -303,8 +303,6 @@ export class FaultLog {
     });
   }
 }
-
-const changeWords: Partial<Record<FaultRecord['kind'], string>> = { upgrade: 'upgraded', update: 'updated' };
 
 /** After SIGTERM, a program may take seconds to end. That time is its own, so a stop is not immediate. */
 const isImmediate = ({ kind }: Fault) => kind === 'crash' || kind === 'pause';

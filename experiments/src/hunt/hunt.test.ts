@@ -49,8 +49,7 @@ expect: { downloads: { within: 1m }, healed: { within: 1m } }`;
 const targetsOf = (text: string) => new Targets(studyOf(text).hunt!.plan);
 const timelinesOf = (targets: Targets, seed = '1', length = 30) =>
   Array.from({ length }, (_, index) => timelineOf(targets, seed, index).timeline);
-const ACTIONS =
-  ', actions: [{ upgrade: { nodes: store-1, env: { NEW: 1 } } }, { leave: store-3 }, { join: { group: store } }]';
+const ACTIONS = ', actions: [{ leave: store-3 }, { join: { group: store } }]';
 
 describe('timelines', () => {
   it('cut only between nodes that have an edge', () => {
@@ -129,10 +128,10 @@ describe('timelines', () => {
       const actions = timeline.flatMap((each) => ('action' in each ? each.action : []));
       expect(new Set(actions).size).toBe(actions.length);
       for (const action of actions) used.add(action);
-      const leavesAt = timeline.findIndex((each) => 'action' in each && each.action === 1);
+      const leavesAt = timeline.findIndex((each) => 'action' in each && each.action === 0);
       if (leavesAt >= 0) expect(JSON.stringify(timeline.slice(leavesAt))).not.toContain('store-3');
     }
-    expect(used.size).toBe(3);
+    expect(used.size).toBe(2);
   });
 
   it('are valid scenarios, keep the disks and never hit a node that is down', { tags: ['slow'] }, () => {
@@ -196,7 +195,7 @@ describe('the scenario of a run', () => {
 
   it('has each action once in the run without faults, and a leave last', () => {
     const { timeline } = studyOf(programs(ACTIONS)).variants[0]!.plan;
-    expect(timeline).toMatchObject([{ upgrade: {} }, { join: {} }, { leave: 'store-3' }]);
+    expect(timeline).toMatchObject([{ join: {} }, { leave: 'store-3' }]);
   });
 
   it('repeats a custom fault, aims it at a role, and never lets it overlap itself on a node', () => {
@@ -408,11 +407,11 @@ describe('a hunt', () => {
 
   it('shrinks the actions of the user like faults', async () => {
     const subject = (trial: Trial) =>
-      has(trial, 'crash') && trial.timeline.some((each) => 'action' in each && each.action === 0) && lost;
+      has(trial, 'crash') && trial.timeline.some((each) => 'action' in each && each.action === 1) && lost;
     const { smallest } = await hunted(subject, { hunt: ACTIONS });
     expect(smallest[0]!.split(', and ').sort()).toEqual([
       expect.stringMatching(/^store-\d was killed/),
-      expect.stringMatching(/^the upgrade began at/),
+      expect.stringMatching(/^the join began at/),
     ]);
   });
 

@@ -51,6 +51,8 @@ export interface TimelineEvidence {
   readonly openChecks: readonly string[];
   /** The conditions that have not held yet. */
   readonly awaited: readonly Condition[];
+  /** Why a rehearsal has left out its later stages. */
+  readonly stopReason?: string | undefined;
 }
 
 /** The state of a run at its latest sample. */

@@ -18,7 +18,9 @@ export function judgePrograms(evidence: Evidence): Assessment[] {
   const mustBeHealthy = ({ slot }: { slot: string }) => duties[stageOf(slot)].staysHealthy;
   const mustWait = awaitsPlan && ending === undefined;
   const failure = mustWait ? undefined : programs.failures.values().find(mustBeHealthy);
-  const exits = failure ? judgeFailure(failure, plan.target !== undefined) : judgeExits(programs);
+  const exits = failure
+    ? judgeFailure(failure, (plan.target ?? plan.next) !== undefined)
+    : judgeExits(programs);
   if (failedAssertion !== undefined) {
     const { data, slot, atMs } = failedAssertion;
     const outcome = failedOutcome({ kind: 'assertion', ...data, slot, atMs }, { atMs, slot });

@@ -2,10 +2,13 @@
 import { describeCondition } from './criterion.ts';
 import type { Judge } from './judge.ts';
 
-export const judgeTimeline: Judge = ({ timeline: { awaited }, ending }) =>
-  (ending === 'complete' ? awaited : []).map((condition) => ({
+export const judgeTimeline: Judge = ({ timeline: { awaited, stopReason }, ending }) => {
+  if (stopReason !== undefined)
+    return [{ expectation: 'timeline', outcome: 'not-judged', detail: stopReason, isCertain: true }];
+  return (ending === 'complete' ? awaited : []).map((condition) => ({
     expectation: 'timeline',
     outcome: 'failed',
     detail: `the condition never held: ${describeCondition(condition)}`,
     miss: { mayNeedFault: true },
   }));
+};

@@ -1,4 +1,5 @@
 /** Turns the text of a scenario into a study: a checked plan for each variant, and a numbered list of runs. */
+
 import {
   bundleFiles,
   type RunTarget,
@@ -12,14 +13,16 @@ import {
   type VaryParameters,
   withIdleClients,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { stringify } from 'yaml';
 import * as z from 'zod';
 import { scenarioWith } from './hunt/scenario-text.ts';
 import { type HuntPlan, huntIssues, huntPlanOf, Targets } from './hunt/targets.ts';
 import { baselineTimeline } from './hunt/timelines.ts';
+import { isFields, withPatch } from './merge-patch.ts';
 import { fieldName, type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 import { shellCommand } from './shell-command.ts';
-import { settingsOfTarget } from './target.ts';
+import { settingsOfTarget, UPDATE_LIMIT } from './target.ts';
 import { type Choice, type Setting, settingsOf, variantsOf, withSetting } from './variants.ts';
 
 const MAX_RUNS = 100_000;
@@ -123,10 +126,13 @@ function planAsWritten(text: string, options: StudyOptions, added: readonly Sett
     ...(options.check?.(plan, variant) ?? []),
   ];
   const ofRunner = settingsOf(fields.data.byRunner?.[options.runner] ?? {}, ['byRunner', options.runner]);
+  const { update, limit } = Object(source.value);
+  const ofUpdate =
+    update !== undefined && limit === undefined ? [{ path: ['limit'], value: UPDATE_LIMIT }] : [];
   const checked = choices.map((choice) =>
     checkVariant(
       source,
-      { ...choice, settings: [...added, ...ofRunner, ...choice.settings] },
+      { ...choice, settings: [...added, ...ofUpdate, ...ofRunner, ...choice.settings] },
       { ...options, check },
     ),
   );
@@ -231,10 +237,47 @@ function checkVariant(
       issues.push({ path: setting.path, message: error.message });
     }
   }
-  const { data: plan, error } = Scenario.safeParse(withIdleClients(value));
-  if (plan && target) Object.assign(plan, { target });
-  issues.push(...(error ? scenarioIssues(error) : (check?.(plan, choice.name || plan.name) ?? [])));
+  const parse = (fields: unknown, next?: ScenarioPlan['next']) => {
+    const { data, error } = Scenario.safeParse(withIdleClients(fields));
+    if (error) return { found: scenarioIssues(error) };
+    const plan: ScenarioPlan = {
+      ...data,
+      cluster: withContextsInFolder(data.cluster),
+      ...defined({ target, next }),
+    };
+    return { plan, found: check?.(plan, choice.name || plan.name) ?? [] };
+  };
+  const { cluster, update } = Object(value);
+  const ofNext = isFields(update)
+    ? parse({ ...Object(value), cluster: withPatch(cluster, update) })
+    : undefined;
+  const { plan, found } = parse(value, ofNext?.plan?.cluster);
+  // The next version mostly has the mistakes of the first one too.
+  issues.push(...(found.length > 0 ? found : (ofNext?.found.map(inUpdate) ?? [])));
   return { name: choice.name, value, plan, mistakes: issues.map((issue) => locate(source, issue, choice)) };
+}
+
+/** A mistake that only the next version has is one of `update`. */
+function inUpdate({ path, message }: ScenarioIssue): ScenarioIssue {
+  return path[0] === 'cluster'
+    ? { path: ['update', ...path.slice(1)], message }
+    : { path, message: `after the update, ${message}` };
+}
+
+/** Lets the context of each `build` start in the folder of the scenario, so that the builds of two folders get different names. */
+function withContextsInFolder(cluster: ScenarioPlan['cluster']): ScenarioPlan['cluster'] {
+  const { folder, groups = {} } = cluster;
+  if (folder === undefined) return cluster;
+  const moved = Object.entries(groups).map(([name, group]) => {
+    if (group.build === undefined) return [name, group];
+    const { context = '.', ...options } =
+      typeof group.build === 'string' ? { context: group.build } : group.build;
+    return [
+      name,
+      { ...group, build: { ...options, context: context === '.' ? folder : `${folder}/${context}` } },
+    ];
+  });
+  return { ...cluster, groups: Object.fromEntries(moved) };
 }
 
 function unknownVariants({ expect }: ScenarioPlan, choices: readonly Choice[]): ScenarioIssue[] {

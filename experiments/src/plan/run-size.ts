@@ -10,6 +10,7 @@ import {
   recoveryOf,
   runsProgram,
   type ScenarioPlan,
+  timelineWithStages,
 } from '@skep/contract';
 import { minimumDistributionMs, slotRates } from './bound.ts';
 
@@ -33,12 +34,15 @@ export interface RunSize {
 // These values come from the measurements in docs/reference/study.md.
 const TIMES_BOUND = 1.1;
 const SETTLE_MS = 4_000;
+/** A rolling update restarts a program, and then watches it. */
+const NODE_UPDATE_MS = 12_000;
 const UNLIMITED_BYTES_PER_MS = 100_000;
 const bundleBytes = { report: 30_000, perNode: 800, perSample: 110, perTorrentSample: 230 };
 
 /** Assumes that the run meets its expectations, and that each `when` holds at once. */
 export function runSizeOf(plan: ScenarioPlan): RunSize {
-  const { cluster, content, timeline } = plan;
+  const { cluster, content } = plan;
+  const timeline = timelineWithStages(plan);
   const { bootstrap, index, peer, program } = countsByRole(cluster);
   const peers = peer + program + peersAdded(timeline);
   const nodes = bootstrap + index + peers;
@@ -51,8 +55,12 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
     if (fault !== undefined) return untilMs + (('forMs' in fault && fault.forMs) || 0);
     return untilMs + (churn?.forMs ?? 0) + (join || addContent ? downloadMs : 0);
   });
+  const updatesMs = timeline.reduce(
+    (sum, { update }) => sum + (update ? (update.nodes ?? program) * NODE_UPDATE_MS : 0),
+    0,
+  );
   const lastEndMs = Math.max(downloadMs, ...ends);
-  const busyMs = lastEndMs + (recoveryOf(plan) ?? 0) + SETTLE_MS;
+  const busyMs = lastEndMs + updatesMs + (recoveryOf(plan) ?? 0) + SETTLE_MS;
   const durationMs = Math.round(Math.min(plan.limitMs, Math.max(plan.forMs, busyMs)));
   const { report, perNode, perSample, perTorrentSample } = bundleBytes;
   const sampleBytes = nodes * perSample + peers * content.length * perTorrentSample;

@@ -1,4 +1,5 @@
 /** Plans a run on a lasting cluster. See docs/how-to/test-a-deployed-cluster.md. */
+
 import {
   type ClusterView,
   effectiveSpec,
@@ -23,11 +24,12 @@ import {
   withNodePaths,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
+import { isFields } from './merge-patch.ts';
 import { ScenarioError, ScenarioSource } from './scenario-source.ts';
 import type { Setting } from './variants.ts';
 
 /** A deployment builds its image first, and then takes minutes for each machine. */
-const UPDATE_LIMIT = '1h';
+export const UPDATE_LIMIT = '1h';
 
 /** The options of `planStudy` for a run of the scenario `text` on this cluster. */
 export function optionsForCluster(
@@ -108,7 +110,7 @@ function differences(scenario: unknown, view: ClusterView): ScenarioIssue[] {
 
 /** `written` has the names and the units of files, and `parsed` is its form in a spec. Returns the path of a difference. */
 function findDifference(written: unknown, parsed: unknown, deployed: unknown): string[] | undefined {
-  if (!isMap(written)) return JSON.stringify(parsed) === JSON.stringify(deployed) ? undefined : [];
+  if (!isFields(written)) return JSON.stringify(parsed) === JSON.stringify(deployed) ? undefined : [];
   for (const [field, value] of Object.entries(written)) {
     const key = Object.keys(Object(parsed)).find((each) => each === field || fileField(each).name === field);
     const path = key === undefined ? [] : findDifference(value, Object(parsed)[key], Object(deployed)[key]);
@@ -116,8 +118,6 @@ function findDifference(written: unknown, parsed: unknown, deployed: unknown): s
   }
   return deployed === undefined ? [] : undefined;
 }
-
-const isMap = (value: unknown): value is object => value instanceof Object && !Array.isArray(value);
 
 /** Names the run among `runs` that has this cluster now. */
 export function whyBusy(cluster: string, runs: readonly RunView[]): string | undefined {

@@ -186,7 +186,7 @@ export class MessageRecorder implements Recorder {
     return this.#messages;
   }
 
-  /** The check judges the messages from this time on. Joins, leaves and upgrades show as changes in the ledger. */
+  /** The check judges the messages from this time on. Joins, leaves and updates show as changes in the ledger. */
   get #fromMs(): number {
     if (this.#endMs < this.#calmSinceMs) return Infinity;
     const { faults, plan } = this.#monitor;

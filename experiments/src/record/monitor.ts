@@ -38,7 +38,7 @@ import { GroupWatch } from './groups.ts';
 import { HealingWatch } from './healing-watch.ts';
 import { InstanceWatch } from './instances.ts';
 import { NodeValues } from './node-values.ts';
-import { OutsideChanges } from './outside-changes.ts';
+import { outsideChange } from './outside-changes.ts';
 import { OverloadWatch } from './overload.ts';
 import { LatenessWatch } from './packet-lateness.ts';
 import { ProgramEvents } from './program-events.ts';
@@ -46,6 +46,7 @@ import { measure, type SampledCondition } from './sampled-metrics.ts';
 import { samplesOf } from './samples.ts';
 import { StarvationWatch } from './starvation.ts';
 import { Traffic } from './traffic.ts';
+import { UpdateWatch } from './update-watch.ts';
 
 /** Stores a run's data. The callbacks must return quickly. If one throws, the run is inconclusive. */
 export interface Collector {
@@ -81,6 +82,8 @@ export class Monitor {
   readonly downloads: DownloadTracker[] = [];
   /** These get every event of the journal, including the raw data. */
   readonly listeners: ((event: JournalEvent) => void)[] = [];
+  /** These get every view, with its time. */
+  readonly viewListeners: ((view: ClusterView, atMs: number) => void)[] = [];
   readonly faults = new FaultLog();
   readonly programs = new ProgramEvents();
   readonly traffic = new Traffic();
@@ -100,8 +103,7 @@ export class Monitor {
   /** The nodes whose queue for delays has dropped packets. */
   readonly overflowed = new Set<string>();
   readonly nodeValues: NodeValues;
-  /** Set on a lasting cluster. */
-  readonly outside: OutsideChanges | undefined;
+  readonly updates: UpdateWatch = new UpdateWatch(this);
   readonly #parts: MonitorParts;
   readonly #zeroMs: number;
   /** The Unix time at which the cluster became ready. */
@@ -129,7 +131,7 @@ export class Monitor {
     this.lateness = new LatenessWatch(view.nodes);
     this.audit = new Audit(plan, this.faults);
     this.nodeValues = new NodeValues(plan, this.audit, this.faults);
-    this.outside = plan.target && new OutsideChanges(this, plan.target);
+    if (plan.target?.awaitsUpdate) this.updates.expect();
   }
 
   get view(): ClusterView {
@@ -148,7 +150,7 @@ export class Monitor {
   }
 
   stageOf(slot: string): Stage {
-    return this.outside?.stageOf(slot) ?? this.nodeValues.stageOf(slot);
+    return this.updates.stageOf(slot) ?? this.nodeValues.stageOf(slot);
   }
 
   /** The nodes that owe no answers now, each with the reason. */
@@ -170,7 +172,8 @@ export class Monitor {
       if (view === undefined) return false;
       const atMs = this.now();
       this.#see(view);
-      const isUpdating = this.outside?.update(view, atMs);
+      const isUpdating = this.updates.update(view, atMs);
+      for (const listener of this.viewListeners) listener(view, atMs);
       this.groups.update();
       this.nodeValues.update(view.nodes, atMs);
       this.attacks.update(atMs);
@@ -240,7 +243,9 @@ export class Monitor {
       this.#store((collector) => collector.onEvent({ atMs: timeMs, ...event, source: 'cluster' }));
       const happenedMs = runTimeOf(happenedAtMs ?? atMs);
       this.audit.takeEvent(event, happenedMs);
-      this.outside?.takeEvent(event, happenedMs);
+      const change = this.plan.target && outsideChange(event, this.updates);
+      if (change) this.audit.flagCause(change);
+      this.updates.takeEvent(event, happenedMs);
       this.faults.takeEvent(event, happenedMs);
       this.programs.takeEvent(event, happenedMs);
       if (event.kind === 'delay-overflowed') this.overflowed.add(event.slot!);
@@ -287,6 +292,13 @@ export class Monitor {
     this.faults.trackDeparture(slot, this.now());
     this.nodeValues.trackDeparture(slot, this.now());
     this.#removeLeech(slot, Infinity);
+  }
+
+  /** Call this when an update brings back a node that an earlier one has removed. */
+  trackReturn(slot: string): void {
+    this.audit.departed.delete(slot);
+    this.nodeValues.trackReturn(slot);
+    this.programs.failures.delete(slot);
   }
 
   #removeLeech(slot: string, generation: number): void {

@@ -35,8 +35,8 @@ export class NodeValues {
   readonly #maxAgeMs: number;
   #isFirstView = true;
 
-  constructor({ cluster }: ScenarioPlan, audit: Audit, faults: FaultLog) {
-    this.#groups = cluster.groups;
+  constructor({ cluster, next }: ScenarioPlan, audit: Audit, faults: FaultLog) {
+    this.#groups = { ...next?.groups, ...cluster.groups };
     this.#audit = audit;
     this.#faults = faults;
     const intervalMs = peerReportIntervalMs(cluster, countNodes(cluster), orphanMsOf(cluster));
@@ -97,6 +97,10 @@ export class NodeValues {
         reading.group,
         'left',
       );
+  }
+
+  trackReturn(slot: string): void {
+    this.#readings.delete(slot);
   }
 
   #add(reading: Reading, group: string, state: NodeHistory['states'][number]['state']): void {

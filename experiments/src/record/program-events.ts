@@ -14,10 +14,10 @@ export class ProgramEvents implements ProgramEvidence {
 
   /** Call this for each event of the journal, with the time at which it happened. */
   takeEvent({ kind, data, slot = '' }: JournalEvent, atMs: number): void {
-    if (kind === 'program-failed') this.#noteFailure({ data, slot, atMs });
+    if (kind === 'program-failed') this.noteFailure({ data, slot, atMs });
     if (kind === 'update-ended' && data.program !== undefined) {
       const message = `The rolling update has stopped. ${data.message}`;
-      this.#noteFailure({
+      this.noteFailure({
         data: { message, cause: 'not-ready' },
         slot: parseMachineId(data.program)!.slot,
         atMs,
@@ -38,7 +38,7 @@ export class ProgramEvents implements ProgramEvidence {
     }
   }
 
-  #noteFailure(failure: Timed<'program-failed'>): void {
+  noteFailure(failure: Timed<'program-failed'>): void {
     if (!this.failures.has(failure.slot)) this.failures.set(failure.slot, failure);
   }
 

@@ -8,13 +8,11 @@ import {
   type ApiClient,
   ApiError,
   BUNDLE_FORMAT,
-  type Builds,
-  buildName,
+  type ClusterSpec,
   type ClusterView,
   codeUsersOf,
   edgeRecord,
   type Fault,
-  filesOf,
   hasOwnCommand,
   hasPrograms,
   initialEdges,
@@ -23,9 +21,8 @@ import {
   leaderSlot,
   type MachineId,
   obstacleAmong,
-  type Packs,
-  packWith,
-  plannedCluster,
+  packKey,
+  packsOf,
   plannedRun,
   type RunnerName,
   type RunRecord,
@@ -33,8 +30,10 @@ import {
   runsProgram,
   type ScenarioPlan,
   SelectorError,
+  specOf,
   traitsOf,
-  withNodePaths,
+  updateRefusal,
+  versionsOf,
 } from '@skep/contract';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -47,6 +46,7 @@ import { FailedAction, FailedStart, InconclusiveRun, Subject } from '../cluster/
 import type { RunProblem } from '../evidence/problem.ts';
 import type { RunEvidence } from '../judge/judge.ts';
 import { watchesOf } from '../judge/metrics/crossings.ts';
+import { judgeStages } from '../judge/stages.ts';
 import { assess, judgeRun, recoveryTimeOf } from '../judge/verdict.ts';
 import { whyUnfit } from '../plan/target.ts';
 import { MACHINE_TIMEOUT_MS, type Shortage, shapingProblem, shortageIn } from '../record/audit.ts';
@@ -57,6 +57,7 @@ import { type Collector, Monitor } from '../record/monitor.ts';
 import { hasStarvedNode } from '../record/starvation.ts';
 import { type Phase, RunPhases } from './phases.ts';
 import { joined, Recording } from './recording.ts';
+import { Rehearsal } from './rehearsal.ts';
 import type { RunParts } from './timeline/action-context.ts';
 import { Timeline } from './timeline/timeline.ts';
 import { WorkloadRun } from './workload.ts';
@@ -147,9 +148,9 @@ class Experiment {
   readonly #logs: LogFollower;
   readonly #workload: WorkloadRun | undefined;
   readonly #hasUserCode: boolean;
-  /** The packs of this variant's files. The plan has those of the whole study. */
-  readonly #packs: [path: string, pack: Packs[string]][];
-  readonly #builds: [name: string, build: Builds[string]][];
+  /** The spec of each version. */
+  readonly #specs: Omit<ClusterSpec, 'name'>[];
+  readonly #rehearsal: Rehearsal | undefined;
   /** The Unix time from which the times in the logs count. */
   #zeroWallMs: number;
   #startupMs: number | undefined;
@@ -176,13 +177,12 @@ class Experiment {
     const parts = { subject: this.#newSubject(), clock, sleep: (ms: number) => this.#sleep(ms) };
     this.#workload = plan.workload && new WorkloadRun(plan, plan.workload, parts);
     this.#logs = new LogFollower(components, options.cluster, plan.target && clock.wallTime());
-    this.#hasUserCode = Object.values(plan.cluster.groups ?? {}).some(hasOwnCommand);
-    this.#packs = filesOf(withNodePaths(plan.cluster)).flatMap((path) => {
-      const pack = packWith(plan.packs ?? {}, path);
-      return pack === undefined ? [] : [[path, pack]];
-    });
-    const names = codeUsersOf(plan).map(({ build }) => build && buildName(build));
-    this.#builds = Object.entries(plan.builds ?? {}).filter(([name]) => names.includes(name));
+    this.#hasUserCode = codeUsersOf(plan).some(hasOwnCommand);
+    const ofPrograms =
+      hasPrograms(plan.cluster) && ({ seed: options.seed, restart: 'never', start: 'on-request' } as const);
+    this.#specs = versionsOf(plan).map((version) => ({ ...specOf(version), ...ofPrograms }));
+    const [old, next] = this.#specs;
+    this.#rehearsal = next && new Rehearsal({ old: old!, new: next }, this.#workload);
     this.#zeroWallMs = clock.wallTime();
   }
 
@@ -310,8 +310,10 @@ class Experiment {
 
   /** Creates the cluster, and waits until all nodes serve and its ring, if it has one, has a leader. */
   async #start(): Promise<ClusterView> {
-    const { cluster, directory } = this.#plan;
+    const { cluster } = this.#plan;
     const { clock } = this.#parts;
+    const refusal = updateRefusal(this.#plan, runnerAbilities[this.#options.runner]);
+    if (refusal !== undefined) throw new InconclusiveRun(refusal);
     const watches = watchesOf(this.#plan.expect.metrics ?? []);
     const startedAtMs = clock.now();
     const timeoutMs = this.#options.slowMachines ? SLOW_CLUSTER_MS : MACHINE_TIMEOUT_MS;
@@ -319,15 +321,7 @@ class Experiment {
       clock: runnerAbilities[this.#options.runner]?.isLocal ? 'shared' : 'estimated',
       hasMessages: this.#plan.messages !== undefined,
     } as const;
-    const spec = {
-      ...plannedCluster(this.#plan),
-      ...(directory && { directory }),
-      ...(this.#packs.length > 0 && { packs: Object.fromEntries(this.#packs) }),
-      ...(this.#builds.length > 0 && { builds: Object.fromEntries(this.#builds) }),
-      ...(hasPrograms(cluster) &&
-        ({ seed: this.#options.seed, restart: 'never', start: 'on-request' } as const)),
-    };
-    await this.#subject.create(spec, {
+    await this.#subject.create(this.#specs[0]!, {
       ...plannedRun(this.#plan),
       ...(this.#options.keeps && { isKept: true }),
       ...(watches.length > 0 && { watches }),
@@ -399,7 +393,12 @@ class Experiment {
       this.#parts.onFault?.(logged.fault);
       await this.#workload?.expectFault(logged, run);
     };
-    const timeline = new Timeline({ plan, subject, monitor, content, draw, onFault, saveLog }, clock);
+    const rehearsal = this.#rehearsal;
+    if (rehearsal) monitor.viewListeners.push((latest, atMs) => rehearsal.followVersions(latest, atMs));
+    const timeline = new Timeline(
+      { plan, subject, monitor, content, draw, rehearsal, onFault, saveLog },
+      clock,
+    );
     const ended = new AbortController();
     this.#zeroWallMs = monitor.zeroWallMs;
     const { runner } = this.#options;
@@ -476,8 +475,8 @@ class Experiment {
     return areChecksComplete ? 'complete' : 'early';
   }
 
-  #limitProblem({ outside }: Monitor): string {
-    if (!this.#plan.target?.awaitsUpdate || outside!.hasUpdateStarted) return this.#phases.limitProblem;
+  #limitProblem({ updates }: Monitor): string {
+    if (!this.#plan.target?.awaitsUpdate || updates.state !== 'expected') return this.#phases.limitProblem;
     return 'No rolling update began before the limit. Start one while the run waits, or increase limit.';
   }
 
@@ -521,12 +520,16 @@ class Experiment {
   #record(): RunRecord {
     const { seed, runner, version } = this.#options;
     const judged = this.#judge();
-    const { warnings: found = [], ...measured } = this.#measured;
-    const warnings = [...found];
-    if (this.#builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));
+    const ofStages = this.#rehearsal ? judgeStages(this.#plan, this.#rehearsal, judged) : {};
+    const { warnings = [], ...measured } = joined(ofStages, this.#measured);
     const { target } = this.#plan;
-    const builds = this.#builds.map(([name, { sha256 }]) => [name, sha256]);
-    const files = this.#packs.map(([path, { sha256 }]) => [path, sha256]);
+    const builds = this.#specs
+      .flatMap(({ builds = {} }) => Object.entries(builds))
+      .map(([name, { sha256 }]) => [name, sha256]);
+    const files = versionsOf(this.#plan).flatMap((version) =>
+      Object.entries(packsOf(version)).map(([path, { sha256 }]) => [packKey(version.cluster, path), sha256]),
+    );
+    if (builds.length === 0) warnings.push(...unusedDockerfiles(this.#plan));
     const { cluster, network } = this.#plan;
     const edges = initialEdges({ ...cluster, network }, seed).map((edge) =>
       edgeRecord(network!, cluster, edge),

@@ -150,7 +150,7 @@ export class Recording {
       workload,
       programs: hasPrograms(plan.cluster) ? monitor.programs : undefined,
       stageOf: (slot) => monitor.stageOf(slot),
-      awaitsPlan: plan.target?.awaitsUpdate && monitor.outside!.removed === undefined,
+      awaitsPlan: plan.target?.awaitsUpdate && monitor.updates.removed === undefined,
       timeline: timeline.evidence,
       actions: () => timeline.actions.records(),
       unfinished: this.#unfinished,

@@ -60,6 +60,9 @@ const PATIENCE_MS = 30_000;
 /** Extra time for the last entries of the nodes to arrive. */
 const DELIVERY_MS = 30_000;
 
+/** A node reads once for three adds, and its pauses vary. */
+const MAX_ADDS_BETWEEN_READS = 5;
+
 const gapIn = (slots: readonly string[]) =>
   new InconclusiveRun(`The history of ${slots.join(', ')} has a gap. Check the log and repeat the run.`);
 
@@ -120,9 +123,7 @@ export class WorkloadRun implements Recorder {
     this.#plan = plan;
     this.#parts = parts;
     this.#recoveryMs = recoveryOf({ ...scenario, workload: plan })!;
-    const counts = scenario.timeline
-      .filter(({ fault, upgrade }) => fault ?? upgrade)
-      .map((entry) => countActions(entry));
+    const counts = scenario.timeline.filter(({ fault }) => fault).map((entry) => countActions(entry));
     const hasChurn = scenario.timeline.some(({ churn }) => churn?.returnAfterMs !== undefined);
     this.#faultsLeft = hasChurn ? Infinity : counts.reduce((sum, count) => sum + count, 0);
   }
@@ -233,6 +234,36 @@ export class WorkloadRun implements Recorder {
     await this.#enter('final-adds');
   }
 
+  /**
+   * Returns a test for the end of a stage of a rehearsal, and the time that the nodes get to pass it. The store must acknowledge a new add. Each
+   * node must also read all values so far, if the store is durable.
+   */
+  checkpoint(): { readonly withinMs: number; hasPassed(): boolean } {
+    const sinceMs = this.#monitor!.now();
+    const readsOfRunning = () => {
+      const reads = lastReads(this.#history);
+      return this.evidence.running.map((slot) => reads.get(slot));
+    };
+    const inAny = (reads: ReturnType<typeof readsOfRunning>) =>
+      new Set(reads.flatMap((each) => [...(each?.values ?? [])]));
+    const seen = inAny(readsOfRunning());
+    const acknowledged = new Set(acknowledgedIn(this.#history).map(({ value }) => value));
+    const hasPassed = () => {
+      const reads = readsOfRunning();
+      // A value that was not acknowledged may vanish, but not from only some nodes.
+      const owed =
+        this.#plan.promises.length > 0 ? acknowledged.union(seen.intersection(inAny(reads))) : new Set();
+      return (
+        acknowledgedIn(this.#history).some(({ beganMs }) => beganMs >= sinceMs) &&
+        reads.every(
+          (each) => each !== undefined && each.read.beganMs >= sinceMs && each.values.isSupersetOf(owed),
+        )
+      );
+    };
+    const readEveryMs = (MAX_ADDS_BETWEEN_READS * 1_000 * this.evidence.running.length) / this.#plan.rate;
+    return { withinMs: this.#recoveryMs + readEveryMs + this.#allowanceMs('read'), hasPassed };
+  }
+
   /** Ends the commands of a run that has ended early. Never rejects. */
   async stop(): Promise<void> {
     if (this.#phase !== 'done') await this.#enter('done').catch(() => undefined);
@@ -302,7 +333,7 @@ export class WorkloadRun implements Recorder {
 
   get evidence(): WorkloadEvidence {
     if (this.#final !== undefined) return this.#final;
-    const { view, faults, outside } = this.#monitor!;
+    const { view, faults, updates } = this.#monitor!;
     const absent = this.#monitor!.absent();
     const all = new Set([...view.nodes.map(({ slot }) => slot), ...absent.keys()]);
     const own = [...all].filter((slot) => prefixOf(slot) === this.#plan.nodes);
@@ -310,7 +341,7 @@ export class WorkloadRun implements Recorder {
       plan: this.#plan,
       history: this.#history,
       initial: this.#initial,
-      added: [...(outside?.added ?? [])],
+      added: [...updates.added],
       olderValues: this.#older?.count,
       recoveredAtMs: this.#recoveredAtMs,
       recoveryMs: this.#recoveryMs,

@@ -7,7 +7,7 @@ const MAX_NAMED = 5;
 const changes: Record<string, (run: RunRecord) => readonly string[]> = {
   died: ({ faults }) =>
     faults.flatMap(({ kind, nodes }) =>
-      kind !== 'upgrade' && kind !== 'update' && faultKinds[kind].kills ? nodesHitIn('machine', nodes) : [],
+      kind !== 'update' && faultKinds[kind].kills ? nodesHitIn('machine', nodes) : [],
     ),
   replaced: ({ redeployments }) => redeployments.map(({ slot }) => slot),
   left: ({ left = [] }) => left,

@@ -16,6 +16,7 @@ import {
   type NewStudy,
   type Page,
   type PageQuery,
+  packsOf,
   type RunEvent,
   type RunSample,
   type RunState,
@@ -28,6 +29,7 @@ import {
   StudyRefusal,
   type StudyView,
   studyFiles,
+  versionsOf,
   withNodePaths,
 } from '@skep/contract';
 import type { Host } from '@skep/host';
@@ -362,11 +364,11 @@ function queuedRuns(
     );
   }
   for (const { variant } of chosen) {
-    const { cluster } = variant.plan;
     const abilities = runnerAbilities[plan.manifest.runner];
     const missing =
-      missingFiles(withNodePaths(cluster), packs) ??
-      buildsRefusal(codeUsersOf(variant.plan), builds, abilities);
+      versionsOf(variant.plan)
+        .map(({ cluster }) => missingFiles(withNodePaths(cluster), packsOf({ cluster, packs })))
+        .find(Boolean) ?? buildsRefusal(codeUsersOf(variant.plan), builds, abilities);
     if (missing !== undefined) throw new StudyRefusal('bad-request', missing);
   }
   return chosen.map(({ number, variant, seed }) => {

@@ -373,7 +373,6 @@ describe('a rolling update', () => {
         isDeclared: true,
         specVersion: 1,
         machine: 'up',
-        hasOverride: false,
         ...(count === 1 && { emptyData: { imageVolume: '/data' } }),
         revision: { ...baseRevision, groupImage: 'store:1' },
       }));

@@ -124,7 +124,7 @@ export class CommandPool {
   async #take(): Promise<Shell> {
     const spec = this.#specOf(SHELL);
     const env = JSON.stringify(spec.env);
-    // The variables change when the program has started again or has been upgraded, or when its group has changed.
+    // The variables change when the program has started again, or when its group has changed.
     void this.#kill([...this.#idle].filter((each) => each.env !== env));
     const [idle] = this.#idle;
     if (idle !== undefined) {

@@ -13,6 +13,7 @@ export type LifeCommand = Pick<
   | 'minDownMs'
   | 'stopGracePeriodMs'
   | 'isLasting'
+  | 'repeatsChecks'
   | 'desired'
   | 'heldFor'
   | 'awaitsMachines'

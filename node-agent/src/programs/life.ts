@@ -2,7 +2,7 @@
  * The life of a user's program as a pure state machine. `step` takes the time and one input, and returns the actions
  * to perform. It does no I/O, so tests can run it on a virtual clock. services/program.ts performs the actions.
  *
- *     new ──▶ down ──launch──▶ running: starting ──▶ ready ◀──▶ unready (only in a lasting cluster)
+ *     new ──▶ down ──launch──▶ running: starting ──▶ ready ◀──▶ unready (only if the checks repeat)
  *              ▲                    │ a fault, an exit or a failure
  *              └────────────────────┘
  *
@@ -50,7 +50,7 @@ const MAX_RECHECK_MS = 10_000;
 /** This many failed checks in a row make a program unready, as in Kubernetes. */
 const FAILURE_THRESHOLD = 3;
 
-/** The repeated checks of a program in a lasting cluster. They have their own timer, so that a slow one delays no scrape. */
+/** The repeated checks of a program in a lasting cluster or a rehearsal. They have their own timer, so that a slow one delays no scrape. */
 interface Rechecks {
   /** The run time of the next one. Infinity during a check. */
   nextMs: number;
@@ -315,13 +315,13 @@ export class ProgramLife {
   }
 
   #exit(nowMs: number, running: Running, exit: ProgramExit, outputs: LifeOutput[]): void {
-    const { ready, isLasting } = this.#command!;
+    const { ready, repeatsChecks } = this.#command!;
     const isServer = ready?.tcp !== undefined || ready?.http !== undefined;
     const hasSucceeded = exit.code === 0 && !isServer;
     // A short job can end before the next check.
     if (hasSucceeded && (ready === undefined || running.hasPrintedReady)) this.#becomeReady(running, outputs);
     if (hasSucceeded && running.wasReady) {
-      const recheckAtMs = isLasting && ready?.command ? nowMs + COMMAND_POLL_MS : undefined;
+      const recheckAtMs = repeatsChecks && ready?.command ? nowMs + COMMAND_POLL_MS : undefined;
       this.#phase = { name: 'down', state: 'exited', startAtMs: Infinity, needsStop: false, recheckAtMs };
       outputs.push({ kind: 'event', event: { kind: 'program-exited', data: {} } });
       return;
@@ -372,7 +372,7 @@ export class ProgramLife {
   }
 
   #finishCheck(nowMs: number, running: Running, missing: string | undefined, outputs: LifeOutput[]): void {
-    const { ready, scrape, isLasting } = this.#command!;
+    const { ready, scrape, repeatsChecks } = this.#command!;
     const ranMs = runTimeMs(running, nowMs);
     // Once a program has been ready, this is the answer to a scrape, which may fail.
     if (!running.wasReady) {
@@ -381,7 +381,7 @@ export class ProgramLife {
         return;
       }
       this.#becomeReady(running, outputs);
-      if (isLasting && canRepeat(ready))
+      if (repeatsChecks && canRepeat(ready))
         running.rechecks = {
           nextMs: ranMs + this.#pauseMs(RECHECK_MS),
           begunAtMs: nowMs,

@@ -34,7 +34,7 @@ const wish = fc.record({
   torrentPeers: fc.nat(2),
 });
 const interference = fc.record({
-  kind: fc.constantFrom('kill', 'add', 'remove', 'set', 'stop', 'stop', 'start', 'restart control API'),
+  kind: fc.constantFrom('kill', 'add', 'remove', 'stop', 'stop', 'start', 'restart control API'),
   node: fc.nat(20),
   second: fc.nat(40),
 });
@@ -94,7 +94,6 @@ class Operator {
   readonly #added = new Set<string>();
   /** The changes by hand since the last spec. */
   readonly #removed = new Set<string>();
-  readonly #set = new Set<string>();
   /** By slot: the disk with which its program has first started. */
   readonly #disks = new Map<string, string>();
   /** By slot: the second in which the user has stopped it. */
@@ -127,8 +126,6 @@ class Operator {
     const call = { params: { ...params, slot } };
     if (kind === 'kill') await api.killNode(call);
     else if (kind === 'remove') this.#removed.add((await api.removeNode(call)).slot);
-    else if (kind === 'set')
-      this.#set.add((await api.changeProgram({ ...call, body: { env: { HAND: 1 } } })).slot);
     else if (kind === 'stop')
       this.#stopped.set((await api.stopNode(call)).slot, this.#stopped.get(slot) ?? this.#lab.seconds);
     else if (kind === 'start') {
@@ -191,7 +188,6 @@ class Operator {
     if (plan.changed.length > 0) this.specs.push(body);
     for (const slot of this.#removed) this.#added.delete(slot);
     this.#removed.clear();
-    this.#set.clear();
     this.#started.clear();
     const isQuiet = during.length === 0;
     lab.surplus = plan.remove;
@@ -360,7 +356,6 @@ class Operator {
       expect(settingsOf(started), `${slot} has the settings of the spec`).toEqual(
         settingsOf(groups[prefixOf(slot)]),
       );
-      if (this.#set.size === 0) expect(started!.env, 'a spec undoes settings by hand').toEqual({});
     }
   }
 }

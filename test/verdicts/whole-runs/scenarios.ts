@@ -10,6 +10,7 @@ export type Table = Readonly<Record<string, readonly object[] | string>>;
 
 const NO_PROGRAMS = 'Programs cannot have it.';
 const NO_VERDICT = 'The verdict of a run does not depend on it.';
+const REHEARSED = 'rehearsals.test.ts has it, because it changes the whole run.';
 const IN_ALL = 'Another table has it.';
 
 const lock = { name: 'lock', start: 'lock', end: 'unlock' };
@@ -47,7 +48,7 @@ export const actionsOn = (nodes: string): Table => ({
   addContent: NO_PROGRAMS,
   churn: [{ churn: { group: 'store', for: '5s', arriveEvery: '3s' } }],
   script: [{ script: 'true' }, { script: { command: 'false', mayFail: true } }],
-  upgrade: [{ upgrade: { nodes, env: { VERSION: '2' } } }],
+  update: REHEARSED,
 });
 
 /** All of these pass. `repair` cures a bug, and `spoil` makes all later values bad. */
@@ -116,6 +117,7 @@ export const options: Table = {
   sampleIntervalMs: [{ sampleInterval: '400ms' }, { sampleInterval: '3s' }],
   waitFor: 'The store never finishes. ../evidence.properties.test.ts has programs that do.',
   content: NO_PROGRAMS,
+  ...withReason(REHEARSED, 'update rollback'),
   ...withReason(IN_ALL, 'cluster timeline expect'),
   ...withReason(
     NO_VERDICT,

@@ -1027,7 +1027,6 @@ class RunRecordFault(TypedDict):
         'move',
         'reset',
         'custom',
-        'upgrade',
         'update',
     ]
     words: str
@@ -1068,9 +1067,6 @@ class RunSampleTorrent(TypedDict):
     wastedBytes: float
     peers: int
     detail: NotRequired[RecordedDetail]
-
-
-RunSettingsUpgradeImage: TypeAlias = str
 
 
 class RunSettingsWatch(TypedDict):
@@ -1137,9 +1133,9 @@ class RunSettings(TypedDict):
     """
     Lets the cluster outlive the control API, as `skep run --keep` needs.
     """
-    upgradeImages: NotRequired[dict[str, list[RunSettingsUpgradeImage]]]
+    isRehearsal: NotRequired[Literal[True]]
     """
-    By group, the images to which its nodes can change later.
+    Gives the programs disks and repeated checks, as an update needs. The disks end with the cluster.
     """
     watches: NotRequired[list[RunSettingsWatch]]
     """
@@ -2311,6 +2307,31 @@ class RunRecordNodes(TypedDict):
     histories: list[RunRecordNodesHistory]
 
 
+class RunRecordStage(TypedDict):
+    to: Literal['new', 'old']
+    """
+    The version of the scenario’s `update`, or that of its `cluster`.
+    """
+    nodes: NotRequired[int]
+    """
+    How many more nodes of each group get that version, the highest numbers first. By default, all.
+    """
+    atMs: NotRequired[float]
+    tookMs: NotRequired[float]
+    slots: list[SlotName]
+    outcome: Literal['passed', 'failed', 'not-judged']
+    detail: NotRequired[str]
+
+
+class RunRecordVersionChange(TypedDict):
+    slot: SlotName
+    atMs: float
+    to: Literal['new', 'old']
+    """
+    The version of the scenario’s `update`, or that of its `cluster`.
+    """
+
+
 class RunRecordDownloadFinishedItem(TypedDict):
     slot: SlotName
     generation: int
@@ -2598,6 +2619,8 @@ class RunRecord(TypedDict):
     distributions: NotRequired[dict[str, RunRecordDistributions]]
     assertions: NotRequired[list[RunRecordAssertion]]
     actions: NotRequired[list[RunRecordAction]]
+    stages: NotRequired[list[RunRecordStage]]
+    versionChanges: NotRequired[list[RunRecordVersionChange]]
     downloads: list[RunRecordDownload]
     peers: list[RunRecordPeer]
     groups: NotRequired[list[RunRecordGroup]]

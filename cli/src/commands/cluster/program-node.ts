@@ -1,5 +1,5 @@
 /** Finds the node that `skep exec`, `skep cp` or `skep port-forward` enters. */
-import { type ClusterView, programContainer, runsProgram } from '@skep/contract';
+import { type ClusterView, PROGRAM_CONTAINER, runsProgram } from '@skep/contract';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import type { ExecTarget } from '../../runners/interface/runner.ts';
@@ -35,7 +35,7 @@ export function programTarget(cluster: ClusterView, slot: string): ExecTarget {
     ...node,
     machine: node.machine,
     clusterUid: cluster.uid,
-    container: node.revision?.groupImage && (node.program!.container ?? programContainer()),
+    container: node.revision?.groupImage && (node.program!.container ?? PROGRAM_CONTAINER),
     isTerminal: Boolean(process.stdin.isTTY && process.stdout.isTTY),
   };
 }

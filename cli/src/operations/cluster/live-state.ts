@@ -2,6 +2,7 @@
 
 import {
   type ApiClient,
+  CHANGED_DATA_WARNING,
   type ClusterView,
   type Disk,
   type DiskUsage,
@@ -53,7 +54,7 @@ export function describeMetrics(node: NodeView): string {
 /** The progress of a rolling update, or else the advice to start one. Undefined if the cluster needs none. */
 export function describeOutdated({ name, nodes, update }: ClusterView, flags: ApiFlags): string | undefined {
   if (update?.state === 'failed')
-    return `Rolling update ${update.id} has failed. ${printable(update.message ?? '')} Correct the cause and repeat it, or apply the earlier spec.`;
+    return `Rolling update ${update.id} has failed. ${printable(update.message ?? '')} Correct the cause and repeat it, or apply the earlier spec. ${CHANGED_DATA_WARNING}`;
   if (update !== undefined)
     return `Rolling update ${update.id} is ${update.state}: ${printable(describeProgress(update))}`;
   const outdated = nodes.filter((node) => node.outdated && !node.stop);

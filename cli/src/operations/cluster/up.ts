@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import {
   type ApiClient,
   type AppliedSpec,
+  CHANGED_DATA_WARNING,
   type ClusterPlan,
   type ClusterSpec,
   type ClusterView,
@@ -267,7 +268,7 @@ async function change(
     context,
     { api, cluster },
     ended,
-    ` Run this command again ${next}, or with the earlier spec to go back.`,
+    ` Run this command again ${next}, or with the earlier spec to go back. ${CHANGED_DATA_WARNING}`,
   );
 }
 

@@ -12,7 +12,7 @@ import {
   type RunRecord,
   splitGroup,
 } from '@skep/contract';
-import { countOf } from '@skep/contract/words';
+import { countOf, shortList } from '@skep/contract/words';
 import { coverageOf, describeChanges, describeFirstFailure, runWarnings } from '@skep/experiments';
 import { formatBytes, formatDuration, printable, wrapParts } from '../../basics/terminal/format.ts';
 import { Footnotes } from './footnotes.ts';
@@ -30,6 +30,7 @@ export function summaryLines(record: RunRecord): string[] {
     `${scenario}  ${runner}, seed ${seed}`,
     ...(failure === '' ? [] : wrapParts(failure.split(' '))),
     ...record.downloads.flatMap(downloadLines),
+    ...stageLines(record),
     ...workloadLines(record),
     ...messageLines(record),
     ...groupLines(record),
@@ -59,6 +60,15 @@ function downloadLines(download: DownloadSummary): string[] {
     );
   }
   return lines;
+}
+
+function stageLines({ stages = [] }: RunRecord): string[] {
+  return stages.map(({ to, nodes, slots, tookMs, outcome, detail }, at) => {
+    const who = slots.length > 0 ? shortList(slots) : nodes ? countOf(nodes, 'node') : 'all nodes';
+    const time = tookMs === undefined ? '' : `, in ${formatDuration(tookMs)}`;
+    const change = `${who} ${to === 'new' ? 'to the new' : 'back to the old'} version${time}`;
+    return `  ${marks[outcome]} ${`stage ${at + 1}`.padEnd(12)} ${change}${detail ? `: ${detail}` : ''}`;
+  });
 }
 
 function workloadLines({ metrics }: RunRecord): string[] {

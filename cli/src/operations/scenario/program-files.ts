@@ -6,8 +6,10 @@ import {
   hasOwnCommand,
   nodePathOf,
   type Packs,
+  packKey,
   type ScenarioPlan,
   timelineCommands,
+  versionsOf,
   workloadCommands,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -20,7 +22,7 @@ import { isInside, type Project } from './project.ts';
 
 /** The parts of a scenario or a cluster file that name the user's code. */
 export type CodePlan = Pick<ScenarioPlan, 'cluster'> &
-  Partial<Pick<ScenarioPlan, 'timeline' | 'hunt' | 'workload' | 'setup' | 'packs' | 'builds'>>;
+  Partial<Pick<ScenarioPlan, 'next' | 'timeline' | 'hunt' | 'workload' | 'setup' | 'packs' | 'builds'>>;
 type Command = Pick<NonNullable<CodePlan['cluster']['groups']>[string], 'command' | 'env'>;
 
 /** The existing files that the words of some commands name, relative to `folder`. */
@@ -37,9 +39,9 @@ export function namedFiles(folder: string, commands: readonly (Command | undefin
 
 /** Throws `CliError` if a command names a file of `folder` that its nodes would not have. */
 function requireNamedFiles(folder: string, plan: CodePlan, seesFolder: boolean): void {
-  const { cluster, timeline = [], workload } = plan;
+  const { cluster, workload } = plan;
   const groups = Object.entries(cluster.groups ?? {}).filter(([, each]) => hasOwnCommand(each));
-  const steps = [...timeline.map(({ upgrade }) => upgrade), ...timelineCommands(plan)];
+  const steps = timelineCommands(plan);
   const users = [
     ...groups.map((entry) => ({ among: [entry], commands: [entry[1], entry[1].ready] })),
     { among: groups.filter(([name]) => name === workload?.nodes), commands: workloadCommands(plan) },
@@ -108,7 +110,20 @@ export async function packFiles(
   plans: readonly CodePlan[],
   runner: string,
 ): Promise<PackItem[]> {
-  const folder = dirname(file);
+  const packs: Packs = {};
+  const items: PackItem[] = [];
+  const byFolder = Map.groupBy(plans.flatMap(versionsOf), ({ cluster }) => cluster.folder ?? '');
+  for (const [folder, versions] of byFolder) {
+    const packed = await packFolder(project, join(dirname(file), folder), versions, runner);
+    for (const [path, each] of packed.packs) packs[packKey(versions[0]!.cluster, path)] = each;
+    items.push(...packed.items);
+  }
+  if (items.length > 0) for (const plan of plans) plan.packs = packs;
+  return items;
+}
+
+/** Packs the files of the clusters whose paths start in `folder`. The packs are by their paths on the nodes. */
+async function packFolder(project: Project, folder: string, plans: readonly CodePlan[], runner: string) {
   const refuse = (error: unknown): never => {
     if (error instanceof CliError) throw error;
     const cause = printable(messageOf(error));
@@ -125,12 +140,11 @@ export async function packFiles(
     'The files of the groups',
     'Remove some from `files`, or put them into an image.',
   );
-  const packs: Packs = {};
+  const packs = new Map<string, Packs[string]>();
   // The node's umask reduces the modes, unless the program runs as the user of an image.
   for (const [at, path] of paths.entries())
-    packs[nodePathOf(path)] = await pack(folder, lists[at]!).catch(refuse);
-  if (paths.length > 0) for (const plan of plans) plan.packs = packs;
-  return lists.flat();
+    packs.set(nodePathOf(path), await pack(folder, lists[at]!).catch(refuse));
+  return { packs, items: lists.flat() };
 }
 
 /** Whether the study runs code that its scenario does not contain. */

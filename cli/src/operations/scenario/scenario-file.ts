@@ -20,11 +20,13 @@ import {
   scriptLimits,
   timelineCommands,
   usesDirectory,
+  versionsOf,
   workloadCommands,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import {
   describeMistake,
+  inlineClusters,
   inlineScripts,
   inlineStrategies,
   MAX_SCENARIO_BYTES,
@@ -58,7 +60,8 @@ export async function planFile(host: Host, path: string, options: FileOptions): 
   const text = await readScenario(host, path);
   const read = async (file: string) =>
     decode(await host.files.read(resolve(dirname(path), file), scriptLimits.sourceBytes));
-  const study = planStudy(await inlineStrategies(await inlineScripts(text, read), read, options.vary), {
+  const whole = await inlineScripts(await inlineClusters(text, read), read);
+  const study = planStudy(await inlineStrategies(whole, read, options.vary), {
     ...options,
     version,
     check: (plan, variant) => [
@@ -68,7 +71,8 @@ export async function planFile(host: Host, path: string, options: FileOptions): 
     ],
   });
   for (const { plan } of study.variants)
-    if (usesDirectory(plan.cluster)) plan.directory = resolve(dirname(path));
+    if (versionsOf(plan).some(({ cluster }) => usesDirectory(cluster)))
+      plan.directory = resolve(dirname(path));
   return study;
 }
 
@@ -119,10 +123,7 @@ export function scriptWarning({ variants, hunt }: StudyPlan): string | undefined
   const quoted = (command: unknown) => `\`${printable(shortened([command].flat().join(' ')))}\``;
   const files = new Set(
     variants.flatMap(({ plan }) =>
-      plan.timeline.flatMap(({ script, upgrade }) => {
-        if (upgrade?.command !== undefined) return quoted(upgrade.command);
-        return (typeof script === 'object' && script.file) || [];
-      }),
+      plan.timeline.flatMap(({ script }) => (typeof script === 'object' && script.file) || []),
     ),
   );
   for (const { image, build } of variants.flatMap(({ plan }) => codeUsersOf(plan))) {
@@ -130,9 +131,7 @@ export function scriptWarning({ variants, hunt }: StudyPlan): string | undefined
     if (build !== undefined)
       files.add(printable(join(buildFields(build).context, buildFields(build).dockerfile)));
   }
-  for (const { command, image, strategy } of variants.flatMap(({ plan }) =>
-    Object.values(plan.cluster.groups ?? {}),
-  )) {
+  for (const { command, image, strategy } of variants.flatMap(({ plan }) => codeUsersOf(plan))) {
     if (image === undefined && command !== undefined && command !== IDLE_COMMAND) files.add(quoted(command));
     if (strategy !== undefined) files.add(printable(strategy));
   }

@@ -18,11 +18,14 @@ export class SecretFiles {
   /** `folder` is that of the scenario. */
   constructor(folder: string, plans: readonly CodePlan[]) {
     const slots = new Set(plans.flatMap(({ cluster }) => membersOf(cluster).map(({ slot }) => slot)));
-    this.#sources = plans
-      .flatMap(({ cluster }) => Object.entries(cluster.groups ?? {}))
-      .flatMap(([group, { secrets = {} }]) =>
-        Object.values(secrets).map((source) => ({ group, path: resolve(folder, source) })),
-      );
+    this.#sources = plans.flatMap(({ cluster }) =>
+      Object.entries(cluster.groups ?? {}).flatMap(([group, { secrets = {} }]) =>
+        Object.values(secrets).map((source) => ({
+          group,
+          path: resolve(folder, cluster.folder ?? '', source),
+        })),
+      ),
+    );
     const paths = this.#sources.flatMap(({ group, path }) =>
       [...slots].filter((slot) => prefixOf(slot) === group).map((slot) => sourceFor(path, slot)),
     );

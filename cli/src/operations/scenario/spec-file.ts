@@ -46,6 +46,10 @@ export function readSpec(
     if (runner !== undefined && ['cluster', 'content', 'timeline', 'expect'].some((key) => key in value!)) {
       const { variants } = await planFile(host, path!, { seed: '1', runner });
       const { name, cluster, network, sources, directory, setup } = variants[0]!.plan;
+      if (cluster.folder !== undefined)
+        throw new ScenarioError([
+          { field: 'cluster', message: 'This names a cluster file in another folder. Start that file.' },
+        ]);
       const variant = variants.length > 1 ? ` (variant ${printable(variants[0]!.name)})` : '';
       output.note(
         `Using the cluster and the network of this scenario${variant}, but not its content, timeline or expectations.`,

@@ -12,6 +12,7 @@ import {
   filesOf,
   nodePathOf,
   runnerAbilities,
+  versionsOf,
 } from '@skep/contract';
 import { type BuildSource, packBuildFolder } from '../../api/build-folder.ts';
 import { describeItems } from '../../api/packs.ts';
@@ -50,13 +51,14 @@ export interface PreparedCode {
 export async function prepareCode(context: Context, request: CodeRequest): Promise<PreparedCode> {
   const { file, plans, runner, platform } = request;
   const { setup } = plans[0]!;
-  const groups = plans.flatMap(({ cluster }) => Object.entries(cluster.groups ?? {}));
+  const versions = plans.flatMap(versionsOf);
+  const groups = versions.flatMap(({ cluster }) => Object.entries(cluster.groups ?? {}));
   const builds = new Map(
     plans.flatMap(codeUsersOf).flatMap(({ build }) => (build ? [[buildName(build), build] as const] : [])),
   );
   if (request.rebuild && (builds.size === 0 || platform.buildImage === undefined))
     throw usageError('Skep builds no image for this file on this runner. Remove --rebuild.');
-  const files = [...new Set(plans.flatMap(({ cluster }) => filesOf(cluster)))];
+  const files = [...new Set(versions.flatMap(({ cluster }) => filesOf(cluster)))];
   const dependsOnArchitecture = builds.size > 0 || setup?.includes('SKEP_ARCH');
   // Asking a remote runner takes time, and most scenarios have no code.
   const known =
@@ -68,7 +70,7 @@ export async function prepareCode(context: Context, request: CodeRequest): Promi
   await runSetup(context, file, setup, architecture);
   const project = new Project(dirname(file));
   const items = await packFiles(project, file, plans, runner);
-  const secrets = new SecretFiles(dirname(file), plans);
+  const secrets = new SecretFiles(dirname(file), versions);
   secrets.requireOutside(stateDirectory(context.env));
   secrets.requireAbsent(dirname(file), items, 'files');
   const leavesFolder = files.some((path) => path !== nodePathOf(path));
@@ -76,11 +78,11 @@ export async function prepareCode(context: Context, request: CodeRequest): Promi
     const places = files.map((path) => (path === nodePathOf(path) ? path : `${path} as ${nodePathOf(path)}`));
     context.output.note(printable(`The nodes get ${places.join(', ')} (${describeItems(items)}).`));
   }
-  if (known !== undefined)
+  for (const { cluster } of known === undefined ? [] : versions)
     requireFittingBinaries(
-      dirname(file),
-      groups.map(([, group]) => group),
-      known,
+      join(dirname(file), cluster.folder ?? ''),
+      Object.values(cluster.groups ?? {}),
+      architecture,
     );
 
   const sources = new Map<string, BuildSource>();
@@ -89,9 +91,7 @@ export async function prepareCode(context: Context, request: CodeRequest): Promi
       groups.flatMap(([group, each]) => (each.build && buildName(each.build) === name ? group : [])),
     );
     const options = builds.size > 1 ? dockerOptions(buildFields(build)).join(' ') : '';
-    const title = printable(
-      `the image of ${[...users].join(' and ') || 'an upgrade'}${options && ` (${options})`}`,
-    );
+    const title = printable(`the image of ${[...users].join(' and ')}${options && ` (${options})`}`);
     const source = { title, ...(await packContext(project, request, build)) };
     const folder = join(dirname(file), buildFields(build).context);
     secrets.requireAbsent(folder, source.items, 'build');

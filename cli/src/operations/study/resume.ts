@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { imagesOfRun, timelineCommands, upgradesOf, workloadCommands } from '@skep/contract';
+import { imagesOfRun, timelineCommands, versionsOf, workloadCommands } from '@skep/contract';
 import { StudyFolder } from '@skep/experiments/study';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
@@ -73,20 +73,21 @@ async function digestsOf(
   { contexts }: PreparedCode,
 ): Promise<Record<string, string>> {
   const plans = study.variants.map(({ plan }) => plan);
-  const groups = plans.flatMap(({ cluster }) => Object.values(cluster.groups ?? {}));
-  const upgrades = plans.flatMap(upgradesOf);
-  const folder = dirname(file);
   const code: Record<string, string> = {};
-  const commands = [
-    ...groups,
-    ...groups.map(({ ready }) => ready),
-    ...upgrades,
-    ...plans.flatMap(timelineCommands),
-    ...plans.flatMap(workloadCommands),
-  ];
-  for (const path of namedFiles(folder, commands)) {
+  const named = plans.flatMap(versionsOf).flatMap((plan) => {
+    const { folder = '', groups: byName = {} } = plan.cluster;
+    const groups = Object.values(byName);
+    const commands = [
+      ...groups,
+      ...groups.map(({ ready }) => ready),
+      ...timelineCommands(plan),
+      ...workloadCommands(plan),
+    ];
+    return namedFiles(join(dirname(file), folder), commands).map((path) => join(folder, path));
+  });
+  for (const path of new Set(named.sort())) {
     const hash = createHash('sha256');
-    for await (const chunk of createReadStream(join(folder, path))) hash.update(chunk);
+    for await (const chunk of createReadStream(join(dirname(file), path))) hash.update(chunk);
     code[`The file ${path}`] = hash.digest('hex');
   }
   for (const [path, { id }] of plans.flatMap(({ packs = {} }) => Object.entries(packs)))

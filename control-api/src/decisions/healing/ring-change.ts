@@ -110,14 +110,12 @@ export function decideAddNode(
     );
   if (state.slots.has(slot))
     return refuse('held', `${slot} is still being removed. Try again when it has left.`);
-  const upgrade = about.upgrades?.find((each) => each.group === group);
   const fields = {
     slot,
     group,
     addresses,
     batch: companion?.batch ?? about.lastBatch + 1,
     ...(!isMissing && { isAddedByHand: true as const }),
-    ...(upgrade && { program: upgrade.program }),
     ...(node.bootstrap && { bootstrap: node.bootstrap }),
   };
   return decideAddSlot(state, fields, now);

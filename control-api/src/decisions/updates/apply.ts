@@ -85,7 +85,7 @@ export function decideApply(
 }
 
 const ownerAdvice: Record<Owner, string> = {
-  run: 'a run, which needs it unchanged. Choose another name.',
+  run: 'a run, which alone may change it. Choose another name.',
   stack:
     'a stack. Change the spec there, and deploy the stack again. `skep aws up` applies its last spec once more.',
   compose: 'Docker Compose. Change its size with `docker compose up --scale`.',
@@ -123,23 +123,20 @@ function answerToOldDeployment(
 /** Keeps the removal of old specs within the size of a commit. */
 const MAX_PRUNED = 20;
 
-/** The same spec also gets a new version if it undoes settings by hand, because only a new version restarts a program. */
 function storeSpec(
   state: ClusterState,
   { spec, plan }: PlannedChange,
 ): { about: AboutRow; changes: Change[]; events: DecidedEvent[] } {
-  const { upgrades, ...about } = state.about;
-  const isChanged = plan.changed.length > 0;
-  if (!isChanged && upgrades === undefined) return { about, changes: [], events: [] };
+  const { about } = state;
+  if (plan.changed.length === 0) return { about, changes: [], events: [] };
   const slots = [...state.slots.values()];
   const specVersion = about.specVersion + 1;
-  const undoneOverrides = slotsOf(slots.filter(({ program }) => program !== undefined));
   // The version before a slot's own tells whether a later spec is a rollback.
   const inUse = new Set(slots.flatMap(({ specVersion: own }) => [`${own}`, `${own - 1}`]));
-  const unused = isChanged ? [...state.earlierSpecs.keys()].filter((version) => !inUse.has(version)) : [];
+  const unused = [...state.earlierSpecs.keys()].filter((version) => !inUse.has(version));
   const fromOldSpec = defined({ firstEdges: firstEdgesFor(about) });
   return {
-    about: { ...about, ...fromOldSpec, spec, specVersion, undoneOverrides },
+    about: { ...about, ...fromOldSpec, spec, specVersion },
     changes: [
       put.earlierSpec(about.specVersion, about.spec),
       ...unused.slice(0, MAX_PRUNED).map((version) => remove('earlierSpecs', version)),
@@ -150,7 +147,7 @@ function storeSpec(
 
 function startUpdate(
   state: ClusterState,
-  { plan, rollingUpdate, givenUp, additions }: PlannedChange,
+  { plan, rollingUpdate, only, givenUp, additions }: PlannedChange,
   nodes: readonly JudgedNode[],
   now: number,
 ): Decided<UpdateRow | undefined> {
@@ -178,6 +175,7 @@ function startUpdate(
   const inRemovalBatch = slotsOf(recordsOf(last).filter((record) => record.inRemovalBatch));
   const work = {
     takesOutdated: rollingUpdate,
+    ...defined({ only }),
     firstGroups,
     shrinkingGroup: last?.shrinkingGroup,
     others: [...(isFirstDeployment && rollingUpdate ? starting : []), ...toAdd, ...toRemove],

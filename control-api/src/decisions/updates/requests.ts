@@ -23,7 +23,7 @@ import {
 } from '../decision.ts';
 import type { NodeFacts, NodeRecord, UpdateRow } from '../rows.ts';
 import { enter, heldSlots, inPhase, pack, type RecordIn, recordsOf, watched } from './records.ts';
-import { runningCluster, slotsOf, withUndoneOverride } from './update-row.ts';
+import { runningCluster, slotsOf } from './update-row.ts';
 
 /** Replaces the outdated machines. If an update does that already, answers with that one. */
 export function decideUpdateOutdated(
@@ -40,8 +40,7 @@ export function decideUpdateOutdated(
     );
   const running = runningCluster(state);
   const { spec } = running;
-  const nodes = running.nodes.map((node) => withUndoneOverride(state, node));
-  const work = planOutdated({ ...running, nodes }, { spec, base: state.baseRevision });
+  const work = planOutdated(running, { spec, base: state.baseRevision });
   const slots = slotsOf([...work.replace, ...work.restart, ...work.stayOutdated]);
   return beginOnRequest(state, slots, slotsOf(work.replace), { request, takesOutdated: true }, now);
 }
@@ -106,7 +105,10 @@ function conflictOf({ about, update }: ClusterState, request: NewUpdate): Decisi
 
 export interface Work
   extends Partial<
-    Pick<UpdateRow, 'takesOutdated' | 'request' | 'warnings' | 'batch' | 'firstGroups' | 'shrinkingGroup'>
+    Pick<
+      UpdateRow,
+      'takesOutdated' | 'only' | 'request' | 'warnings' | 'batch' | 'firstGroups' | 'shrinkingGroup'
+    >
   > {
   /** The nodes to add, to watch and to remove. */
   readonly others?: readonly NodeRecord[];

@@ -32,7 +32,6 @@ function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): R
     revision: machine.revision,
     isDeclared: !slot.isAddedByHand,
     machine: staysEmpty(state, slot, machine) ? 'none' : unlessEmpty,
-    hasOverride: slot.program !== undefined,
     hasOldSecrets: machine.hasOldSecrets,
     diskGiB: askedGiBOf(state, slot, machine),
     emptyData: isUp(machine) ? machine.emptyData : undefined,
@@ -46,7 +45,7 @@ function askedGiBOf(state: ClusterState, slot: SlotRow, machine: MachineRow): nu
   return Math.max(askedGiB, templateOf(state, slot).launch.diskGiB);
 }
 
-/** The differences between a slot and the stored spec. Settings by hand count only once a spec has undone them. */
+/** The differences between a slot and the stored spec. */
 export function slotChanges(
   state: ClusterState,
   slot: SlotRow,
@@ -54,7 +53,7 @@ export function slotChanges(
 ): NodeChange[] {
   const { about, baseRevision: base } = state;
   const { pullsImages } = about;
-  const node = withUndoneOverride(state, runningNode(state, slot, machine));
+  const node = runningNode(state, slot, machine);
   return changesOf(node, templateOf(state, slot), {
     group: targetGroups(about).get(slot.group),
     base,
@@ -62,16 +61,9 @@ export function slotChanges(
   });
 }
 
-export function withUndoneOverride(
-  { about: { undoneOverrides = [] } }: ClusterState,
-  node: RunningNode,
-): RunningNode {
-  return node.hasOverride ? { ...node, hasOverride: undoneOverrides.includes(node.slot) } : node;
-}
-
 /** How the update brings a machine up to date. Undefined if it need not or may not. */
 export function remedyOf(state: ClusterState, update: UpdateRow, machine: MachineRow) {
-  if (!update.takesOutdated) return undefined;
+  if (!update.takesOutdated || update.only?.includes(machine.slot) === false) return undefined;
   return remedyFor(slotChanges(state, state.slots.get(machine.slot)!, machine));
 }
 
@@ -146,6 +138,7 @@ export function runningCluster(state: ClusterState): RunningCluster {
     shaping: about.shaping,
     orphanMs: about.orphanMs,
     pullsImages: about.pullsImages,
+    run: about.run,
     lastNumbers: about.lastNumbers,
     disks: [...state.disks.keys()],
     stopped: slotsOf(

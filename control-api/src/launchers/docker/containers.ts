@@ -1,6 +1,6 @@
 /** Container settings for a machine: minimal privileges, and limits for Skep's own nodes. */
 
-import { type AgentConfig, EXEC_SCRIPT, programContainer } from '@skep/contract';
+import { type AgentConfig, EXEC_SCRIPT, PROGRAM_CONTAINER } from '@skep/contract';
 import { DEFAULT_MEMORY_BYTES } from '@skep/host/memory-budget';
 import {
   DATA_DIRECTORY,
@@ -108,7 +108,7 @@ export async function companionsOf(
   request: LaunchRequest,
   volumes: SlotVolumes,
 ): Promise<Companion[]> {
-  const { image, upgradeImages = [], user, shapesInKernel, role } = request.config;
+  const { image, user, shapesInKernel, role } = request.config;
   const companions: Companion[] = [];
   // An engine that shuts down signals all containers at once. These must last until the agent has stopped the program.
   const endsWithAgent = role === 'program' && { StopSignal: 'SIGCONT', ...stopTimeoutOf(request.config) };
@@ -124,35 +124,23 @@ export async function companionsOf(
     companions.push({ name: 'network', container });
   }
   if (image === undefined) return companions;
-  const addProgram = async (name: string, Image: string, mounts: HostConfig) => {
-    const { command, stopSignal, volumes: ofImage } = await engine.programOf(Image);
-    const container = {
-      ...endsWithAgent,
-      Image,
-      ...(user && { User: user }),
-      Entrypoint: [`${TOOLS_DIRECTORY}/busybox`, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
-      Cmd: command,
-      Env: [
-        `SKEP_CONTAINER=${name}`,
-        `SKEP_VOLUMES=${ofImage.join(':')}`,
-        ...(stopSignal ? [`SKEP_STOP_SIGNAL=${stopSignal}`] : []),
-      ],
-      // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
-      HostConfig: {
-        ...mounts,
-        Tmpfs: sharedMemory,
-        CapDrop: ['NET_RAW'],
-        ...confinement(role === 'program' ? undefined : parts.limits),
-      },
-    };
-    companions.push({ name, container });
+  const { command, stopSignal, volumes: ofImage } = await engine.programOf(image);
+  const container = {
+    ...endsWithAgent,
+    Image: image,
+    ...(user && { User: user }),
+    Entrypoint: [`${TOOLS_DIRECTORY}/busybox`, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
+    Cmd: command,
+    Env: [`SKEP_VOLUMES=${ofImage.join(':')}`, ...(stopSignal ? [`SKEP_STOP_SIGNAL=${stopSignal}`] : [])],
+    // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
+    HostConfig: {
+      Mounts: sharedMounts(parts, request, volumes),
+      Tmpfs: sharedMemory,
+      CapDrop: ['NET_RAW'],
+      ...confinement(role === 'program' ? undefined : parts.limits),
+    },
   };
-  await addProgram(programContainer(), image, { Mounts: sharedMounts(parts, request, volumes) });
-  // As in Compose, a new image also gets the data in each VOLUME of the first one.
-  const VolumesFrom = [`${containerName(request.machine)}-${programContainer()}`];
-  for (const later of upgradeImages)
-    await addProgram(programContainer(upgradeImages, later), later, { VolumesFrom });
-  return companions;
+  return [...companions, { name: PROGRAM_CONTAINER, container }];
 }
 
 /** The mounts that the agent and the user's image both have. Docker fills a new volume from Skep's image. */

@@ -139,9 +139,8 @@ export function lengthOf(
   return faultDurationMs(fault) + (fault.kind === 'stop' ? stopMs : 0);
 }
 
-function entryLength(plan: ScenarioPlan, { fault, churn, upgrade }: TimelineEntry): number {
+function entryLength(plan: ScenarioPlan, { fault, churn }: TimelineEntry): number {
   const { stopMs } = programTimesOf(plan.cluster);
-  if (upgrade) return candidatesOf(plan, upgrade.nodes).length * (stopMs + PROGRAM_START_MS);
   return fault ? lengthOf(fault, stopMs) : (churn?.forMs ?? 0);
 }
 
@@ -216,8 +215,8 @@ export class Targets {
   }
 
   #outageOf(entry: TimelineEntry, fromMs: number): Outage {
-    const { fault, leave, upgrade, churn } = entry;
-    const nodes = this.#candidatesOf(fault?.nodes ?? leave ?? upgrade?.nodes ?? churn?.group ?? []);
+    const { fault, leave, churn } = entry;
+    const nodes = this.#candidatesOf(fault?.nodes ?? leave ?? churn?.group ?? []);
     const staysDown =
       leave ??
       churn?.arriveEveryMs ??

@@ -1,5 +1,5 @@
 /** The parts of a run with which an action works. */
-import type { Draw, ScenarioPlan } from '@skep/contract';
+import type { Draw, ScenarioPlan, UpdatePlan } from '@skep/contract';
 import type { ContentPort } from '../../cluster/content.ts';
 import type { Subject } from '../../cluster/subject.ts';
 import type { LoggedFault } from '../../evidence/fault-log.ts';
@@ -17,6 +17,10 @@ export interface RunParts {
   readonly monitor: Monitor;
   readonly content: ContentPort;
   readonly draw: Draw;
+  /** Set if the scenario has an update. */
+  readonly rehearsal?:
+    | { readonly problem: string | undefined; perform(plan: UpdatePlan, run: ActionContext): Promise<void> }
+    | undefined;
   /** Call this just before the last fault of an action is sent. */
   readonly onFault: (logged: LoggedFault, run: ActionContext) => Promise<void>;
   /** Call this before a node is removed, because its log goes with it. */

@@ -2,15 +2,11 @@
 
 import {
   type ActionName,
-  type Fault,
-  imageOfUpgrade,
-  incarnationOf,
   type JoinPlan,
   type NodeSelector,
   OTHERS,
   resolveNodes,
   type TimelineEntry,
-  type UpgradePlan,
   VacantRole,
 } from '@skep/contract';
 import { torrentPeers } from '../../basics/selectors.ts';
@@ -20,7 +16,7 @@ import { minimumDistributionMs, slotRates } from '../../plan/bound.ts';
 import { swarmOf } from '../../record/sampled-metrics.ts';
 import { type ActionContext, ELECTION_TIMEOUT_MS, inOwnSequence, logAction } from './action-context.ts';
 import { churn, depart } from './churn.ts';
-import { injectFault, send } from './inject.ts';
+import { injectFault } from './inject.ts';
 import { runScript } from './script.ts';
 
 type Plans = { [Name in ActionName]: NonNullable<TimelineEntry[Name]> };
@@ -32,7 +28,7 @@ const actions: { [Name in ActionName]: (plan: Plans[Name], run: ActionContext) =
   addContent,
   churn,
   script: runScript,
-  upgrade,
+  update: (plan, run) => run.rehearsal!.perform(plan, run),
 };
 
 const ELECTION_POLL_MS = 200;
@@ -116,41 +112,4 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
     { kind: 'content-added', data: { content: name, infoHash, lengthBytes, seeders: seeders.join(' ') } },
     addedAtMs,
   );
-}
-
-const UPGRADE_POLL_MS = 100;
-
-/** A program that fails after its upgrade ends the run, and with it the wait. */
-async function upgrade(plan: UpgradePlan, run: ActionContext): Promise<void> {
-  const { monitor, subject } = run;
-  const { nodes, command, env } = plan;
-  const change = { command, env, image: imageOfUpgrade(plan, run.plan.builds) };
-  const latestStartOf = (slot: string) => {
-    const { generation = 1, program } = monitor.view.nodes.find((node) => node.slot === slot) ?? {};
-    return { incarnation: incarnationOf(generation, program?.starts ?? 0), state: program?.state };
-  };
-  await monitor.poll();
-  const slots = resolveNodes(nodes, swarmOf(monitor), run.draw, run.label);
-  // A `join` that follows at once must already get the new version, so this change cannot wait for the background.
-  await subject.changeProgram(slots[0]!, change);
-  logAction('upgrade', run);
-  run.background(async () => {
-    for (const slot of slots) {
-      await subject.changeProgram(slot, change);
-      await monitor.poll();
-      const before = latestStartOf(slot);
-      const fault: Fault = { kind: 'stop', nodes: [slot], forMs: 1 };
-      const logged = monitor.trackFault(fault, 'upgrade');
-      if (slot === slots.at(-1)) await run.onFault(logged, run);
-      await send(logged, run);
-      for (let isReady = false; !isReady && !monitor.audit.departed.has(slot); ) {
-        await run.sleep(UPGRADE_POLL_MS);
-        await monitor.poll();
-        const { incarnation, state } = latestStartOf(slot);
-        isReady = incarnation > before.incarnation && (state === 'ready' || state === 'exited');
-      }
-      const tookMs = Math.round(monitor.now() - logged.atMs);
-      monitor.emit({ kind: 'node-upgraded', data: { slot, tookMs } });
-    }
-  });
 }

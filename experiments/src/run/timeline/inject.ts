@@ -73,7 +73,7 @@ async function awaitPacket(logged: LoggedFault, { monitor, sleep }: ActionContex
 }
 
 /** Sends a fault that the monitor already tracks. */
-export async function send(logged: LoggedFault, { monitor, subject }: ActionContext): Promise<void> {
+async function send(logged: LoggedFault, { monitor, subject }: ActionContext): Promise<void> {
   logged.id = await subject.inject(logged.fault);
   monitor.audit.expectConfirmation(logged.fault, logged.id, monitor.view.nodes, monitor.now());
 }

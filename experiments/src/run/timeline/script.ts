@@ -55,7 +55,7 @@ export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<v
 async function collect(plan: ScriptPlan, { started, sinceMs, skipped }: Attempt, run: ActionContext) {
   const { monitor } = run;
   const isOwed = ({ slot, outcome }: SelfTestResult) =>
-    outcome === 'passed' || !monitor.outside?.hasTouched(slot, sinceMs);
+    outcome === 'passed' || !monitor.updates.hasTouched(slot, sinceMs);
   const isFatal = (result: SelfTestResult) =>
     result.outcome === 'failed' && isOwed(result) && !scriptFields(plan).mayFail;
   const all = await awaitResults(started, run, isFatal);
@@ -150,7 +150,8 @@ async function awaitResults(
     await run.sleep(POLL_MS);
     test = await subject.testRun(test.id);
     // Only a view that is newer than a bad result shows whether an update has caused it.
-    if (monitor.outside && test.results.some(({ outcome }) => outcome !== 'passed')) await monitor.poll();
+    if (monitor.updates.state !== 'idle' && test.results.some(({ outcome }) => outcome !== 'passed'))
+      await monitor.poll();
   }
   return test;
 }

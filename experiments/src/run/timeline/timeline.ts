@@ -9,6 +9,7 @@ import {
   type ScenarioPlan,
   SelectorError,
   type TimelineEntry,
+  timelineWithStages,
   unseenEffectOf,
 } from '@skep/contract';
 import type { Clock } from '@skep/host';
@@ -63,15 +64,10 @@ export class Timeline {
     if (this.#parts.plan.target?.awaitsUpdate) this.#background(() => this.#awaitUpdate());
   }
 
-  /** An update that stops because of its program is no error, because the judges fail the run for it. */
   async #awaitUpdate(): Promise<void> {
     const { monitor } = this.#parts;
     monitor.emit({ kind: 'update-awaited', data: {} });
-    while (monitor.outside!.updateEnd === undefined) await this.#sleep(UPDATE_POLL_MS);
-    const { state, message = '', program } = monitor.outside!.updateEnd;
-    if (state === 'complete' || program !== undefined) return;
-    const what = state === 'failed' ? 'has stopped' : 'was cancelled';
-    throw new FailedAction(`The rolling update ${what}. ${message}`.trim(), monitor.now());
+    while (!monitor.updates.hasEnded()) await this.#sleep(UPDATE_POLL_MS);
   }
 
   /** Begins the checks at the end, unless they have begun. They run in the order of the file. */
@@ -119,7 +115,7 @@ export class Timeline {
   get evidence(): TimelineEvidence {
     const awaited = [...this.#waiting].map(({ entry }) => entry.when!);
     const openChecks = this.#checks.map(({ entry }) => titleOf(entry.script!));
-    return { scripts: [...this.#scripts], awaited, openChecks };
+    return { scripts: [...this.#scripts], awaited, openChecks, stopReason: this.#parts.rehearsal?.problem };
   }
 
   /** Its fields of the run's record. */
@@ -146,11 +142,17 @@ export class Timeline {
   #schedule(steps: readonly Step[]): void {
     if (steps.length === 0) return;
     this.#background(async () => {
+      const { monitor, rehearsal } = this.#parts;
       const waits: Schedule['waits'] = [];
-      for (const step of steps.toSorted((one, other) => one.atMs - other.atMs)) {
-        await this.#sleep(step.atMs - this.#parts.monitor.now());
+      // Nobody can tell how long an update takes, so the later steps keep their distance from its end.
+      let delayMs = 0;
+      for (const planned of steps.toSorted((one, other) => one.atMs - other.atMs)) {
+        const step = { ...planned, atMs: planned.atMs + delayMs };
+        await this.#sleep(step.atMs - monitor.now());
         const name = actionNames.find((each) => step.entry[each] !== undefined)!;
         await this.#dated(() => perform(name, step.entry[name]!, this.#contextOf(step, waits)));
+        if (name === 'update') delayMs = monitor.now() - planned.atMs;
+        if (rehearsal?.problem !== undefined) return;
       }
     });
   }
@@ -191,7 +193,9 @@ export class Timeline {
   }
 }
 
-function stepsOf({ content, timeline }: ScenarioPlan): Step[] {
+function stepsOf(plan: ScenarioPlan): Step[] {
+  const { content } = plan;
+  const timeline = timelineWithStages(plan);
   const additions = content.flatMap(({ name }, index) =>
     timeline.some(({ addContent }) => addContent === name)
       ? []

@@ -1,0 +1,74 @@
+/** Gives each stage of a rehearsal its result, from the outcomes of the whole run. It never changes the verdict. */
+import {
+  type ExpectationOutcome,
+  MANUAL_UPDATE_ADVICE,
+  type RunRecord,
+  type ScenarioPlan,
+  type StageRecord,
+  timelineWithStages,
+} from '@skep/contract';
+
+/** A stage that has begun. */
+export interface BegunStage extends Pick<StageRecord, 'slots' | 'tookMs'> {
+  readonly atMs: number;
+  /** Whether the workload has passed a checkpoint since then. */
+  isConfirmed: boolean;
+}
+
+interface Evidence {
+  readonly stages: readonly BegunStage[];
+  readonly versionChanges: NonNullable<RunRecord['versionChanges']>;
+}
+
+/** The final reads show these failures. A lost value may be old, but the checkpoints have found it after all earlier stages. */
+const shownAtTheEnd = ['recovers', 'converges', 'durable'];
+
+const NO_AUTOMATIC_ROLLBACK = `On AWS, CloudFormation rolls a failed deployment back by itself. ${MANUAL_UPDATE_ADVICE} That update never goes back.`;
+
+/** The fields that a rehearsal adds to the record of its run. */
+export function judgeStages(
+  plan: ScenarioPlan,
+  { stages: begun, versionChanges }: Evidence,
+  { verdict, expectations }: Pick<RunRecord, 'verdict' | 'expectations'>,
+): Required<Pick<RunRecord, 'stages' | 'versionChanges' | 'warnings'>> {
+  const stageOf = ({ expectation, violation }: ExpectationOutcome) =>
+    begun.findLastIndex(
+      ({ atMs }) => shownAtTheEnd.includes(expectation) || atMs <= (violation?.atMs ?? Infinity),
+    );
+  const failures = expectations.filter(
+    ({ outcome, causedBy }) => outcome === 'failed' || causedBy !== undefined,
+  );
+  const planned = timelineWithStages(plan)
+    .filter(({ update }) => update)
+    .sort((one, other) => Number(one.atMs) - Number(other.atMs));
+  const stages = planned.map(({ update }, index): StageRecord => {
+    if (index >= begun.length)
+      return { ...update!, slots: [], outcome: 'not-judged', detail: 'it did not begin' };
+    const { isConfirmed, ...facts } = begun[index]!;
+    const failure = failures.find((each) => stageOf(each) === index);
+    if (failure === undefined && (isConfirmed || verdict === 'passed'))
+      return { ...update!, ...facts, outcome: 'passed' };
+    if (failure?.outcome !== 'failed' || verdict !== 'failed')
+      return { ...update!, ...facts, outcome: 'not-judged', detail: 'the run has no result for it' };
+    const slot = failure.violation?.slot;
+    const version = versionChanges.findLast((change) => change.slot === slot)?.to ?? 'old';
+    const place = failure.reason?.kind === 'program' ? ` on ${slot}, with the ${version} version` : '';
+    return { ...update!, ...facts, outcome: 'failed', detail: `${failure.expectation} failed${place}` };
+  });
+  return { stages, versionChanges, warnings: rollbackWarnings(plan, stages) };
+}
+
+function rollbackWarnings({ rollback = 'always' }: ScenarioPlan, stages: readonly StageRecord[]): string[] {
+  const at = stages.findIndex(({ outcome }) => outcome !== 'passed');
+  const [before, first] = [stages[at - 1], stages[at]];
+  if (first?.outcome === 'failed' && first.to === 'old' && before?.to === 'new') {
+    const worked =
+      before.nodes === undefined
+        ? 'The update itself has worked'
+        : 'The update has worked on its first nodes';
+    return [`${worked}, but its rollback has failed. ${NO_AUTOMATIC_ROLLBACK}`];
+  }
+  if (rollback === 'always' || first?.outcome === 'failed') return [];
+  const untested = rollback === 'never' ? 'any rollback' : 'a rollback after the whole update';
+  return [`This run has not tried ${untested}. ${NO_AUTOMATIC_ROLLBACK}`];
+}
