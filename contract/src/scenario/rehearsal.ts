@@ -139,15 +139,21 @@ function mixesVersions(plan: Versions): boolean {
   );
 }
 
-/** The most nodes of a group that can get the new version while others keep the old one. 0 if the versions never mix. */
-function maxMixedNodes(plan: ScenarioPlan): number {
+/** The slots that the update restarts or replaces, by their prefix. */
+export function updatedSlots(plan: ScenarioPlan): Map<string, string[]> {
   const [old, next] = versionsOf(plan) as [ScenarioPlan, ScenarioPlan];
   const planned = planBetween(old, next, { runsImages: true });
-  if ('refusal' in planned || !mixesVersions(plan)) return 0;
-  const byGroup = Map.groupBy([...planned.plan.restart, ...planned.plan.replace], ({ slot }) =>
-    prefixOf(slot),
+  const nodes = 'refusal' in planned ? [] : [...planned.plan.restart, ...planned.plan.replace];
+  return Map.groupBy(
+    nodes.map(({ slot }) => slot),
+    prefixOf,
   );
-  return Math.max(0, ...byGroup.values().map(({ length }) => length - 1));
+}
+
+/** The most nodes of a group that can get the new version while others keep the old one. 0 if the versions never mix. */
+export function maxMixedNodes(plan: ScenarioPlan): number {
+  const sizes = [...updatedSlots(plan).values()].map(({ length }) => length - 1);
+  return mixesVersions(plan) ? Math.max(0, ...sizes) : 0;
 }
 
 /** The workload runs for this long before the first stage. */

@@ -20,8 +20,8 @@ import {
   timedEntries,
 } from '../plan/hunt/targets.ts';
 import { shellCommand } from '../plan/shell-command.ts';
-import type { Finding } from './hunt.ts';
-import { listed, timelineInWords } from './symptoms.ts';
+import { type Finding, repeats } from './hunt.ts';
+import { courseInWords, firstStageInWords, listed } from './symptoms.ts';
 import type { NodeLine } from './unusual-lines.ts';
 
 export interface ReportFacts {
@@ -109,6 +109,8 @@ const POWER_CUT = `A power cut loses the writes that the program has not synced.
 - Run \`xfs_io -x -c shutdown FOLDER\`, which ends the file system without a flush. Unmount it, and mount it again.
 - Let the packets pass again when you start the program.`;
 
+const UPDATE_ORDER = 'It goes from the highest number down, and each node keeps its data folder.';
+
 const seconds = (ms: number) => `${ms / 1_000} s`;
 const fenced = (text: string, language = 'text') => `\`\`\`\`${language}\n${text.trimEnd()}\n\`\`\`\``;
 
@@ -127,14 +129,31 @@ function countInWords({ reruns, isInProgress }: Finding): string {
     : count;
 }
 
-/** The faults, the failure and its count. */
+/** Whether the update causes the failure. Undefined without an update, and if the runs do not show it. */
+export function isReleaseToBlame(finding: Finding): boolean | undefined {
+  const { oldVersion, run } = finding;
+  if (oldVersion?.failsToo || run.stages?.keepsOldVersion) return false;
+  // A rare failure may have spared the old version by luck.
+  return oldVersion && oldVersion.passed === oldVersion.of && repeats(finding) ? true : undefined;
+}
+
+function blameInWords(finding: Finding): string {
+  const { oldVersion } = finding;
+  const isToBlame = isReleaseToBlame(finding);
+  if (isToBlame === false)
+    return 'The release is not the cause: the old version alone fails in the same way.';
+  const verdict = isToBlame ? 'The release is the cause' : 'It is not known whether the release is the cause';
+  if (oldVersion === undefined) return `${verdict}.`;
+  return `${verdict}: the old version alone passed ${oldVersion.passed} of ${countOf(oldVersion.of, 'run')} with the same faults and restarts.`;
+}
+
+/** The faults, the failure and its count. With an update, a second sentence says whether that is the cause. */
 export function findingInWords(finding: Finding, targets: Targets): string {
   const { run, symptom } = finding;
-  const cause =
-    run.timeline.length === 0
-      ? `This failure needs no fault. In a run of ${seconds(run.forMs!)} without faults`
-      : `After ${timelineInWords(run.timeline, targets)}`;
-  return `${cause}, ${symptom.text} (${countInWords(finding)}).`;
+  const failure = `${symptom.text} (${countInWords(finding)}).`;
+  if (run.stages) return `With ${courseInWords(run, targets)}: ${failure} ${blameInWords(finding)}`;
+  if (run.timeline.length > 0) return `After ${courseInWords(run, targets)}, ${failure}`;
+  return `This failure needs no fault. In a run of ${seconds(run.forMs!)} without faults, ${failure}`;
 }
 
 /** For example "  12.500 store-1 | panic: …". */
@@ -224,6 +243,9 @@ function setUpOf(plan: HuntPlan, scripts: Iterable<string>): string[] {
   return [
     ...(setup ? ['Prepare the programs:', fenced(setup, 'sh')] : []),
     ...groups,
+    ...(plan.update
+      ? ['The new version differs in these fields:', fenced(JSON.stringify(plan.update), 'json')]
+      : []),
     ...variablesIn([...commands, ...scripts], plan),
     ...(network ? [`The network has these conditions: \`${JSON.stringify(network)}\``] : []),
     ...(messages
@@ -259,6 +281,7 @@ function stepsOf({ run }: Finding, { plan }: Targets): string {
       ? instructionFor(each)
       : `perform this action: \`${JSON.stringify(plan.hunt.actions![each.action])}\``;
   const steps = [
+    ...(run.stages ? [`Begin a rolling update, with ${firstStageInWords(run.stages)}. ${UPDATE_ORDER}`] : []),
     'Wait until all nodes are ready. The times below count from then.',
     ...(timedEntries(plan).length > 0
       ? [
@@ -269,6 +292,7 @@ function stepsOf({ run }: Finding, { plan }: Targets): string {
     run.timeline.length === 0
       ? `Let the nodes run for ${seconds(run.forMs!)}, without any fault.`
       : `Wait until the nodes are ready again, and give them ${seconds(plan.recoveryMs)} to recover.`,
+    ...(run.stages?.end ? [`Bring all nodes to the ${run.stages.end} version.`] : []),
     ...plan.timeline.filter(isCheck).map(checkInWords),
   ];
   const list = steps.map((step, index) => `${index + 1}. ${step}`).join('\n');

@@ -2,6 +2,8 @@
 
 import { isGuess } from '../evidence/workload/guess.ts';
 import { wasExcused } from '../judge/excuses.ts';
+import type { Course } from '../plan/hunt/scenario-text.ts';
+import { simplerStages, stagesOf } from '../plan/hunt/stages.ts';
 import { endOfTimeline, type HuntPlan, Targets } from '../plan/hunt/targets.ts';
 import { baselineTimeline, timelineOf } from '../plan/hunt/timelines.ts';
 import { byRole, earlyForm, formsWithoutLuck, type Step, stepsFrom } from './shrink.ts';
@@ -34,10 +36,19 @@ export interface Finding extends Alarm {
   smallest?: Trial['timeline'];
   /** A run as long as the smallest failing one, but without faults. */
   control?: TrialResult | undefined;
+  /** With an update: the result of the same faults and restarts with only the old version. */
+  oldVersion?: OldVersion;
   /** The number of runs of the search that showed it, and at least 1. */
   alarms: number;
   /** True while the hunt shrinks or repeats it. */
   isInProgress: boolean;
+}
+
+interface OldVersion {
+  /** Whether one of its runs had the symptom of the finding. */
+  readonly failsToo: boolean;
+  readonly passed: number;
+  readonly of: number;
 }
 
 interface Reruns {
@@ -196,7 +207,10 @@ export class Hunt {
     const done = new Set(this.results.map(({ number }) => number));
     for (let number = 2; number + this.#started.restarts <= this.#options.runs; number++) {
       this.#started.number = Math.max(this.#started.number, number);
-      if (!done.has(number)) yield { number, ...timelineOf(this.targets, this.#options.seed, number - 2) };
+      if (done.has(number)) continue;
+      const { seed } = this.#options;
+      const stages = stagesOf(this.targets.plan, seed, number - 2);
+      yield { number, stages, ...timelineOf(this.targets, seed, number - 2) };
     }
   }
 
@@ -318,10 +332,36 @@ export class Hunt {
 
   async #investigate(finding: Finding, alarm: TrialResult): Promise<void> {
     finding.isInProgress = true;
-    if (alarm.timeline.length === 0) await this.#confirm(finding, [alarm]);
-    else await this.#shrinkAndConfirm(finding, alarm, isLoss(finding.symptom));
+    const simplest = await this.#shrinkStages(finding, alarm);
+    if (alarm.timeline.length === 0) await this.#confirm(finding, [simplest]);
+    else await this.#shrinkAndConfirm(finding, simplest, isLoss(finding.symptom));
+    if (finding.run.stages) finding.oldVersion = await this.#tryOldVersion(finding);
     finding.isInProgress = false;
     this.#port.onFinding(finding);
+  }
+
+  /** This comes before the faults, because each stage makes every later run longer. */
+  async #shrinkStages(finding: Finding, alarm: TrialResult): Promise<TrialResult> {
+    const courses = simplerStages(alarm.stages).map((stages) => ({ ...alarm, stages }));
+    const take = (result: TrialResult) => this.#shows(result, finding.symptom) !== undefined;
+    const found = await this.#trials.run(this.#trials.numbered('shrink', courses), { take, isEnough: take });
+    if (found) this.#offer(finding, found);
+    return found ?? alarm;
+  }
+
+  /** Many programs have bugs that need only a crash or a restart. A release is not to blame for those. */
+  async #tryOldVersion({ run, symptom }: Finding): Promise<OldVersion> {
+    const counts = { passed: 0, of: 0 };
+    if (run.stages!.keepsOldVersion) return { ...counts, failsToo: true };
+    const take = (result: TrialResult) => {
+      counts.of += 1;
+      if (result.record.verdict === 'passed') counts.passed += 1;
+      return this.#shows(result, symptom) !== undefined;
+    };
+    const course = { ...run, stages: { ...run.stages, keepsOldVersion: true as const } };
+    const copies = this.#trials.copies('old', course, this.#options.isRepeatable ? 1 : RERUNS);
+    const failed = await this.#trials.run(copies, { take });
+    return { ...counts, failsToo: failed !== undefined };
   }
 
   async #shrinkAndConfirm(finding: Finding, alarm: TrialResult, mayGuess: boolean): Promise<void> {
@@ -334,11 +374,11 @@ export class Hunt {
 
   /** The control runs beside the first reruns. If it fails in the same way, the failure needs no fault. */
   async #confirmWithControl(finding: Finding, failing: readonly TrialResult[]): Promise<void> {
-    const { record, timeline } = failing[0]!;
+    const { record, timeline, stages } = failing[0]!;
     const { plan } = this.targets;
     const lengthMs = isGuess(record) ? endOfTimeline(plan, timeline) + plan.recoveryMs : record.durationMs;
     const forMs = Math.ceil((lengthMs ?? 0) / 1_000) * 1_000 + CONTROL_MARGIN_MS;
-    await this.#confirm(finding, failing, this.#trials.copies('control', { timeline: [], forMs }, 1));
+    await this.#confirm(finding, failing, this.#trials.copies('control', { timeline: [], forMs, stages }, 1));
     const control = finding.control!;
     if (!this.#shows(control, finding.symptom)) return;
     if (this.#isInDoubt(control, finding.symptom) && !(await this.#failsAlone(control, finding.symptom)))
@@ -375,7 +415,13 @@ export class Hunt {
     const tried = new Set<string>();
     const fails = (result: TrialResult) =>
       isGuess(result.record) || this.#shows(result, finding.symptom) !== undefined;
-    const trialsOf = (steps: readonly Step[]) => this.#trials.numbered('shrink', steps, mayGuess);
+    const { stages } = alarm;
+    const trialsOf = (steps: readonly Step[]) =>
+      this.#trials.numbered(
+        'shrink',
+        steps.map(({ timeline }) => ({ timeline, stages })),
+        mayGuess,
+      );
     for (;;) {
       const current = failing[0]!;
       const violation = this.#shows(current, finding.symptom)?.outcome.violation;
@@ -423,15 +469,15 @@ export class Hunt {
     failing: readonly TrialResult[],
     control: Iterable<Trial> = [],
   ): Promise<void> {
-    const { timeline: smallest, record } = failing[0]!;
+    const { timeline: smallest, record, stages } = failing[0]!;
     finding.smallest = isGuess(record) ? undefined : smallest;
     for (const timeline of this.#options.isRepeatable ? [] : formsWithoutLuck(this.targets, smallest)) {
-      const reruns = await this.#repeat(finding, { timeline }, true, control);
+      const reruns = await this.#repeat(finding, { timeline, stages }, true, control);
       if (reruns === undefined || failuresIn(reruns) === RERUNS) return;
     }
     const first = failing.at(-1)!;
     for (const run of new Set([...failing.slice(0, 2), first])) {
-      const trial = isGuess(run.record) ? { timeline: run.timeline } : run;
+      const trial = isGuess(run.record) ? { timeline: run.timeline, stages } : run;
       const reruns = await this.#repeat(finding, trial, trial !== first, control);
       if (finding.run.timeline === smallest) finding.smallest = smallest;
       if (reruns === undefined || (reruns.failed > 0 && reruns.of - failuresIn(reruns) <= MAX_MISSES)) return;
@@ -444,7 +490,7 @@ export class Hunt {
    */
   async #repeat(
     finding: Finding,
-    trial: TrialResult | Pick<Trial, 'timeline'>,
+    trial: TrialResult | Course,
     mayGiveUp: boolean,
     control: Iterable<Trial>,
   ): Promise<Reruns | undefined> {

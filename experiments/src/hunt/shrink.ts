@@ -2,7 +2,7 @@
  * Proposes smaller timelines, the most promising first. Real runs are slow, so the first steps guess the whole answer.
  * After those, lists lose large parts before single items, as in delta debugging (Zeller and Hildebrandt, 2002).
  */
-import type { ExpectationOutcome, Fault } from '@skep/contract';
+import type { ExpectationOutcome, Fault, RunRecord } from '@skep/contract';
 import {
   faultsIn,
   lengthOf,
@@ -25,7 +25,11 @@ export interface Step {
 interface Failing {
   readonly timeline: readonly Timed[];
   readonly roles?: Roles;
+  readonly record?: Pick<RunRecord, 'stages'>;
 }
+
+/** The faults of a rehearsal happen this much later than their timeline says, because they wait for its first stage. */
+const delayOf = ({ record }: Failing) => record?.stages?.[0]?.tookMs ?? 0;
 
 type Violation = NonNullable<ExpectationOutcome['violation']>;
 
@@ -45,17 +49,19 @@ const keeping = (timeline: readonly Timed[]): Step => ({ id: JSON.stringify(time
 /**
  * A fault becomes one on the role that one of its nodes had, because another node may have that role in the next run.
  */
-function withRole(targets: Targets, each: TimedFault, roles: Roles | undefined): TimedFault[] {
+function withRole(targets: Targets, each: TimedFault, failing: Failing): TimedFault[] {
   if (each.role !== undefined) return [];
   return each.fault.nodes.flatMap((slot) => {
-    const role = targets.groupsOf([slot]).length > 1 ? roles?.of(slot, each.atMs) : undefined;
+    const role =
+      targets.groupsOf([slot]).length > 1 ? failing.roles?.of(slot, each.atMs + delayOf(failing)) : undefined;
     const fault = role === undefined ? undefined : onOneNode(targets, each.fault, slot);
     return fault === undefined ? [] : { ...each, fault, role };
   });
 }
 
 /** Timelines with only one fault, or with one fault on each node in turn. */
-function* guesses(targets: Targets, { timeline, roles }: Failing, violation: Violation): Generator<Step> {
+function* guesses(targets: Targets, failing: Failing, violation: Violation): Generator<Step> {
+  const { timeline } = failing;
   const { sinceMs } = violation;
   const suspects = faultsIn(timeline)
     .filter(({ atMs }) => atMs <= violation.atMs)
@@ -63,7 +69,7 @@ function* guesses(targets: Targets, { timeline, roles }: Failing, violation: Vio
   if (sinceMs !== undefined)
     suspects.sort((one, other) => Math.abs(one.atMs - sinceMs) - Math.abs(other.atMs - sinceMs));
   const alone = (each: TimedFault) => keeping([{ ...each, turn: undefined }]);
-  for (const each of suspects.flatMap((each) => withRole(targets, each, roles)).slice(0, SUSPECTS))
+  for (const each of suspects.flatMap((each) => withRole(targets, each, failing)).slice(0, SUSPECTS))
     yield alone(each);
   // The trouble began near these faults, and one of their nodes may be enough. The nearest may only have hidden its start.
   for (const each of sinceMs === undefined ? [] : suspects.slice(0, 2))
@@ -143,11 +149,12 @@ export function earlyForm(targets: Targets, timeline: readonly Timed[]): Step | 
  * Aims each fault on a single node at the role that this node had. Another node may have that role in the next run, and the
  * same timeline would then miss it.
  */
-export function byRole(targets: Targets, { timeline, roles }: Failing): readonly Timed[] {
+export function byRole(targets: Targets, failing: Failing): readonly Timed[] {
+  const { timeline } = failing;
   let aimed = timeline;
   for (const each of faultsIn(timeline)) {
     // A series hits every node anyway.
-    const [changed] = each.fault.nodes.length === 1 && !each.turn ? withRole(targets, each, roles) : [];
+    const [changed] = each.fault.nodes.length === 1 && !each.turn ? withRole(targets, each, failing) : [];
     const candidate = aimed.map((other) => (other === each ? (changed ?? each) : other));
     if (targets.allows(candidate)) aimed = candidate;
   }
@@ -198,8 +205,9 @@ export function formsWithoutLuck(targets: Targets, timeline: readonly Timed[]): 
 export function stepsFrom(
   targets: Targets,
   failing: Failing,
-  violation: Violation = { atMs: Infinity },
+  { atMs, sinceMs }: Violation = { atMs: Infinity },
 ): Step[] {
+  const violation = { atMs: atMs - delayOf(failing), sinceMs: sinceMs && sinceMs - delayOf(failing) };
   const steps = new Map([...allSteps(targets, failing, violation)].map((step) => [step.id, step]));
   steps.delete(keeping(failing.timeline).id);
   return [...steps.values()]

@@ -1,8 +1,10 @@
 /** Tells the failures of a hunt's runs apart, and puts faults and failures into words. */
 import { type ExpectationOutcome, faultWords, prefixOf, type RunRecord } from '@skep/contract';
-import { firstLineOf } from '@skep/contract/words';
+import { countOf, firstLineOf } from '@skep/contract/words';
 import { wasExcused } from '../judge/excuses.ts';
 import { describeFinding, invariantOutcome } from '../judge/reasons.ts';
+import type { Course } from '../plan/hunt/scenario-text.ts';
+import type { Stages } from '../plan/hunt/stages.ts';
 import {
   allNodes,
   groupOf,
@@ -145,4 +147,19 @@ export function timelineInWords(timeline: readonly Timed[], targets: Targets): s
   const counts = [...Map.groupBy(names, (name) => name)].map(([name, { length }]) => `${length} ${name}`);
   const times = `from ${timeline[0]!.atMs / 1_000} s to ${timeline.at(-1)!.atMs / 1_000} s`;
   return `${timeline.length} ${names.includes('action') ? 'steps' : 'faults'} ${times} (${counts.join(', ')})`;
+}
+
+/** For example "the new version on 1 node". */
+export function firstStageInWords({ nodes, keepsOldVersion }: Stages): string {
+  const place = nodes === undefined ? 'all nodes' : countOf(nodes, 'node');
+  return keepsOldVersion ? `a restart of the old version on ${place}` : `the new version on ${place}`;
+}
+
+/** The faults of a run, with its stages if it has any. */
+export function courseInWords({ timeline, stages }: Course, targets: Targets): string {
+  const faults = timelineInWords(timeline, targets);
+  if (stages === undefined) return faults;
+  const ends = { new: 'the rest of the update', old: 'the rollback' };
+  const end = stages.end && (stages.keepsOldVersion ? 'more restarts' : ends[stages.end]);
+  return [firstStageInWords(stages), faults, end].filter(Boolean).join(', then ');
 }

@@ -1,17 +1,17 @@
 /** Starts the runs of a hunt, as many at a time as its jobs and its budget allow. */
 import type { RunRecord } from '@skep/contract';
-import type { Timed } from '../plan/hunt/targets.ts';
+import type { Course } from '../plan/hunt/scenario-text.ts';
 import type { Style } from '../plan/hunt/timelines.ts';
 import type { Roles } from './roles.ts';
 
-export interface Trial {
-  /** `control` has no faults, but is as long as the smallest failing run. `alone` repeats a run without other runs beside it. */
-  readonly phase: 'baseline' | Style | 'control' | 'alone' | 'shrink' | 'confirm';
+export interface Trial extends Course {
+  /**
+   * `control` has no faults, but is as long as the smallest failing run. `alone` repeats a run without other runs beside it. `old` has
+   * the faults of a finding, but only the old version.
+   */
+  readonly phase: 'baseline' | Style | 'control' | 'alone' | 'shrink' | 'confirm' | 'old';
   /** Counted from 1. The baseline and the runs of the search share one count. Each other phase has its own. */
   readonly number: number;
-  readonly timeline: readonly Timed[];
-  /** The min length of the run. */
-  readonly forMs?: number | undefined;
   /** See `ScenarioPlan.mayGuess`. */
   readonly mayGuess?: boolean;
 }
@@ -82,23 +82,14 @@ export class Trials {
   }
 
   /** A trial gets its number only when it starts. */
-  *numbered(
-    phase: Trial['phase'],
-    trials: readonly Pick<Trial, 'timeline' | 'forMs'>[],
-    mayGuess = false,
-  ): Generator<Trial> {
-    for (const { timeline, forMs } of trials) {
+  *numbered(phase: Trial['phase'], trials: readonly Course[], mayGuess = false): Generator<Trial> {
+    for (const { timeline, forMs, stages } of trials) {
       this.#counts.set(phase, this.count(phase) + 1);
-      yield { phase, number: this.count(phase), timeline, forMs, ...(mayGuess && { mayGuess }) };
+      yield { phase, number: this.count(phase), timeline, forMs, stages, ...(mayGuess && { mayGuess }) };
     }
   }
 
-  copies(
-    phase: Trial['phase'],
-    trial: Pick<Trial, 'timeline' | 'forMs'>,
-    length: number,
-    mayGuess = false,
-  ): Generator<Trial> {
+  copies(phase: Trial['phase'], trial: Course, length: number, mayGuess = false): Generator<Trial> {
     return this.numbered(phase, Array<typeof trial>(length).fill(trial), mayGuess);
   }
 

@@ -57,10 +57,14 @@ export async function inlineClusters(text: string, read: (file: string) => Promi
   return withFields(text, {
     cluster: files.cluster && old,
     update: files.update && patchBetween(old, overridden(files.update)),
-    setup: versions.some((version) => version.setup) && [...setups].join('\n'),
+    setup: versions.some((version) => version.setup) && inSequence([...setups]),
     network: network === undefined && versions[0]!.network,
   });
 }
+
+/** Each gets a subshell, so that its `cd` does not affect the next one. */
+const inSequence = (commands: readonly string[]) =>
+  commands.length === 1 ? commands[0] : commands.map((command) => `(\n${command}\n)`).join(' && ');
 
 /** Rejects with `ScenarioError` if the file has mistakes. */
 async function readClusterFile(path: string, read: (file: string) => Promise<string>): Promise<Version> {
@@ -95,7 +99,7 @@ async function readClusterFile(path: string, read: (file: string) => Promise<str
   return {
     cluster: defined({ ...fields, folder }),
     network,
-    setup: setup ? `(\n${inFolder}${String(setup).trim()}\n)` : undefined,
+    setup: setup ? inFolder + String(setup).trim() : undefined,
   };
 }
 

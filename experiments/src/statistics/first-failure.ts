@@ -62,7 +62,8 @@ export function describeFirstFailure(run: RunRecord): string {
   if (expectations.some((each) => each.detail === detail && each.reason?.kind === 'workload'))
     return `${expectation} failed: ${finding}.`;
   const fault = hasTime ? faults.findLast((each) => periodOf(each).fromMs <= atMs) : undefined;
-  const before = fault ? ` The last fault before it: ${describeFault(fault)}.` : '';
+  const lead = fault?.kind === 'update' ? 'Before that,' : 'The last fault before it:';
+  const before = fault ? ` ${lead} ${describeFault(fault)}.` : '';
   // The sentence about messages has its nodes and its times, but not the fault.
   return `${expectation} failed${first.reason?.kind === 'messages' ? '' : place}: ${finding}.${before}`;
 }
@@ -81,7 +82,7 @@ export function periodOf({ atMs, forMs, lateMs = 0 }: FaultRecord): TimeWindow {
 /** For example "app-1 was paused at 2 s for 500 ms". */
 export function describeFault(fault: FaultRecord): string {
   const { fromMs, untilMs } = periodOf(fault);
-  const length = untilMs > fromMs ? ` for ${time(untilMs - fromMs)}` : '';
+  const length = untilMs > fromMs && fault.kind !== 'update' ? ` for ${time(untilMs - fromMs)}` : '';
   return `${faultTitle(fault)} at ${time(fromMs)}${length}`;
 }
 

@@ -1,10 +1,17 @@
 /** Whole hunts with one job. Their runs take simulated time, and give the hunt their real evidence. */
 import { planStudy } from '@skep/experiments';
-import { Hunt, type HuntPort, scenarioWith, type TrialResult, timelineInWords } from '@skep/experiments/hunt';
+import {
+  findingInWords,
+  Hunt,
+  type HuntPort,
+  scenarioWith,
+  type TrialResult,
+  timelineInWords,
+} from '@skep/experiments/hunt';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { GUESSED_LOSS } from '../../../experiments/src/evidence/workload/guess.ts';
-import { messages, workload } from './scenarios.ts';
+import { messages, update, workload } from './scenarios.ts';
 import type { Bug } from './scripted-store.ts';
 import { simulatedRun, storeScenario } from './simulated-run.ts';
 
@@ -35,7 +42,8 @@ async function hunted(fields: object, bug: Bug, seed = '1') {
   });
   await hunt.run();
   const [finding] = hunt.findings;
-  return { finding: finding!, words: timelineInWords(finding!.run.timeline, hunt.targets), trials, shown };
+  const words = timelineInWords(finding!.run.timeline, hunt.targets);
+  return { finding: finding!, words, sentence: findingInWords(finding!, hunt.targets), trials, shown };
 }
 
 it.each(['1', '2', '3'])(
@@ -61,4 +69,20 @@ it('ends its trials early at a loss, but shows only runs that had the whole reco
   expect(finding.reruns).toMatchObject({ failed: 5, of: 5 });
   expect(finding.run.record.durationMs).toBeGreaterThan(30_000);
   expect(finding.control!.record.verdict).toBe('passed');
+}, 600_000);
+
+const rehearsal = { workload, update, recovery: '10s', hunt: { faults: ['crash'] } };
+
+it('blames the release for a bug that needs both mixed versions and a crash', async () => {
+  const { finding, sentence } = await hunted(rehearsal, 'loses values in a crash beside the other version');
+  expect(finding.run.stages).toEqual({ nodes: 1 });
+  expect(sentence).toMatch(
+    /^With the new version on 1 node, then [^:]+ killed [^:]+: .+ \(5 of 5 reruns\)\. The release is the cause: the old version alone passed 5 of 5 runs/,
+  );
+  expect(finding.control!.record.verdict).toBe('passed');
+}, 600_000);
+
+it('blames no release for a bug that the old version has too', async () => {
+  const { sentence } = await hunted(rehearsal, 'loses values in a crash');
+  expect(sentence).toContain('(5 of 5 reruns). The release is not the cause');
 }, 600_000);

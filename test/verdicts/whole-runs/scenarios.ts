@@ -159,3 +159,5 @@ export function someActions(nodes: readonly string[]) {
     .map(([tenths, action]) => ({ at: `${tenths * 100}ms`, ...action }));
   return fc.array(entry, { maxLength: 3 });
 }
+
+export const update = { groups: { store: { env: { VERSION: 2 } } } };

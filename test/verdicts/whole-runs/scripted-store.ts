@@ -40,6 +40,12 @@ export type Bug =
   | 'finishes early'
   | 'falls silent'
   | 'serves nothing after a restart'
+  /** These hit every node. The new version is the one with the variable `VERSION`. */
+  | 'cannot read the new data'
+  | 'cannot read the data once all are new'
+  | 'loses values in its migration'
+  | 'loses values in a crash beside the other version'
+  | 'loses values in a crash'
   /** This one hits store-1, which no fault touches. The time counts from when that node is ready. */
   | `crashes after ${number} ms`;
 
@@ -143,6 +149,9 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
   #isLocked = false;
   #isDiskFull = false;
   #isDisconnected = false;
+  #isNew = false;
+  /** Whether the data has the format of the new version. */
+  #isMigrated = false;
   #tries = 0;
 
   constructor(slot: string, host: SimHost, store: ScriptedStore) {
@@ -169,7 +178,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     // The agent empties a disk with this command, which prints the files.
     if (spec.command === 'find') process.output = () => 'log';
     if (spec.hasInput) process.write = (line) => void this.#answer(process, line.trim().split(' ')[1]);
-    else if (command === 'store') void this.#serve(process);
+    else if (command === 'store') void this.#serve(process, spec.env?.VERSION !== undefined);
     else void this.#execute(command, process).then((code) => process.exit(code));
     return process;
   }
@@ -259,7 +268,26 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     return lacks ? log.filter((value) => !this.#missed.has(value)) : log;
   }
 
-  async #serve(program: ScriptedProcess): Promise<void> {
+  /** Returns false if this version refuses the data. */
+  #openData(isNew: boolean): boolean {
+    const { bug, log, nodes } = this.#store;
+    const all = [...nodes.values()];
+    if (isNew && !this.#isNew && bug === 'loses values in its migration') log.shift();
+    this.#isNew = isNew;
+    this.#isMigrated ||= isNew && bug === 'cannot read the new data';
+    if (bug === 'cannot read the data once all are new' && all.every((node) => node.#isNew))
+      for (const node of all) node.#isMigrated = true;
+    return isNew || !this.#isMigrated;
+  }
+
+  #noteKill(): void {
+    const { bug, log, nodes } = this.#store;
+    const isMixed = nodes.values().some((node) => node.#isNew !== this.#isNew);
+    const isAffected = bug === 'loses values in a crash beside the other version' && isMixed;
+    if (isAffected || bug === 'loses values in a crash') log.shift();
+  }
+
+  async #serve(program: ScriptedProcess, isNew: boolean): Promise<void> {
     const { clock } = this.#host;
     if (this.#has('ignores SIGTERM')) {
       const kill = program.stop.bind(program);
@@ -267,6 +295,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     }
     const stop = program.stop.bind(program);
     program.stop = async (graceMs = 0) => {
+      if (graceMs === 0 && program.state !== 'ended') this.#noteKill();
       this.#isShuttingDown = graceMs > 0 && this.#has('loses writes at its shutdown');
       if (this.#isShuttingDown) await sleep(clock, SHUTDOWN_MS);
       this.#isShuttingDown = false;
@@ -276,6 +305,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     if (this.#has('lacks its command')) void sleep(clock, 10).then(() => program.exit(127));
     await sleep(clock, START_MS);
     if (program.state === 'ended') return;
+    if (!this.#openData(isNew)) return program.exit(1);
     if (this.#has('never starts again') && this.#store.served.has(this.#slot)) return;
     this.#store.served.add(this.#slot);
     if (this.#program !== undefined) this.#store.restartsMs.set(this.#slot, clock.wallTime());

@@ -5,11 +5,11 @@ import { studyFiles } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
 import {
   type Alarm,
+  courseInWords,
   type Hunt,
   isSearch,
   type Trial,
   type TrialResult,
-  timelineInWords,
 } from '@skep/experiments/hunt';
 import type { Context } from '../../basics/context.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
@@ -22,6 +22,7 @@ const phaseNames: Partial<Record<Trial['phase'], string>> = {
   alone: 'retry',
   shrink: 'shrink',
   confirm: 'rerun',
+  old: 'old',
 };
 
 /** For example "run 3" or "rerun 1". */
@@ -61,13 +62,13 @@ export function createHuntBoard(
         detail: isSearching ? timeLeft() : 'shrinking and confirming a failure',
       },
       ...[...running].map(([trial, atMs]) => {
-        const detail = `at ${Math.round(atMs / 1_000)} s: ${timelineInWords(trial.timeline, hunt.targets)}`;
+        const detail = `at ${Math.round(atMs / 1_000)} s: ${courseInWords(trial, hunt.targets)}`;
         return { label: labelOf(trial), fraction: undefined, detail };
       }),
     ]);
   };
   const printResult = (result: TrialResult) => {
-    const { timeline, record, wasOverloaded } = result;
+    const { record, wasOverloaded } = result;
     const ofOtherFailure = hunt.failsOtherwise(result) ? 'in another way' : '';
     const remark = isSearch(result) ? timeLeft() : ofOtherFailure;
     // The summary shows such a crash, once for all its runs.
@@ -76,7 +77,7 @@ export function createHuntBoard(
     const { length: missed } = record.faults.filter(({ hasHappened, problem }) => problem && !hasHappened);
     const ofMissed = missed === 0 ? '' : `, but ${countOf(missed, 'fault')} did not happen`;
     const words =
-      (failedStart ?? timelineInWords(timeline, hunt.targets) + ofMissed) + (remark && ` (${remark})`);
+      (failedStart ?? courseInWords(result, hunt.targets) + ofMissed) + (remark && ` (${remark})`);
     note(printable(`  ${labelOf(result).padEnd(10)} ${record.verdict.padEnd(7)} ${words}`));
     const problem = failedStart === undefined ? record.problem : undefined;
     for (const line of problem?.split('\n') ?? []) note(printable(`             ${line}`));

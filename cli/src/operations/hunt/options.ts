@@ -3,7 +3,15 @@
 import { join } from 'node:path';
 import { hasPrograms } from '@skep/contract';
 import { planStudy, runSizeOf, type StudyPlan } from '@skep/experiments';
-import { type HuntPlan, longFaults, nameOf, scenarioWith, Targets, type Trial } from '@skep/experiments/hunt';
+import {
+  type Course,
+  type HuntPlan,
+  longFaults,
+  nameOf,
+  scenarioWith,
+  Targets,
+  type Trial,
+} from '@skep/experiments/hunt';
 import { version } from '@skep/host/version';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
@@ -58,7 +66,7 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
   if (study.runs.length > 1)
     throw usageError('A hunt makes its own runs. Remove vary and repeats from the scenario.');
   const { text, plan } = study.hunt;
-  const planOf = (trial: Pick<Trial, 'timeline' | 'forMs' | 'mayGuess'>): StudyPlan => {
+  const planOf = (trial: Course & Pick<Trial, 'mayGuess'>): StudyPlan => {
     const planned = planStudy(scenarioWith(text, plan, trial), options);
     const { directory, packs, builds } = study.variants[0]!.plan;
     Object.assign(

@@ -22,6 +22,7 @@ import {
   findingReport,
   formatNodeLine,
   type Hunt,
+  isReleaseToBlame,
   kindsOf,
   listed,
   type NodeLine,
@@ -189,6 +190,8 @@ export class HuntReport {
         reruns,
         needsNoFault: timeline.length === 0,
         timeline,
+        stages: run.stages,
+        isReleaseToBlame: isReleaseToBlame(finding),
         file,
         command,
         bundle,
@@ -307,8 +310,10 @@ export class HuntReport {
 
   #whyBroken({ record }: TrialResult): string {
     const reason = record.problem ?? symptomsOf(record, this.#hunt.targets)[0]!.text;
-    return record.verdict === 'inconclusive'
-      ? `The run without faults could not be completed, so the hunt did not start.\n  ${reason}`
+    if (record.verdict === 'inconclusive')
+      return `The run without faults could not be completed, so the hunt did not start.\n  ${reason}`;
+    return record.stages
+      ? `The rehearsal fails even without faults, so the hunt did not start. \`skep run\` shows its stages.\n  ${reason}`
       : `The test is broken, because it does not pass without faults. Correct it with \`skep run\`.\n  ${reason}`;
   }
 

@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { messageOf } from '@skep/contract/unknown-values';
 import { runSizeOf } from '@skep/experiments';
-import { Hunt, type HuntPort, type Trial, timelineInWords, UsualLines } from '@skep/experiments/hunt';
+import { courseInWords, Hunt, type HuntPort, type Trial, UsualLines } from '@skep/experiments/hunt';
 import type { Context } from '../../basics/context.ts';
 import { usableCores } from '../../basics/cores.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -47,7 +47,7 @@ async function performHunt(context: Context, assignment: HuntAssignment, text: s
   const planOf = (trial: Trial) => assignment.planOf(trial).variants[0]!.plan;
   const port: HuntPort = {
     run(trial, cancel) {
-      watch.start(trial, labelOf(trial), timelineInWords(trial.timeline, hunt.targets));
+      watch.start(trial, labelOf(trial), courseInWords(trial, hunt.targets));
       const result = budget.spend(planOf(trial), () => runTrial(trial, cancel));
       return result.finally(() => watch.stop(trial, 'cancelled'));
     },

@@ -8,13 +8,19 @@ import {
   parseMetric,
   scriptFields,
   scriptLimits,
+  updatedSlots,
 } from '@skep/contract';
 import { yamlOptions } from '@skep/contract/yaml-options';
 import { type Document, isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
+import type { Stages } from './stages.ts';
 import { allNodes, endOfTimeline, faultsIn, type HuntPlan, type Timed, type TimedFault } from './targets.ts';
 
 /** Time after the recovery for programs to become ready, and for the last reports. */
 const SLACK_MS = 120_000;
+/** No generated fault is earlier. The later times stand still during an update, so all faults meet its result. */
+const FIRST_STAGE_MS = 1_000;
+/** The time between the end of the faults and the last stage. */
+const LAST_STAGE_DELAY_MS = 2_000;
 const seconds = (ms: number) => `${ms / 1_000}s`;
 
 function entryOf({ atMs, fault, role }: TimedFault): object {
@@ -79,15 +85,26 @@ function postponeMetrics(
   }
 }
 
+/** Replaces the update by a variable that no program reads. That restarts the same programs. */
+function keepOldVersion(document: Document, plan: HuntPlan): void {
+  const names = [...updatedSlots(plan).keys()].filter((name) => plan.cluster.groups?.[name] !== undefined);
+  const groups = Object.fromEntries(names.map((name) => [name, { env: { ONLY_A_RESTART: 1 } }]));
+  document.set('update', document.createNode({ groups }, { flow: true }));
+}
+
+/** What a run of a hunt adds to the scenario. */
+export interface Course {
+  readonly timeline: readonly Timed[];
+  /** The min length of the run. */
+  readonly forMs?: number | undefined;
+  /** Without them, a scenario with `update` has the stages of `skep run`. */
+  readonly stages?: Stages | undefined;
+}
+
 /**
- * `plan` is the parsed form of `text`, and `forMs` is a min length for the run. The result keeps the comments and the
- * layout of the user's file.
+ * `plan` is the parsed form of `text`. The result keeps the comments and the layout of the user's file.
  */
-export function scenarioWith(
-  text: string,
-  plan: HuntPlan,
-  { timeline, forMs = 0 }: { timeline: readonly Timed[]; forMs?: number | undefined },
-): string {
+export function scenarioWith(text: string, plan: HuntPlan, { timeline, forMs = 0, stages }: Course): string {
   const document = parseDocument(text, yamlOptions);
   const actions: object[] = document.toJS(yamlOptions).hunt?.actions ?? [];
   const faults = faultsIn(timeline);
@@ -97,12 +114,22 @@ export function scenarioWith(
   // The runs without such a fault get the same disks, so that a control differs only in its faults.
   if (plan.hunt.faults?.some((kind) => kind === 'power' || kind === 'disk') && hasPrograms(plan.cluster))
     document.setIn(['cluster', 'powerCuts'], true);
+  if (stages?.keepsOldVersion) keepOldVersion(document, plan);
+  if (stages)
+    append(document, ['timeline'], {
+      at: seconds(FIRST_STAGE_MS),
+      update: { to: 'new', nodes: stages.nodes },
+    });
   for (const each of timeline) {
     const entry = 'fault' in each ? entryOf(each) : { at: seconds(each.atMs), ...actions[each.action] };
     append(document, ['timeline'], entry);
   }
 
   const quietMs = Math.ceil(endOfTimeline(plan, timeline) / 1_000) * 1_000;
+  if (stages?.end) {
+    const at = seconds(Math.max(forMs, quietMs + LAST_STAGE_DELAY_MS));
+    append(document, ['timeline'], { at, update: { to: stages.end } });
+  }
   const { downloads, healed, metrics = [] } = plan.expect;
   const { recoveryMs } = plan;
   const endMs = Math.max(plan.forMs, forMs, quietMs + recoveryMs);

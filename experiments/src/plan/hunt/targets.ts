@@ -313,7 +313,13 @@ export function huntIssues(plan: HuntPlan): ScenarioIssue[] {
       ['hunt', 'faults'],
       'a fault of your own reaches only programs: name a group that has a command in nodes',
     );
-  plan.timeline.forEach(({ when }, index) => {
+  if (plan.next && !nodes.some(runsProgram))
+    add(
+      ['update'],
+      'a hunt rehearses only the update of programs: name a group that has a command in hunt.nodes',
+    );
+  plan.timeline.forEach(({ when, update }, index) => {
+    if (update) add(['timeline', index, 'update'], 'a hunt chooses the stages itself: remove this entry');
     if (when) add(['timeline', index, 'when'], 'a hunt must know the time of each action: use at or every');
   });
   plan.expect.metrics?.forEach(({ holds, untilMs, fromMs, withinMs }, index) => {
