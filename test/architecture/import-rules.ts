@@ -39,7 +39,7 @@ export const TEST_CODE = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures)/
 export const directIo = [
   '^host/src/(node|sqlite)/',
   '^linux/src/(computer|files|namespaces)/',
-  '^linux/src/(network/helper|programs/(archives|commands|environments|image-programs|local-programs|(named-)?pipes|tree))\\.ts$',
+  '^linux/src/(network/helper|programs/(archives|commands|environments|image-(programs|service)|local-programs|(named-)?pipes|tree))\\.ts$',
   '^node-agent/src/(main\\.ts|health-check\\.ts|machine/|strategy/sandbox\\.ts)',
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',

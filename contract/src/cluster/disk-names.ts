@@ -1,22 +1,29 @@
 /** Names, sorts and selects disks. This needs no zod, so the dashboard can use it. */
 import { shortList } from '../words.ts';
-import type { Disk } from './disks.ts';
+
+/** The fields of a `Disk` that say whose it is. */
+interface DiskNames {
+  readonly id: string;
+  readonly deployment: string;
+  readonly cluster: string;
+  readonly slot: string;
+}
 
 /** For example `db-3 (vol-0123)`. */
-export const describeDisk = ({ slot, id }: Pick<Disk, 'slot' | 'id'>): string => `${slot} (${id})`;
+export const describeDisk = ({ slot, id }: Pick<DiskNames, 'slot' | 'id'>): string => `${slot} (${id})`;
 
-export const describeDisks = (disks: readonly Pick<Disk, 'slot' | 'id'>[]): string =>
+export const describeDisks = (disks: readonly Pick<DiskNames, 'slot' | 'id'>[]): string =>
   shortList(disks.map(describeDisk));
 
 const byName = new Intl.Collator('en', { numeric: true });
 
 /** Sorts disks by their deployments, clusters and nodes. A runner lists them in any order. */
-export function inNodeOrder<D extends Disk>(disks: readonly D[]): D[] {
-  const keyOf = ({ deployment, cluster, slot }: Disk) => `${deployment} ${cluster} ${slot}`;
+export function inNodeOrder<D extends DiskNames>(disks: readonly D[]): D[] {
+  const keyOf = ({ deployment, cluster, slot }: DiskNames) => `${deployment} ${cluster} ${slot}`;
   return disks.toSorted((one, other) => byName.compare(keyOf(one), keyOf(other)));
 }
 
 /** The disks that a node can find by its name. */
-export function currentDisks<D extends Disk>(disks: readonly D[]): D[] {
+export function currentDisks<D extends { state: string; assignment?: unknown }>(disks: readonly D[]): D[] {
   return disks.filter(({ state, assignment }) => state !== 'deleting' && assignment === undefined);
 }
