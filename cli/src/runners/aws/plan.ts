@@ -145,7 +145,9 @@ export function describeDeployment({ controlApi, estimatedMs, ...plan }: Plan): 
     ['control API', controlApi === 'restarts' ? 'restarts, while the nodes keep running' : controlApi],
     [
       'time',
-      estimatedMs > 0 ? `about ${countOf(estimatedMs / 60_000, 'minute')} for the rolling update` : '',
+      estimatedMs > 0
+        ? `about ${countOf(Math.ceil(estimatedMs / 60_000), 'minute')} for the rolling update`
+        : '',
     ],
   ]);
 }
