@@ -90,8 +90,7 @@ export function statusCommand(perform: Perform): Command {
           ...faults[index]!.map((fault) => `  fault   ${describeFault(fault)}, ${timeLeft(fault, nowMs)}`),
         ]);
         for (const line of lines) context.output.line(line);
-        const unused = describeUnusedDisks(disks);
-        if (unused !== undefined) context.output.line(unused);
+        for (const line of describeUnusedDisks(disks)) context.output.line(line);
       }),
     );
 }

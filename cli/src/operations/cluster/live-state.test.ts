@@ -1,6 +1,6 @@
-import type { ClusterView } from '@skep/contract';
+import type { ClusterView, Disk } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { describeNewerAmi } from './live-state.ts';
+import { describeNewerAmi, describeUnusedDisks } from './live-state.ts';
 
 const cluster = { name: 'bees', newerAmi: { id: 'ami-2', slots: ['db-1'] } } as unknown as ClusterView;
 
@@ -12,4 +12,15 @@ it('names a newer AMI, and the command that brings it to the nodes', () => {
 
 it('gives no advice about an AMI during an update, which would refuse the command', () => {
   expect(describeNewerAmi({ ...cluster, update: { state: 'running' } } as ClusterView, {})).toEqual([]);
+});
+
+it('does not say that a node gets a disk again that a restore has left over', () => {
+  const disks = [undefined, 'replaced', 'prepared'].map(
+    (assignment, at) => ({ cluster: 'mq', slot: `db-${at + 1}`, state: 'unused', assignment }) as Disk,
+  );
+  expect(describeUnusedDisks(disks)).toEqual([
+    expect.stringMatching(/^Unused disks: db-1 of mq\. A node of the same name gets/),
+    expect.stringMatching(/restore.*: db-2 of mq.* db-3 of mq\. No node/),
+  ]);
+  expect(describeUnusedDisks(disks.slice(1))).toHaveLength(1);
 });

@@ -108,13 +108,15 @@ export function describeUnknownMachines(disks: readonly Disk[]): string[] {
   });
 }
 
-/** Undefined if every disk has a node. */
-export function describeUnusedDisks(disks: readonly Disk[]): string | undefined {
-  const unused = disks
-    .filter(({ state }) => state === 'unused')
-    .map(({ cluster, slot }) => `${slot} of ${cluster}`);
-  if (unused.length === 0) return undefined;
-  return `Unused disks: ${shortList(unused)}. A node of the same name gets its disk again. See \`skep disks\`.`;
+/** Empty if every disk has a node. */
+export function describeUnusedDisks(disks: readonly Disk[]): string[] {
+  const unused = disks.filter(({ state }) => state === 'unused');
+  return [...Map.groupBy(unused, ({ assignment }) => assignment !== undefined)].map(([isLeftOver, own]) => {
+    const names = shortList(own.map(({ cluster, slot }) => `${slot} of ${cluster}`));
+    return isLeftOver
+      ? `Disks that a restore has left over: ${names}. No node finds them by name. To delete them, see \`skep disks\`.`
+      : `Unused disks: ${names}. A node of the same name gets its disk again. See \`skep disks\`.`;
+  });
 }
 
 function describeDiskTroubles({ slot, program }: NodeView): string[] {
