@@ -105,6 +105,6 @@ async function replaceAtOnce(
   );
   context.output.result(views);
   context.output.line(
-    `Launching ${shortList(views.map(({ id }) => id))}. Check the progress with \`skep nodes redeployments\`.`,
+    `Launching ${shortList(views.map(({ id }) => id))}. This command does not wait until a new machine is healthy. Check the progress with \`skep nodes redeployments\`.`,
   );
 }
