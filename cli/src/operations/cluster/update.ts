@@ -43,7 +43,10 @@ export async function followUpdate(
     if (!printed.has(line)) board.print(line);
     printed.add(line);
   };
-  const goesOn = `The update goes on. To stop it, run \`${advisedCommand(['update', 'cancel'], flags)}\`.`;
+  const goesOn =
+    begun.state === 'stopping'
+      ? `The update is stopping, but still finishes its open replacements. See \`${advisedCommand(['update', 'status'], flags)}\`.`
+      : `The update goes on. To stop it, run \`${advisedCommand(['update', 'cancel'], flags)}\`.`;
   const untilMs = host.clock.now() + (flags.timeout ?? Infinity);
   try {
     for (let update = begun; ; update = await readUpdate(context, target, printOnce)) {
