@@ -40,7 +40,7 @@ export {
 } from './run/experiment.ts';
 export { analyse, runWarnings } from './statistics/analyse.ts';
 export { estimate, ratio } from './statistics/bootstrap.ts';
-export { describeChanges } from './statistics/changes.ts';
+export { describeChanges, describeStage } from './statistics/changes.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
 export { describeFirstFailure } from './statistics/first-failure.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';

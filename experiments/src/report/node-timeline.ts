@@ -15,26 +15,44 @@ import {
 } from '@skep/contract/events/node-rows';
 import { inOrderOfTime } from '@skep/contract/events/story';
 import { Readings } from '@skep/contract/study/readings';
-import { type ComponentChild, h } from 'preact';
+import { type ComponentChild, h, type RenderableProps } from 'preact';
 import type { StudyResults } from '../statistics/results.ts';
 import { columnsBySlot, drawOperations, LANES_HEIGHT, operationsLegend } from './operation-marks.ts';
 
 const MAX_TIMELINES = 3;
-const MAX_ROWS = 30;
+export const MAX_ROWS = 30;
 /** A cluster up to this size also has rows for the nodes to which nothing happened. */
 const FEW_NODES = 12;
 /** A narrower page scrolls, because the words in the rows are cut for this width. */
-const WIDTH = 960;
+export const WIDTH = 960;
 /** In a report, red is only for the failure. */
 const colours = { ...outageColours, down: 'ink', 'cut off': 'v0' };
 
-/** Shows one run of each of the first variants. Failed runs come first. */
-export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChild {
+/** One run of each of the first variants. Failed runs come first. `which` names the run at the end of a heading. */
+export function examplesOf({ variants, repeats }: StudyResults) {
   const examples = variants.flatMap(({ name, example }) => (example?.run.logs ? { name, ...example } : []));
   examples.sort(
     (one, other) => Number(other.run.verdict === 'failed') - Number(one.run.verdict === 'failed'),
   );
-  return examples.slice(0, MAX_TIMELINES).map(({ name, run, samples, events, history, folder = '.' }) => {
+  return examples.slice(0, MAX_TIMELINES).map((example) => ({
+    ...example,
+    which: variants.length * repeats > 1 ? `: ${example.name}, seed ${example.run.seed}` : '',
+  }));
+}
+
+/** The SVG element for `drawRows`. */
+export function RowsCanvas({
+  height,
+  label,
+  children,
+}: RenderableProps<{ height: number; label: string }>): ComponentChild {
+  const style = `width:calc(100% - ${NAME_WIDTH + 8}px);min-width:${WIDTH}px;margin:8px 0 0 ${NAME_WIDTH}px`;
+  const svg = h('svg', { height, style, role: 'group', 'aria-label': label }, children);
+  return h('div', { class: 'scroll', tabindex: 0 }, svg);
+}
+
+export function NodeTimelines(results: StudyResults): ComponentChild {
+  return examplesOf(results).map(({ which, run, samples, events, history, folder = '.' }) => {
     const all = nodeRowsOf(inOrderOfTime([...events()]));
     const readings = new Readings();
     for (const { slot, atMs, metrics } of samples()) readings.add(slot, atMs, metrics);
@@ -76,7 +94,6 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
       colours,
       links,
     });
-    const which = variants.length * repeats > 1 ? `: ${name}, seed ${run.seed}` : '';
     const notes = [
       'A mark in a row is an event of the program, or a short fault. Point at any mark for details. In the saved report, a name opens its log.',
       all.length > wanted.length &&
@@ -87,7 +104,6 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
       h('span', { style: `color:var(--${bandColour(place)});opacity:.6;margin-left:8px` }, ' ■\u00a0'),
       flag,
     ]);
-    const style = `width:calc(100% - ${NAME_WIDTH + 8}px);min-width:${WIDTH}px;margin:8px 0 0 ${NAME_WIDTH}px`;
     return h(
       'section',
       null,
@@ -100,14 +116,10 @@ export function NodeTimelines({ variants, repeats }: StudyResults): ComponentChi
       ),
       operationsLegend(operations, failed),
       h(
-        'div',
-        { class: 'scroll', tabindex: 0 },
-        h(
-          'svg',
-          { height: heightOfRows(rows, gap), style, role: 'group', 'aria-label': 'A row for each node' },
-          gap > 0 && lanes,
-          picture,
-        ),
+        RowsCanvas,
+        { height: heightOfRows(rows, gap), label: 'A row for each node' },
+        gap > 0 && lanes,
+        picture,
       ),
     );
   });

@@ -8,9 +8,11 @@ import { describeFault, faultsBeforeFailure } from '../statistics/first-failure.
 import { formatValue } from '../statistics/format.ts';
 import type { StudyResults } from '../statistics/results.ts';
 import type { StudySummary } from '../statistics/summary.ts';
+import { badge } from './badge.ts';
 import { ChartView, FoldedTable } from './chart-view.ts';
 import { chartsOf } from './charts/index.ts';
 import { NodeTimelines } from './node-timeline.ts';
+import { Stages } from './stages.ts';
 import { PAGE_STYLES } from './styles.ts';
 import { metricsTable, runsTable } from './tables.ts';
 
@@ -93,7 +95,9 @@ function Report({ results, summary }: ReportProps): ComponentChild {
         laterLines.map((line) => h('p', null, line)),
       ),
     ),
-    failedRun ? h(FaultsBefore, failedRun) : warningList,
+    !failedRun && warningList,
+    h(Stages, results),
+    failedRun && h(FaultsBefore, failedRun),
     leading === 0 && timelines,
     h(Evidence, summary),
     failedRun && warnings.length > 0 && section('Warnings', warningList),
@@ -111,7 +115,8 @@ function Report({ results, summary }: ReportProps): ComponentChild {
 const MAX_LISTED_FAULTS = 12;
 
 function FaultsBefore(run: RunRecord): ComponentChild {
-  if (run.faults.length === 0) return null;
+  // The picture of the stages already shows their updates.
+  if (run.faults.every(({ kind }) => run.stages && kind === 'update')) return null;
   const faults = faultsBeforeFailure(run);
   const items = faults.slice(-MAX_LISTED_FAULTS).map((fault) => h('li', null, describeFault(fault)));
   const omitted = faults.length - items.length;
@@ -201,21 +206,4 @@ function Appendix({ results, summary }: ReportProps): ComponentChild {
 
 function section(title: string, ...content: ComponentChild[]): ComponentChild {
   return h('section', null, h('h2', null, title), content);
-}
-
-const badges = {
-  logo: { fill: 'var(--honey)', stroke: 'none', d: '' },
-  passed: { fill: 'var(--honey)', stroke: '#2b1c00', d: 'M6 10l3 3 5-6' },
-  failed: { fill: 'var(--dead)', stroke: 'var(--paper)', d: 'M7 7l6 6m0-6l-6 6' },
-  inconclusive: { fill: 'var(--doubt)', stroke: 'var(--paper)', d: 'M6 10h8' },
-};
-
-function badge(kind: keyof typeof badges, size: number): ComponentChild {
-  const { fill, stroke, d } = badges[kind];
-  return h(
-    'svg',
-    { width: size, height: size, viewBox: '0 0 20 20', role: 'img', 'aria-label': kind },
-    h('path', { d: 'M10 0l9 5v10l-9 5-9-5V5z', style: { fill } }),
-    h('path', { d, fill: 'none', 'stroke-width': 2, 'stroke-linecap': 'round', style: { stroke } }),
-  );
 }

@@ -95,8 +95,9 @@ section, .tiles { margin-top: 28px }
 .stacked .facts ul { columns: 420px; column-gap: 40px }
 .stacked .facts li { break-inside: avoid }
 .facts h2 { margin-bottom: 8px }
-.facts li { display: flex; gap: 9px; margin-bottom: 8px }
-.facts li svg { margin-top: 2px }
+.stages ul { margin-top: 10px }
+.facts li, .stages li { display: flex; gap: 9px; margin-bottom: 8px }
+.facts li svg, .stages li svg { margin-top: 2px }
 pre { padding: 10px 12px; border-radius: 8px; background: var(--sunk); white-space: pre-wrap;
   font: 12px/1.6 ui-monospace,monospace; user-select: all }
 .evidence { margin-top: 6px; user-select: text }

@@ -1,5 +1,6 @@
 /** Says in words what happened to the cluster: which nodes died, were replaced or left. */
-import { faultKinds, nodesHitIn, type RunRecord, traitsOf } from '@skep/contract';
+import { faultKinds, nodesHitIn, type RunRecord, type StageRecord, traitsOf } from '@skep/contract';
+import { countOf, shortList } from '@skep/contract/words';
 
 const MAX_NAMED = 5;
 
@@ -41,4 +42,10 @@ export function describeChanges(runs: readonly RunRecord[]): string {
 
 function rangeOf(counts: readonly number[]): string {
   return [...new Set([Math.min(...counts), Math.max(...counts)])].join(' to ');
+}
+
+/** For example "app-1 back to the old version". */
+export function describeStage({ to, nodes, slots }: StageRecord): string {
+  const planned = nodes ? countOf(nodes, 'node') : 'all nodes';
+  return `${slots.length > 0 ? shortList(slots) : planned} ${to === 'new' ? 'to the new' : 'back to the old'} version`;
 }

@@ -12,8 +12,14 @@ import {
   type RunRecord,
   splitGroup,
 } from '@skep/contract';
-import { countOf, shortList } from '@skep/contract/words';
-import { coverageOf, describeChanges, describeFirstFailure, runWarnings } from '@skep/experiments';
+import { countOf } from '@skep/contract/words';
+import {
+  coverageOf,
+  describeChanges,
+  describeFirstFailure,
+  describeStage,
+  runWarnings,
+} from '@skep/experiments';
 import { formatBytes, formatDuration, printable, wrapParts } from '../../basics/terminal/format.ts';
 import { Footnotes } from './footnotes.ts';
 
@@ -63,10 +69,10 @@ function downloadLines(download: DownloadSummary): string[] {
 }
 
 function stageLines({ stages = [] }: RunRecord): string[] {
-  return stages.map(({ to, nodes, slots, tookMs, outcome, detail }, at) => {
-    const who = slots.length > 0 ? shortList(slots) : nodes ? countOf(nodes, 'node') : 'all nodes';
+  return stages.map((stage, at) => {
+    const { tookMs, outcome, detail } = stage;
     const time = tookMs === undefined ? '' : `, in ${formatDuration(tookMs)}`;
-    const change = `${who} ${to === 'new' ? 'to the new' : 'back to the old'} version${time}`;
+    const change = `${describeStage(stage)}${time}`;
     return `  ${marks[outcome]} ${`stage ${at + 1}`.padEnd(12)} ${change}${detail ? `: ${detail}` : ''}`;
   });
 }
