@@ -1,10 +1,16 @@
+import { join, parse } from 'node:path';
+import { hasGroupWith } from '@skep/contract';
+import { shellCommand } from '@skep/experiments/shell-command';
 import type { Host } from '@skep/p2p-core';
 import { Command, InvalidArgumentError } from 'commander';
 import { absolutePath } from '../../basics/arguments.ts';
-import type { Perform } from '../../basics/context.ts';
+import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { usageError } from '../../basics/failure.ts';
 import { builtFile } from '../../basics/programs.ts';
+import { rehearsalText, TEST_SECRETS, workloadGroups } from '../../operations/scenario/rehearsal-template.ts';
+import { readScenario } from '../../operations/scenario/scenario-file.ts';
+import { readSpec } from '../../operations/scenario/spec-file.ts';
 
 const NAME_HELP = 'lower-case letters, digits and dashes';
 
@@ -105,14 +111,63 @@ export function newCommand(perform: Perform): Command {
         return exitCodes.ok;
       }),
     );
-  return new Command('new').description('Write files to start from').addCommand(strategy).addCommand(program);
+  const rehearsal = subcommand(
+    'rehearsal',
+    'Write a scenario that rehearses an update of a cluster file, NAME-rehearsal.yaml, and a copy of that file to edit, NAME-next.yaml',
+  )
+    .argument('<file>', 'the cluster file that is deployed, NAME.yaml')
+    .action((file: string, flags: { json?: boolean }) =>
+      perform(flags, (context) => writeRehearsal(context, file)),
+    );
+  return new Command('new')
+    .description('Write files to start from')
+    .addCommand(strategy)
+    .addCommand(program)
+    .addCommand(rehearsal);
+}
+
+/** Both new files lie beside the cluster file, so that its relative paths also work in the copy. */
+async function writeRehearsal(context: Context, file: string): Promise<void> {
+  const { host, output } = context;
+  const text = await readScenario(host, file);
+  if (/^cluster:/m.test(text))
+    throw usageError(
+      `${file} is a scenario. Name the cluster file that you deploy, or add \`update\` to this scenario.`,
+    );
+  const { spec } = await readSpec(context, file);
+  if (workloadGroups(spec).length === 0)
+    throw usageError(
+      `${file} has no nodes that run a program. Name a cluster file in which a group has \`command\`, \`image\` or \`build\`.`,
+    );
+  const { dir, base, name, ext } = parse(file);
+  const nextBase = `${name}-next${ext}`;
+  const next = join(dir, nextBase);
+  const scenario = join(dir, `${name}-rehearsal.yaml`);
+  const texts = { [scenario]: rehearsalText(spec, base, nextBase), [next]: text };
+  await writeNew(host.files, texts, 'Rename it, and run this command again.');
+  const steps = [
+    `In ${next}, make the change that you want to release.`,
+    `In ${scenario}, write the commands \`add\` and \`read\`.`,
+    ...(hasGroupWith(spec, 'secrets')
+      ? [
+          `In ${join(dir, TEST_SECRETS)}/, create the secrets that the scenario names. Do not copy the deployed ones.`,
+        ]
+      : []),
+    `Run: ${shellCommand(['skep', 'run', scenario])}`,
+  ];
+  output.line(`Wrote ${scenario}, and ${next} as a copy of ${file}. Next:`);
+  for (const [at, step] of steps.entries()) output.line(`  ${at + 1}. ${step}`);
+  output.result({ scenario: absolutePath(scenario), update: absolutePath(next) });
 }
 
 /** Writes no file if one of them exists. */
-async function writeNew(files: Host['files'], texts: Record<string, string>): Promise<void> {
+async function writeNew(
+  files: Host['files'],
+  texts: Record<string, string>,
+  advice = 'Choose another name.',
+): Promise<void> {
   for (const file of Object.keys(texts)) {
-    if (await files.stat(absolutePath(file)))
-      throw usageError(`${file} already exists. Choose another name.`);
+    if (await files.stat(absolutePath(file))) throw usageError(`${file} already exists. ${advice}`);
   }
   for (const [file, text] of Object.entries(texts))
     await files.createExclusive(absolutePath(file), new TextEncoder().encode(text));
