@@ -138,11 +138,21 @@ export function isLoopback(ip: string): boolean {
   return /^(::ffff:)?127\./.test(ip) || ip === '::1';
 }
 
+/** Includes 100.64.0.0/10, because providers and VPNs use it as a local network. */
+const localNetworks =
+  /^(10\.|192\.168\.|169\.254\.|172\.(1[6-9]|2\d|3[01])\.|100\.(6[4-9]|[7-9]\d|1[01]\d|12[0-7])\.|(f[cd][\da-f]|fe[89ab])[\da-f]:)/;
+
 /** 0 is this computer, 1 a local network and 2 the internet. -1 is multicast or reserved. */
 export function reachOf(ip: string): number {
   if (/^(0\.|2(2[4-9]|[3-5]\d)\.|::$|ff[\da-f]{2}:)/.test(ip)) return -1;
   if (/^(127\.|::1$)/.test(ip)) return 0;
-  return /^(10\.|192\.168\.|169\.254\.|172\.(1[6-9]|2\d|3[01])\.|(f[cd][\da-f]|fe[89ab])[\da-f]:)/.test(ip)
-    ? 1
-    : 2;
+  return localNetworks.test(ip) ? 1 : 2;
+}
+
+/**
+ * Whether `ip` may pass between us and the computer at `other`. A distant computer must not learn local addresses, or make us call
+ * programs on this computer or in its network.
+ */
+export function isSharable(ip: string, other: string): boolean {
+  return reachOf(ip) >= reachOf(other);
 }

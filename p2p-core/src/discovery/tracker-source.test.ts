@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { type Address, type Host, HostError } from '@skep/host';
+import { type Address, type Host, HostError, type HttpInit } from '@skep/host';
 import { createNodeHost } from '@skep/host/node';
 import { expect, test, vi } from 'vitest';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
@@ -50,6 +50,27 @@ test('resolves peer host names from a tracker', async () => {
     { host: '10.0.0.2', port: 2 },
     { host: '10.0.0.3', port: 2 },
   ]);
+  await source.stop();
+});
+
+test('takes no local peers from a tracker on the internet, not even by name', async () => {
+  const peers = ['127.0.0.1', '::ffff:127.0.0.1', '10.0.0.1', '198.51.100.1', 'name.invalid'].map((ip) => ({
+    ip,
+    port: 1,
+  }));
+  const fetch = async (_url: string, { checkAddress }: HttpInit) => {
+    checkAddress!('203.0.113.9');
+    return response({ peers });
+  };
+  const host = { ...createNodeHost(), http: { fetch } } as unknown as Host;
+  vi.spyOn(host.net, 'resolve').mockResolvedValue(['127.0.0.1', '198.51.100.2']);
+  const found: string[] = [];
+  const source = start(
+    host,
+    [['http://a/announce']],
+    (some) => void found.push(...some.map(({ host }) => host)),
+  );
+  await expect.poll(() => found).toEqual(['198.51.100.1', '198.51.100.2']);
   await source.stop();
 });
 

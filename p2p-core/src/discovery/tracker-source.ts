@@ -1,5 +1,5 @@
 /** Uses a torrent's trackers as a peer source. */
-import { type Address, addressFamily, type Host } from '@skep/host';
+import { type Address, addressFamily, type Host, isSharable } from '@skep/host';
 import type { PeerSourceKind } from '../torrent/peers/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
 import { resolvePeer } from './resolve-peer.ts';
@@ -45,7 +45,8 @@ export function trackerSource(
           let unresolved = 0;
           for (const peer of peers.filter(isName))
             void resolvePeer(host, peer).then((found) => {
-              feed.onPeers(found);
+              const { namedBy = [] } = peer;
+              feed.onPeers(found.filter((each) => namedBy.every((ip) => isSharable(each.host, ip))));
               if (found.length > 0 || ++unresolved < peers.length) return;
               const message = `Cannot resolve the tracker's peers, such as ${peer.host}. Check your DNS settings.`;
               states.set(url, { message, ...states.get(url)! });

@@ -6,7 +6,6 @@ import { toBase64 } from '@skep/host/bytes';
 const MAX_REDIRECTS = 10;
 /** Distances of an address, as `reachOf` counts them. */
 const THIS_COMPUTER = 0;
-const LOCAL_NETWORK = 1;
 const INTERNET = 2;
 
 /** Settings for one request of `webFetch`. */
@@ -14,6 +13,8 @@ export interface WebInit
   extends Pick<HttpInit, 'headers' | 'signal' | 'timeoutMs' | 'isFromOutgoingHost' | 'family'> {
   /** The user chose the URL, so it may have a query even if it is local. @default false */
   readonly isFromUser?: boolean;
+  /** Gets each IP address from which the response may come. */
+  readonly onAddress?: ((ip: string) => void) | undefined;
 }
 
 /**
@@ -31,7 +32,9 @@ export async function webFetch(http: Http, text: string, init: WebInit): Promise
     // A name can have several addresses, such as a local IPv4 address and a public IPv6 address.
     let nearest = INTERNET;
     const checkAddress = (ip: string): void => {
-      const distance = distanceOf(ip);
+      init.onAddress?.(ip);
+      // 0.0.0.0 leads to this computer too.
+      const distance = Math.max(THIS_COMPUTER, reachOf(ip));
       const refusal = refusalOf(target, distance, redirectedFrom, init.isFromUser);
       if (refusal)
         throw new HostError('blocked', `Skep blocked the request to protect local programs: ${refusal}.`);
@@ -75,12 +78,6 @@ function refusalOf(
   // The server may resolve a spelling of `..` that `URL` does not, and so leave the tracker's path.
   if (trackerPath.test(url.pathname) && !/(\.|%2e){2}/i.test(url.pathname)) return undefined;
   return 'a local URL has a query, and its path does not begin with /announce or /scrape';
-}
-
-/** Counts 0.0.0.0 as this computer, and 100.64.0.0/10 as local, because providers and VPNs use it that way. */
-function distanceOf(ip: string): number {
-  if (/^100\.(6[4-9]|[7-9]\d|1[01]\d|12[0-7])\./.test(ip)) return LOCAL_NETWORK;
-  return Math.max(THIS_COMPUTER, reachOf(ip));
 }
 
 function httpUrlOf(text: string, base?: string): URL | undefined {

@@ -1,9 +1,11 @@
 /** Tests whole DHT networks in virtual time, with packet loss, node failures and malformed datagrams. */
 
 import { type Address, formatAddress } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import { describe, expect, it } from 'vitest';
 import { createDht, type Dht } from './dht.ts';
-import { encodeKrpc } from './krpc.ts';
+import { compactEndpoint } from './endpoint.ts';
+import { decodeKrpc, encodeKrpc, type KrpcQuery } from './krpc.ts';
 import type { DhtOptions } from './options.ts';
 import { World, type WorldOptions } from './testing/world.ts';
 
@@ -341,4 +343,28 @@ describe('hostile datagrams', () => {
     expect(nodes[0]!.stats().messagesOut - before).toBeLessThanOrEqual(203);
     expect(nodes[0]!.stats().messagesOut - before).toBeGreaterThan(190);
   });
+});
+
+it.each([
+  ['203.0.113.9', ['198.51.100.1']],
+  ['10.9.9.9', ['192.168.0.1', '100.64.0.1', '198.51.100.1']],
+])('a node at %s can send us only to %j', async (host, allowed) => {
+  const world = new World();
+  const stranger = { host, port: 6881 };
+  const named = ['127.0.0.1', '192.168.0.1', '100.64.0.1', '198.51.100.1'].map((host) => ({
+    host,
+    port: 80,
+  }));
+  const asked = new Set<string>();
+  for (const address of named) await world.host(2).net.bindUdp(address, () => void asked.add(address.host));
+  await world.host(1).net.bindUdp(stranger, (message, from) => {
+    const { transactionId } = decodeKrpc(message) as KrpcQuery;
+    const values = named.map(compactEndpoint);
+    const nodes = concatBytes(values.flatMap((value, at) => [new Uint8Array(20).fill(at + 2), value]));
+    const id = new Uint8Array(20).fill(1);
+    world.send(encodeKrpc({ kind: 'response', transactionId, id, nodes, values }), stranger, from);
+  });
+  const found = search(world, await start(world, 0, { bootstrap: [stranger] }));
+  expect(found).toEqual(allowed.map((each) => `${each}:80`));
+  expect(asked).toEqual(new Set(allowed));
 });

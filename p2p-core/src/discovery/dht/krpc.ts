@@ -1,4 +1,7 @@
 /** The messages of KRPC, the protocol of the mainline DHT (BEP 5, "KRPC Protocol"), and their encoding. */
+
+import { isSharable, reachOf } from '@skep/host';
+import { concatBytes } from '@skep/host/bytes';
 import {
   BencodeError,
   BencodeReader,
@@ -11,7 +14,7 @@ import {
 } from '../../wire/bencode.ts';
 import { BUCKET_SIZE, type Contact, nodeInfoLength, readContacts } from './contact.ts';
 import { Bencoded, DatagramWriter, type Writable } from './datagram-writer.ts';
-import type { Family } from './endpoint.ts';
+import { type Family, unpackEndpoint } from './endpoint.ts';
 import { ID_LENGTH } from './node-id.ts';
 
 interface QueryFields {
@@ -161,6 +164,30 @@ const CLIENT_VERSION = 'SK01';
 export function listedContacts(response: KrpcResponse, family: Family): Contact[] {
   const nodes = family === 4 ? response.nodes : response.nodes6;
   return nodes === undefined ? [] : readContacts(nodes, family, BUCKET_SIZE);
+}
+
+/** Removes the nodes and the peers that are nearer to us than the sender. A stranger could otherwise make us call local programs. */
+export function withoutNearer(response: KrpcResponse, sender: string): KrpcResponse {
+  const isNear = reachOf(sender) < 2;
+  // The first test spares a large simulation the text of each address.
+  const isAllowed = (bytes: Uint8Array, at: number, family: Family) =>
+    (isNear && family === 4 && bytes[at] !== 127) ||
+    isSharable(unpackEndpoint(bytes, at, family).host, sender);
+  const allowedNodes = (nodes: Uint8Array, family: Family) => {
+    const step = nodeInfoLength(family);
+    let kept = nodes;
+    for (let at = (Math.floor(nodes.length / step) - 1) * step; at >= 0; at -= step)
+      if (!isAllowed(nodes, at + ID_LENGTH, family))
+        kept = concatBytes([kept.subarray(0, at), kept.subarray(at + step)]);
+    return kept;
+  };
+  const { nodes, nodes6, values } = response;
+  return {
+    ...response,
+    nodes: nodes && allowedNodes(nodes, 4),
+    nodes6: nodes6 && allowedNodes(nodes6, 6),
+    values: values?.filter((value) => isAllowed(value, 0, value.length === 6 ? 4 : 6)),
+  };
 }
 
 // ---------------------------------------------------------------- encoding

@@ -3,7 +3,7 @@
  * `onResponse` or `onFailure` call. An `onSlow` call may come first.
  */
 import type { Address, Clock, Random, Timer } from '@skep/host';
-import { encodeQuery, type KrpcError, type KrpcResponse, type QueryBody } from './krpc.ts';
+import { encodeQuery, type KrpcError, type KrpcResponse, type QueryBody, withoutNearer } from './krpc.ts';
 import { Transactions } from './transactions.ts';
 
 /** Receives the results of one query. */
@@ -71,8 +71,9 @@ export class Rpc {
     // The new round-trip sample may have lowered the threshold for slow queries.
     if (this.#transactions.outstanding > 0) this.#wakeBy(nowMs + this.#transactions.slowAfterMs, nowMs);
     if (answer.kind === 'response') {
-      this.#owner.onAnswered(answer, from, nowMs);
-      transaction.context.onResponse(answer);
+      const response = withoutNearer(answer, from.host);
+      this.#owner.onAnswered(response, from, nowMs);
+      transaction.context.onResponse(response);
     } else transaction.context.onFailure(answer);
     return true;
   }

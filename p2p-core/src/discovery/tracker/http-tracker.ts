@@ -84,11 +84,18 @@ async function call<T>(
   const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
   // Announces are minutes apart, and some trackers mark the end of a response only by closing the connection.
   const headers = { 'user-agent': USER_AGENT, 'accept-encoding': 'gzip', connection: 'close' };
-  const { signal, family } = options;
+  const { signal, family, onAddress } = options;
   let response: PlainResponse;
   let body: Uint8Array | undefined;
   try {
-    response = await webFetch(http, target, { timeoutMs, signal, headers, family, isFromOutgoingHost: true });
+    response = await webFetch(http, target, {
+      timeoutMs,
+      signal,
+      headers,
+      family,
+      onAddress,
+      isFromOutgoingHost: true,
+    });
     body = await readAtMost(response.body, MAX_RESPONSE_BYTES);
   } catch (error) {
     throw unreachable(error);

@@ -27,7 +27,7 @@ export interface AnnounceRequest {
 /** A tracker's answer to an announce: some peers, and the time to announce again. */
 export interface AnnounceResponse {
   /** `host` may be a host name, which the caller must resolve. */
-  readonly peers: readonly Address[];
+  readonly peers: readonly TrackerPeer[];
   /** Delay until the next announce. Undefined if the tracker sent no valid interval. */
   readonly intervalMs?: number;
   /** Min interval between announces. */
@@ -55,6 +55,13 @@ export interface CallOptions {
   readonly localHost?: string | undefined;
   /** Use only the tracker's addresses of this family. @default any */
   readonly family?: 4 | 6 | undefined;
+  /** Gets each IP address from which the response may come. */
+  readonly onAddress?: (ip: string) => void;
+}
+
+export interface TrackerPeer extends Address {
+  /** For a host name: the tracker's IP addresses. Check each address of the name against them, with `isSharable`. */
+  readonly namedBy?: readonly string[];
 }
 
 /**

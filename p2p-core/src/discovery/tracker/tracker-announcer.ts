@@ -1,4 +1,4 @@
-import type { Address, Timer } from '@skep/host';
+import type { Timer } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import type { AnnounceLimit } from './announce-limit.ts';
 import { type Announce, AnnounceSchedule } from './announce-schedule.ts';
@@ -26,7 +26,7 @@ export interface TrackerAnnouncerOptions {
   /** Called for each announce. */
   readonly counts: () => TransferCounts;
   /** Receives the peers from a tracker, which may include our own. */
-  readonly onPeers: (peers: readonly Address[], trackerUrl: string) => void;
+  readonly onPeers: (peers: AnnounceResponse['peers'], trackerUrl: string) => void;
   /** The outcome of each announce, for logs and status. */
   readonly onOutcome?: (trackerUrl: string, outcome: AnnounceResponse | TrackerError) => void;
   /** See `CallOptions`. */

@@ -1,5 +1,5 @@
 /** Calls a tracker with the protocol that its URL names. */
-import { addressFamily, type Host } from '@skep/host';
+import { addressFamily, type Host, isSharable } from '@skep/host';
 import { announceOverHttp, isHttpTracker, scrapeOverHttp } from './http-tracker.ts';
 import {
   type AnnounceRequest,
@@ -17,17 +17,25 @@ export type TrackerHost = Pick<Host, 'clock' | 'http' | 'net' | 'random'>;
 /** Whether Skep can announce to this URL: http, https, or udp with a port. */
 export const isSupportedTracker = (url: string): boolean => isHttpTracker(url) || isUdpTracker(url);
 
-/** Announces to the tracker at `url`. Rejects with TrackerError. */
+/** Announces to the tracker at `url`. Leaves out the peers that are nearer to us than the tracker. Rejects with TrackerError. */
 export async function announce(
   host: TrackerHost,
   url: string,
   request: AnnounceRequest,
   options: CallOptions = {},
 ): Promise<AnnounceResponse> {
-  const send = (family?: 4 | 6) =>
-    isUdpTracker(url)
-      ? announceOverUdp(host, url, request, { ...options, family })
-      : announceOverHttp(host.http, url, request, { ...options, family });
+  const send = async (family?: 4 | 6): Promise<AnnounceResponse> => {
+    const namedBy: string[] = [];
+    const own = { ...options, family, onAddress: (ip: string) => void namedBy.push(ip) };
+    const response = await (isUdpTracker(url)
+      ? announceOverUdp(host, url, request, own)
+      : announceOverHttp(host.http, url, request, own));
+    const peers = response.peers.flatMap((peer) => {
+      if (addressFamily(peer.host) === undefined) return { ...peer, namedBy };
+      return namedBy.every((tracker) => isSharable(peer.host, tracker)) ? peer : [];
+    });
+    return { ...response, peers };
+  };
   if (options.localHost !== '::' || !(await hasBothFamilies(host, url))) return send();
   // A tracker records only the address that an announce comes from, so each family needs its own (BEP 7).
   const responses: AnnounceResponse[] = [];

@@ -104,7 +104,7 @@ async function call(
   { clock, net, random }: UdpTrackerHost,
   target: Target,
   question: Question,
-  { timeoutMs = DEFAULT_TIMEOUT_MS, signal, localHost, family: onlyFamily }: CallOptions,
+  { timeoutMs = DEFAULT_TIMEOUT_MS, signal, localHost, family: onlyFamily, onAddress }: CallOptions,
 ): Promise<{ body: Uint8Array; family: 4 | 6 }> {
   const { promise, resolve, reject } = Promise.withResolvers<{ body: Uint8Array; family: 4 | 6 }>();
   const fail = (error: unknown) => reject(unreachable(error));
@@ -122,6 +122,7 @@ async function call(
     const { action, transactionId, body } = decodeResponse(message) ?? {};
     if (body === undefined || (transactionId !== connectId && transactionId !== questionId)) return;
     const family = addressFamily(from.host)!;
+    onAddress?.(from.host);
     if (action === actions.error) reject(refused(displayText(body)));
     else if (transactionId === questionId && action === question.action)
       resolve({ body: body.slice(), family });

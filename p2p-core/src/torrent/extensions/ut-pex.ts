@@ -8,7 +8,7 @@ import {
   decodeCompactAddresses,
   encodeCompactAddress,
   formatAddress,
-  reachOf,
+  isSharable,
 } from '@skep/host';
 import { concatBytes } from '@skep/host/bytes';
 import { bytesOf, encodeBencode } from '../../wire/bencode.ts';
@@ -111,10 +111,6 @@ function news(
   return encodeBencode(fields);
 }
 
-/**
- * Whether `address` may pass between us and this peer. A distant peer must not learn local addresses, or make us
- * call programs on this computer or in its network.
- */
 function isFor(peer: ExtensionPeer, address: Address): boolean {
-  return reachOf(address.host) >= reachOf(peer.address.host);
+  return isSharable(address.host, peer.address.host);
 }
