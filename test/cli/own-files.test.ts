@@ -71,16 +71,14 @@ describe.each(cases)('a node %s', { timeout: 120_000 }, (_, runnerFor, group) =>
 });
 
 describe('the folders of a node', { timeout: 120_000 }, () => {
-  it('are the same for skep exec and for an upgrade', async () => {
+  it('are the same for skep exec and for an update', async () => {
     const { folder, skep, startRun } = machineBench();
     const program = `/tmp/${basename(folder)}.sh`;
     const app = { count: 2, command: `ipcmk --queue; cp /bin/echo ${program}; exec sleep 99` };
-    const upgrade = { nodes: 'app-2', command: [program, 'upgraded'] };
-    startRun({ name: 'exec', cluster: { groups: { app } }, timeline: [{ at: '0s', upgrade }], for: '99s' });
-    await vi.waitFor(
-      async () => expect((await skep('logs', 'app-2')).stdout).toContain('| upgraded'),
-      60_000,
-    );
+    const update = { groups: { app: { command: `${program} updated && exec sleep 99` } } };
+    const timeline = [{ at: '0s', update: { to: 'new', nodes: 1 } }];
+    startRun({ name: 'exec', cluster: { groups: { app } }, update, timeline, for: '99s' });
+    await vi.waitFor(async () => expect((await skep('logs', 'app-2')).stdout).toContain('| updated'), 60_000);
     const { stdout } = await skep('exec', 'app-1', `${program} $(ipcs --queues | grep -c ^0x)`);
     expect(stdout).toBe('1\n');
   });

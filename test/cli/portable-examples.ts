@@ -54,8 +54,8 @@ export async function runGossipsub(run: RunSkep) {
   return record;
 }
 
-/** Upgrades three nodes between two releases. Only Docker can do that. */
-export async function runRollingUpgrade(run: RunSkep) {
-  const record = await expectPass(run, join(copyOfExample('rolling-upgrade'), 'test/e2e/upgrade.yaml'));
-  expect(record.faults.filter(({ kind }: { kind: string }) => kind === 'upgrade')).toHaveLength(3);
+/** Takes three nodes to another release of a library, and back. */
+export async function runRehearsalExample(run: RunSkep) {
+  const record = await expectPass(run, join(copyOfExample('rehearsal'), 'test/e2e/release.yaml'));
+  expect(record.stages).toMatchObject(Array(4).fill({ outcome: 'passed' }));
 }

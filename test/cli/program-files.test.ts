@@ -20,15 +20,16 @@ describe('the files of a group', { timeout: 120_000 }, () => {
     await runRumours(at('runs'), (args) => skep(...args));
   });
 
-  it('arrive after the setup with their execute bits and links, also for scripts and upgrades', async () => {
+  it('arrive after the setup with their execute bits and links, also for scripts and updates', async () => {
     const check = 'test -L lib/link && test ! -x lib/link && test ! -e unlisted && grep -q far lib/outer';
     const { at, run } = benchWith(
-      { files: ['./app', 'lib/'], command: ['./app'], ready: { log: 'hello' } },
+      { files: ['./app', 'lib/'], command: ['./app'], ready: { log: 'hello' }, minReady: '1s' },
       {
         setup: 'cp source app; chmod +x app',
+        update: { groups: { app: { command: './app' } } },
         timeline: [
           { at: '0s', script: { nodes: 'app', command: './app once' } },
-          { at: '0s', upgrade: { nodes: 'app', command: './app' } },
+          { at: '0s', update: { to: 'new' } },
         ],
       },
     );

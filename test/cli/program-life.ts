@@ -22,15 +22,14 @@ const daemon = String.raw`
 say() { echo "{\"event\": \"$*\"}"; }
 trap 'sleep 0.5; echo >>"$data/saved"; say saved; exit' TERM
 echo >>"$data/starts"; touch "$data/saved"
-say "start $incarnation of $(uname -n): starts $(wc -l <"$data/starts"), saved $(wc -l <"$data/saved"), $version"
+say "start $incarnation of $(uname -n): starts $(wc -l <"$data/starts"), saved $(wc -l <"$data/saved")"
 echo '{"metrics": {"up": 1}}'
 last=$(date +%s)
 while :; do
   now=$(date +%s); [ $((now - last)) -lt 3 ] || say woke; last=$now
   echo "$incarnation" >>"$data/beats"; sleep 0.2
 done`;
-const detach =
-  'setsid env -i PATH="$PATH" data="$SKEP_DATA" incarnation=$SKEP_INCARNATION version=$VERSION sh -c "$DAEMON" &';
+const detach = 'setsid env -i PATH="$PATH" data="$SKEP_DATA" incarnation=$SKEP_INCARNATION sh -c "$DAEMON" &';
 
 /** Listens at the ports that Skep's own nodes use, at one that needs root, and at a Unix socket. */
 const server = `
@@ -55,7 +54,7 @@ function scenarioOf(image: string | undefined, isRestricted = false) {
   const fault = (fields: object) => ({ at: '1s', fault: fields });
   const nat = !isRestricted && { nat: 'symmetric' };
   const whenBack = { at: '8s', when: { metric: 'app.up.sum', atLeast: 6 } };
-  const env = { DAEMON: daemon, VERSION: 'old' };
+  const env = { DAEMON: daemon };
   return {
     name: 'life',
     cluster: {
@@ -76,7 +75,6 @@ function scenarioOf(image: string | undefined, isRestricted = false) {
       fault({ kind: 'stop', nodes: 'app-3', for: '2s' }),
       fault({ kind: 'crash', nodes: 'app-4', for: '2s', disk: 'lose' }),
       fault({ kind: 'crash', nodes: 'app-5' }),
-      { at: '1s', upgrade: { nodes: ['app-6'], env: { VERSION: 'new' } } },
       { at: '1s', script: { nodes: 'app-6', command: `node -e "${fetchWeb}"` } },
       { at: '1s', join: { group: 'app' } },
       ...(isRestricted ? [] : [{ ...whenBack, fault: { kind: 'partition', nodes: 'app-4', for: '3s' } }]),
@@ -98,7 +96,7 @@ export function describeProgramLife(title: string, runner: LifeRunner): void {
       events.flatMap(({ kind, data }) =>
         kind === 'script-result' && data.slot === slot ? data.output.trim() : [],
       );
-    const first = (slot: string) => `start 1 of ${slot}: starts 1, saved 0, old`;
+    const first = (slot: string) => `start 1 of ${slot}: starts 1, saved 0`;
 
     beforeAll(async () => {
       const folder = mkdtempSync(join(tmpdir(), 'skep-life-'));
@@ -129,16 +127,16 @@ export function describeProgramLife(title: string, runner: LifeRunner): void {
     });
 
     it('kills a daemon without a warning, and starts it again with its data', () => {
-      expect(saidBy('app-2')).toEqual([first('app-2'), 'start 2 of app-2: starts 2, saved 0, old']);
+      expect(saidBy('app-2')).toEqual([first('app-2'), 'start 2 of app-2: starts 2, saved 0']);
       expect(outputsOf('app-2')).toEqual(['1 2 beating']);
     });
 
     it('lets a stopped daemon save, and keeps what it prints meanwhile', () => {
-      expect(saidBy('app-3')).toEqual([first('app-3'), 'saved', 'start 2 of app-3: starts 2, saved 1, old']);
+      expect(saidBy('app-3')).toEqual([first('app-3'), 'saved', 'start 2 of app-3: starts 2, saved 1']);
     });
 
     it('empties the disk on request', () => {
-      expect(saidBy('app-4')).toEqual([first('app-4'), 'start 2 of app-4: starts 1, saved 0, old']);
+      expect(saidBy('app-4')).toEqual([first('app-4'), 'start 2 of app-4: starts 1, saved 0']);
     });
 
     it('leaves a program down after a crash without a duration', () => {
@@ -146,12 +144,8 @@ export function describeProgramLife(title: string, runner: LifeRunner): void {
       expect(outputsOf('app-5')).toEqual(['1 silent']);
     });
 
-    it('upgrades a program', () => {
-      expect(saidBy('app-6')).toEqual([first('app-6'), 'saved', 'start 2 of app-6: starts 2, saved 1, new']);
-    });
-
-    it('starts the new version on a node that joins an upgraded group', () => {
-      expect(saidBy('app-7')).toEqual(['start 1 of app-7: starts 1, saved 0, new']);
+    it('leaves the other programs alone, and starts one on a node that joins', () => {
+      for (const slot of ['app-6', 'app-7']) expect(saidBy(slot)).toEqual([first(slot)]);
     });
 
     it('starts a group after another, with its addresses, and resolves its name', () => {

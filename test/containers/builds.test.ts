@@ -12,7 +12,7 @@ import { runCli, startCli } from 'skep/testing';
 import { beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Registry } from '../aws/machine/registry.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
-import { runGossipsub, runRedis, runRollingUpgrade } from '../cli/portable-examples.ts';
+import { runGossipsub, runRedis, runRehearsalExample } from '../cli/portable-examples.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 let folder: string;
@@ -182,26 +182,31 @@ it('builds with the buildspec of CodeBuild', async () => {
   expect(docker('run', '--rm', `skep-test-group:${process.pid}`, 'printenv', 'WORDS')).toBe(`${words}\n`);
 }, 300_000);
 
-it('upgrades to another image with another user, and keeps the data and the volumes', async () => {
-  const steps = ['RUN mkdir -m 777 /state', 'VOLUME /state', 'ARG ID', 'USER $ID'];
-  writeDockerfile(
-    '$(id -u | tee -a $SKEP_DATA/users >>/state/users; cat $SKEP_DATA/users /state/users | sort | uniq -c | wc -l)',
-    steps,
-  );
-  const check = 'test $(id -u) = 1002 && grep -q 1001 $SKEP_DATA/users && grep -q 1001 /state/users';
+it('updates to another image with another user, and keeps the data', async () => {
+  const steps = ['ARG ID', 'USER $ID'];
+  writeDockerfile('$(id -u >>$SKEP_DATA/users; sort -u $SKEP_DATA/users | wc -l)', steps);
+  const check = 'test $(id -u) = 1002 && grep -q 1001 $SKEP_DATA/users';
   const timeline = [
-    { at: '1s', upgrade: { nodes: 'app', build: { args: { ID: 1002 } } } },
+    { at: '1s', update: { to: 'new' } },
     { at: '2s', join: { group: 'app' } },
     { at: '15s', script: { nodes: ['app-1', 'app-2'], command: check } },
-    { at: '15s', script: { nodes: 'app-3', command: 'test $(id -u) = 1002 && ! grep 1001 /state/users' } },
+    {
+      at: '15s',
+      script: { nodes: 'app-3', command: 'test $(id -u) = 1002 && ! grep 1001 $SKEP_DATA/users' },
+    },
   ];
   const expected = { metrics: [{ metric: 'app.value.max', atLeast: 2 }] };
-  writeScenario({ count: 2, build: { args: { ID: 1001 } } }, 2, { timeline, expect: expected });
+  const update = { groups: { app: { build: { args: { ID: 1002 } } } } };
+  writeScenario({ count: 2, build: { args: { ID: 1001 } }, minReady: '1s' }, 2, {
+    update,
+    timeline,
+    expect: expected,
+  });
   await expectPass();
 }, 300_000);
 
 it('runs images unchanged', () => expectImagesToRunUnchanged(run), 600_000);
-it('runs the example of a rolling upgrade', () => runRollingUpgrade(run), 600_000);
+it('runs the example of a rehearsal', () => runRehearsalExample(run), 600_000);
 
 it('shows the end of the log of a failed build, and starts no node', async () => {
   writeApp(1, 'RUN seq 100 && echo "no $((6 * 7))" && false');
