@@ -11,7 +11,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { newApp, type Resource, resourcesOf, skepStack } from '../testing/synthesis.ts';
 import { Cluster } from './cluster.ts';
 import { SkepStack, type SkepStackProps } from './skep-stack.ts';
-import { DEPLOYMENT_TAG, MACHINE_TAG, STACK_TAG } from './tags.ts';
+import { DEPLOYMENT_TAG, MACHINE_TAG, REHEARSAL_TAG, STACK_TAG } from './tags.ts';
 
 const stack = skepStack({ cluster: { bootstrap: 3, peers: 2, graceMs: 9_000 } });
 const template = Template.fromStack(stack);
@@ -44,6 +44,7 @@ function tagsOf({ Type, Properties }: Resource): Record<string, unknown> {
 
 describe('tags', () => {
   it('use the keys from the contract', () => {
+    expect(REHEARSAL_TAG).toBe(tagKeys.endsWithRun);
     expect([DEPLOYMENT_TAG, STACK_TAG, MACHINE_TAG]).toEqual([
       tagKeys.deployment,
       tagKeys.stack,

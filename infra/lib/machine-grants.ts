@@ -144,14 +144,14 @@ export function grantTerminate(grantee: iam.IGrantable, deploymentName: string):
   grantDescribe(grantee);
 }
 
-/** Allows deleting the disks of the deployment's programs. */
-export function grantDeleteDisks(grantee: iam.IGrantable, deploymentName: string): void {
+/** Allows deleting the disks of the deployment's programs, if they have this tag. */
+export function grantDeleteDisks(grantee: iam.IGrantable, deploymentName: string, tag = DISK_TAG): void {
   grant(
     grantee,
     'DeleteTaggedDisks',
     ['ec2:DeleteVolume'],
     anyOf(grantee, 'volume'),
-    taggedWith(deploymentName, DISK_TAG),
+    taggedWith(deploymentName, tag),
   );
 }
 

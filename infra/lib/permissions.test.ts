@@ -551,4 +551,10 @@ describe('the volume of a program', () => {
     for (const context of [machine, { ...disk, ...tags({ 'skep:deployment': 'Wasps' }) }])
       expect(await allowedRoles({ action, resource: volume, context })).toEqual([]);
   });
+
+  it('can also be deleted by reap, if it belongs to a rehearsal', async () => {
+    const context = { ...disk, ...tags({ 'skep:ends-with-run': 'c'.repeat(32) }) };
+    const roles = await allowedRoles({ action: 'ec2:DeleteVolume', resource: volume, context });
+    expect(roles).toEqual(['FunctionsTeardownRole', 'FunctionsReapRole']);
+  });
 });

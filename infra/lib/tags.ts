@@ -11,6 +11,8 @@ export const STACK_TAG = 'skep:stack';
 export const MACHINE_TAG = 'skep:token';
 /** Set on the volume of a slot. Root volumes do not have it. */
 export const DISK_TAG = 'skep:disk';
+/** Set on the disks of a rehearsal. */
+export const REHEARSAL_TAG = 'skep:ends-with-run';
 /** Says whether a disk may have data. */
 export const USED_TAG = 'skep:used';
 /** Has the deployment's name on the current disks of programs, and on nothing else. */

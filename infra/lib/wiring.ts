@@ -1,7 +1,7 @@
 /**
  * Environment variables and permissions of the Lambda functions. Only `deploy` may launch machines, and only
- * `teardown` and `reap` may terminate them. Only `teardown` may delete a disk. Like the control API, the watchdog Lambda invokes `deploy` and
- * `teardown`.
+ * `teardown` and `reap` may terminate them. Only `teardown` may delete the disk of a lasting cluster. Like the control
+ * API, the watchdog Lambda invokes `deploy` and `teardown`.
  */
 import { Aws } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
@@ -15,7 +15,7 @@ import type { Functions } from './functions.ts';
 import { grantInvoke, invokeStatement } from './invocation.ts';
 import { grantDeleteDisks, grantImageLookup } from './machine-grants.ts';
 import type { NodeFleet } from './node-fleet.ts';
-import { DEPLOYMENT_TAG } from './tags.ts';
+import { DEPLOYMENT_TAG, REHEARSAL_TAG } from './tags.ts';
 
 export interface WiringProps {
   readonly functions: Functions;
@@ -78,6 +78,7 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   const reap = functions.get('reap');
   addEnvironment(reap, { ...nameEnv, ...expiryEnv });
   fleet.grantTerminate(reap);
+  grantDeleteDisks(reap, deployment.deploymentName, REHEARSAL_TAG);
   grantCleanup(reap, deployment.deploymentName);
   // `reap` empties the control API's group on expiry, and the next deployment starts it again.
   for (const each of [reap, functions.get('lifecycle')]) {

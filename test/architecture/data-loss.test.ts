@@ -1,6 +1,7 @@
 /**
- * Only a request to delete a disk deletes it. This lists every place that could delete or empty one, so that a new place fails
- * until it passes `approveDataLoss` too. See "How a disk outlives its machine" in docs/architecture.md.
+ * Only a request deletes a disk, or the end of the rehearsal that has created it. This lists every place that could delete or
+ * empty one, so that a new place fails until it passes `approveDataLoss` too.
+ * See "How a disk outlives its machine" in docs/architecture.md.
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -80,9 +81,12 @@ it.each([
       'cli/src/commands/aws/destroy.ts',
       'cli/src/commands/cluster/disks.ts',
       'cli/src/operations/cluster/disks.ts',
+      'cli/src/runners/process/runner.ts',
       'contract/src/cluster/data-loss.ts',
       'control-api/src/clusters/disks.ts',
       'control-api/src/decisions/faults.ts',
+      'control-api/src/launchers/docker/remains.ts',
+      'lambdas/src/reap/reap.ts',
       'lambdas/src/teardown/cluster.ts',
       'lambdas/src/teardown/disks.ts',
     ],

@@ -146,6 +146,7 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
       interfaces: [free],
       groups: ['late-control'],
       balancers: [balancer],
+      disks: [],
       left: [],
     });
     expect(await isRunning(late)).toBe(false);
@@ -164,6 +165,7 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
       interfaces: [],
       groups: [],
       balancers: [],
+      disks: [],
       left: [],
     });
   });
@@ -192,6 +194,35 @@ describe('reaping on moto', { timeout: 120_000 }, () => {
     const { Volumes } = await account.ec2.send(new DescribeVolumesCommand({ VolumeIds: [VolumeId!] }));
     expect(Volumes).toMatchObject([{ State: 'available' }]);
     expect([await isRunning(kept), await isRunning(forgotten)]).toEqual([true, false]);
+  });
+
+  it('deletes the disk of an expired rehearsal, and no other disk', async () => {
+    const uid = 'c'.repeat(32);
+    const names = {
+      [tagKeys.disk]: 'b',
+      [tagKeys.cluster]: 'run',
+      [tagKeys.slot]: 'db-1',
+      [tagKeys.uid]: uid,
+    };
+    const makeVolume = async (rest: Record<string, string>) => {
+      const command = new CreateVolumeCommand({
+        AvailabilityZone: account.subnets[0]!.zone,
+        Size: 1,
+        TagSpecifications: [{ ResourceType: 'volume', Tags: tagsOf('disks', { ...names, ...rest }) }],
+      });
+      return (await account.ec2.send(command)).VolumeId!;
+    };
+    const ofRehearsal = await makeVolume({ [tagKeys.endsWithRun]: uid });
+    const lasting = await makeVolume({});
+    const restored = await makeVolume({ [tagKeys.endsWithRun]: 'd'.repeat(32) });
+    expect(await run({ deployment: 'disks', expiresAt: FUTURE })).toMatchObject({ disks: [] });
+    expect(await run({ deployment: 'disks', expiresAt: PAST })).toMatchObject({
+      disks: [ofRehearsal],
+      left: [],
+    });
+    const Filters = [{ Name: `tag:${tagKeys.deployment}`, Values: ['disks'] }];
+    const { Volumes } = await account.ec2.send(new DescribeVolumesCommand({ Filters }));
+    expect(Volumes!.map(({ VolumeId }) => VolumeId)).toEqual([lasting, restored]);
   });
 
   it('limits itself to its own deployment and uses the current expiry time', async () => {

@@ -60,6 +60,8 @@ export const tagKeys = {
   assignment: 'skep:assignment',
   /** The deployment's name on a current disk, and on nothing else. A backup plan selects by this tag. */
   backup: 'skep:backup',
+  /** Marks the disk of a rehearsal, with the uid of its cluster. The mark is void once a restore has given the disk to another cluster. */
+  endsWithRun: 'skep:ends-with-run',
   /** The first IP address of a disk's node. */
   address: 'skep:address',
   /** Id of the CloudFormation stack that has created the resource. */
@@ -386,6 +388,8 @@ export const ReapAnswer = z.object({
   groups: z.array(z.string()),
   /** ARNs of load balancers. */
   balancers: z.array(z.string()),
+  /** The volumes of rehearsals. */
+  disks: z.array(z.string()).default([]),
   /** Expired resources that could not be deleted yet. */
   left: z.array(z.string()),
 });

@@ -27,6 +27,8 @@ export const DiskOrder = z.strictObject({
   id: z.string().optional(),
   /** See `Disk`. */
   project: z.string().optional(),
+  /** Set in a rehearsal. The runner marks a new disk, so that a clean-up without the control API can delete it. */
+  endsWithRun: z.literal(true).optional(),
 });
 export type DiskOrder = z.infer<typeof DiskOrder>;
 

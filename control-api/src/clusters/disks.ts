@@ -15,6 +15,7 @@ import {
   describeCandidates,
   inNodeOrder,
   planDisks,
+  rulesOf,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
@@ -152,8 +153,11 @@ export class Disks {
   }
 
   /** The last step of a cluster's deletion. Call it when the launcher has forgotten the cluster. */
-  end({ name, uid, deletesDisksAtMs }: Pick<AboutRow, 'name' | 'uid' | 'deletesDisksAtMs'>): Promise<void> {
-    return this.#queue.run(name, () => this.#end(name, uid, deletesDisksAtMs));
+  end(about: AboutRow): Promise<void> {
+    const { name, uid, deletesDisksAtMs } = about;
+    // A rehearsal deletes only the disks that it has created. With an outdated store, a lasting cluster may have had its name since.
+    const requestedAtMs = rulesOf(about).deletesDisks ? -Infinity : deletesDisksAtMs;
+    return this.#queue.run(name, () => this.#end(name, uid, requestedAtMs));
   }
 
   /** Like `end`, in the background, for a name that the store does not list. */

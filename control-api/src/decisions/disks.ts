@@ -1,4 +1,4 @@
-/** The disks of programs. A disk belongs to its slot, and only the user deletes one. */
+/** The disks of programs. A disk belongs to its slot, and only the user or the end of a rehearsal deletes one. */
 
 import type { Approved, Disk, DiskOrder } from '@skep/contract';
 import { rulesOf } from '@skep/contract';
@@ -21,6 +21,7 @@ export function diskOrderOf(state: ClusterState, slot: SlotRow): DiskOrder | und
     minGiB: Math.min(...sizes.filter((size) => size > 0)),
     isUsed: (disk.usedSince ?? Infinity) < slot.generation,
     ...defined({ project: state.about.project, id: disk.restoredId }),
+    ...(rulesOf(state.about).deletesDisks && { endsWithRun: true as const }),
   };
 }
 

@@ -102,6 +102,7 @@ export class Disks {
         ...names,
         zone,
         sizeGiB: order.disk!.minGiB,
+        endsWithRun: order.disk!.endsWithRun,
       });
       if (created !== undefined)
         return 'outcome' in created ? created : this.#use(created, order, zone, true);

@@ -52,7 +52,7 @@ export class Ec2Volumes extends EbsDisks implements Volumes {
   }
 
   async #create(
-    { token, zone, sizeGiB, snapshot, isPrepared, ...owner }: NewVolume,
+    { token, zone, sizeGiB, snapshot, isPrepared, endsWithRun, ...owner }: NewVolume,
     abortSignal: AbortSignal,
   ) {
     const { deployment, stack, template } = this.#options;
@@ -75,6 +75,8 @@ export class Ec2Volumes extends EbsDisks implements Volumes {
       [tagKeys.stack]: stack,
       [tagKeys.used]: String(snapshot !== undefined),
       [tagKeys.disk]: token,
+      // The snapshots of a backup plan would outlive the run.
+      ...(endsWithRun && { [tagKeys.endsWithRun]: owner.clusterUid, [tagKeys.backup]: '-' }),
     });
     const command = new CreateVolumeCommand({
       ClientToken: token,

@@ -11,6 +11,8 @@ export interface NewVolume extends Pick<MachineToken, 'clusterUid' | 'slot' | 't
   /** Set for a restore. No node finds such a volume by name, until it is assigned. */
   readonly isPrepared?: true;
   readonly snapshot?: string | undefined;
+  /** See `DiskOrder`. */
+  readonly endsWithRun?: true | undefined;
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 
 export interface Found {
-  readonly kind: 'group' | 'balancer' | 'instance' | 'interface';
+  readonly kind: 'group' | 'balancer' | 'instance' | 'interface' | 'disk';
   readonly id: string;
   readonly deployment: string;
   /** Value of the expiry tag: an ISO 8601 time or `never`. */
@@ -31,7 +31,7 @@ export function decideReap(
   found: readonly Found[],
   { own, goneStacks, nowMs }: { own?: OwnDeployment; goneStacks: ReadonlySet<string>; nowMs: number },
 ): Found[] {
-  const order: Found['kind'][] = ['group', 'balancer', 'instance', 'interface'];
+  const order: Found['kind'][] = ['group', 'balancer', 'instance', 'interface', 'disk'];
   return found
     .filter((each) => isExpired(each, own, nowMs) || (each.stack !== undefined && goneStacks.has(each.stack)))
     .sort((one, other) => order.indexOf(one.kind) - order.indexOf(other.kind));

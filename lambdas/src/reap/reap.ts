@@ -1,7 +1,7 @@
 /**
  * Removes resources that have expired or whose stack was deleted. It finds them by tag, so it works without
- * the table, the control API and the other functions. It never deletes a disk, because a later stack may want one that an
- * earlier stack has kept.
+ * the table, the control API and the other functions. It deletes only the disks of rehearsals, because a later stack may
+ * want one that an earlier stack has kept.
  */
 import {
   type AutoScalingClient,
@@ -14,6 +14,7 @@ import {
   type EC2Client,
   paginateDescribeInstances,
   paginateDescribeNetworkInterfaces,
+  paginateDescribeVolumes,
   TerminateInstancesCommand,
 } from '@aws-sdk/client-ec2';
 import {
@@ -23,7 +24,8 @@ import {
   paginateDescribeLoadBalancers,
   type TagDescription,
 } from '@aws-sdk/client-elastic-load-balancing-v2';
-import { type ReapAnswer, tagKeys } from '@skep/contract';
+import { deleteDisks, type ReapAnswer, tagKeys } from '@skep/contract';
+import { diskOf, EbsDisks } from '@skep/control-api/disks/aws';
 import type { Clock } from '@skep/host';
 import type * as z from 'zod';
 import { decideReap, type Found, type OwnDeployment, stacksToCheck } from './decision.ts';
@@ -68,6 +70,7 @@ export async function reap(
     interfaces: [],
     groups: [],
     balancers: [],
+    disks: [],
     left: [],
   };
   for (const each of decideReap(found, { goneStacks, nowMs, ...(own === undefined ? {} : { own }) })) {
@@ -78,6 +81,7 @@ export async function reap(
         balancer: answer.balancers,
         instance: answer.terminated,
         interface: answer.interfaces,
+        disk: answer.disks,
       };
       ended[each.kind].push(each.id);
     } catch (error) {
@@ -129,6 +133,13 @@ async function scan(
       add('interface', NetworkInterfaceId, TagSet);
     }
   }
+  // A volume is free only when its instance has ended, so a later call deletes it.
+  const ofRehearsals = [byDeployment, { Name: 'tag-key', Values: [tagKeys.endsWithRun] }, free];
+  for await (const page of paginateDescribeVolumes({ client: ec2 }, { Filters: ofRehearsals })) {
+    for (const volume of page.Volumes ?? []) {
+      if (diskOf(volume).endsWithRun) add('disk', volume.VolumeId, volume.Tags);
+    }
+  }
   for await (const page of paginateDescribeAutoScalingGroups(
     { client: autoScaling },
     { Filters: [byDeployment] },
@@ -156,12 +167,19 @@ async function* balancersWithTags(client: ElasticLoadBalancingV2Client): AsyncGe
   }
 }
 
-async function end({ ec2, autoScaling, balancing }: ReapComponents, { kind, id }: Found): Promise<void> {
+async function end(
+  { ec2, autoScaling, balancing }: ReapComponents,
+  { kind, id, deployment }: Found,
+): Promise<void> {
   if (kind === 'instance') await ec2.send(new TerminateInstancesCommand({ InstanceIds: [id] }));
   else if (kind === 'interface')
     await ec2.send(new DeleteNetworkInterfaceCommand({ NetworkInterfaceId: id }));
   else if (kind === 'balancer') await balancing.send(new DeleteLoadBalancerCommand({ LoadBalancerArn: id }));
-  else {
+  else if (kind === 'disk') {
+    const store = new EbsDisks({ ec2 }, { deployment });
+    const disks = (await store.list()).filter((disk) => disk.id === id && disk.endsWithRun);
+    await deleteDisks(store, disks, { isRequested: true });
+  } else {
     await autoScaling.send(
       new UpdateAutoScalingGroupCommand({ AutoScalingGroupName: id, MinSize: 0, DesiredCapacity: 0 }),
     );

@@ -9,7 +9,7 @@ const uids = { bees: 'b'.repeat(32), beetles: 'c'.repeat(32) };
 
 const keeping = { waitMs: 0, deleteDisks: false };
 
-async function world() {
+async function world(volumes?: object) {
   const store = new MemoryStore();
   for (const [name, uid] of Object.entries(uids))
     await store.commit([{ key: tableKeys.names + name, expectedVersion: 0, put: { uid } }]);
@@ -20,7 +20,7 @@ async function world() {
     agreements,
     instances: empty,
     interfaces: empty,
-    volumes: empty,
+    volumes: volumes ?? empty,
   };
   return {
     teardown: new ClusterTeardown(components as unknown as ClusterTeardownComponents),
@@ -33,6 +33,17 @@ it('deletes only the named cluster, and accepts a repeated call', async () => {
   expect(await teardown.endNamed('bees', keeping)).toMatchObject({ state: 'gone' });
   expect(await teardown.endNamed('bees', keeping)).toMatchObject({ state: 'gone' });
   expect(await open()).toEqual(['beetles']);
+});
+
+it('deletes the disks of a rehearsal, also if it must keep those of programs', async () => {
+  const disks = [{ id: 'lasting' }, { id: 'rehearsed', endsWithRun: true }];
+  const deleted: string[] = [];
+  const { teardown } = await world({
+    list: async () => disks,
+    delete: async ({ id }: { id: string }) => deleted.push(id),
+  });
+  expect(await teardown.endDeployment(keeping)).toMatchObject({ state: 'gone', kept: [{ id: 'lasting' }] });
+  expect(deleted).toEqual(['rehearsed']);
 });
 
 it('deletes nothing for an unknown name', async () => {

@@ -1,7 +1,7 @@
 /**
  * Tears down clusters or the whole deployment, including instances that the table does not know. Blocks
  * new launches, terminates the instances, then polls until nothing is left. The disks of programs stay, unless the call asks
- * for their deletion.
+ * for their deletion or they belong to a rehearsal.
  */
 import type { DiskFilter, TeardownAnswer } from '@skep/contract';
 import { mapLimit, sleep } from '@skep/host/timing';
@@ -94,13 +94,15 @@ export class ClusterTeardown {
       for (const uid of uids) left.push(...(await this.#endOnce(uid)));
       // Terminating an instance detaches its volume, so the disks come last.
       const listed = left.length === 0 && disks ? await volumes.list(disks) : [];
-      if (deleteDisks) left.push(...(await deleteOnce(volumes, listed, { isRequested: deleteDisks })));
+      const ending = listed.filter(({ endsWithRun }) => deleteDisks || endsWithRun);
+      left.push(...(await deleteOnce(volumes, ending, { isRequested: true })));
       if (left.length === 0) {
         for (const uid of uids) {
           await agreements.remove(await agreements.list(uid));
           await agreements.remove(await agreements.listDisks(uid));
         }
-        return { state: 'gone', left, gone: [], ...(disks && { kept: deleteDisks ? [] : [...listed] }) };
+        const kept = listed.filter((disk) => !ending.includes(disk));
+        return { state: 'gone', left, gone: [], ...(disks && { kept }) };
       }
       if (clock.now() + POLL_MS > deadlineMs) return { state: 'ending', left, gone: [] };
       await sleep(clock, POLL_MS);

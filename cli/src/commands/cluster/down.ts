@@ -159,13 +159,14 @@ async function stop(
 ): Promise<Disk[]> {
   const { host, interrupts, output } = context;
   const deletes = flags.deleteDisks === true && disks.length > 0;
+  const { deletesDisks } = rulesOf(view ?? {});
   if (deletes)
     await confirmDataLoss(context, {
       action: `stops ${name}, and deletes the disks of`,
       disks,
       yes: flags.yes,
     });
-  else if (disks.some(({ sizeGiB }) => sizeGiB)) {
+  else if (!deletesDisks && disks.some(({ sizeGiB }) => sizeGiB)) {
     output.note(printable(`This stops all nodes of ${name}. The disks of ${describeDisks(disks)} stay.`));
     await confirm(context, { text: `Stop ${name}?`, yes: flags.yes ?? false });
   }
@@ -180,7 +181,7 @@ async function stop(
     `the disks of ${shortList(open.map(({ slot }) => slot))}. Check them with \`skep disks\``;
   return until({ ...limits, everyMs: 500, awaited }, async () => {
     const left = await api.listDisks({ query: { cluster: name } });
-    open = left.filter(({ state }) => flags.deleteDisks || state === 'unknown-machine');
+    open = left.filter(({ state }) => flags.deleteDisks || deletesDisks || state === 'unknown-machine');
     return open.length === 0 ? left : undefined;
   });
 }

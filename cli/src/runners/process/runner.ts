@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { chooseShaping, type NodeView, plannedCluster, runnerAbilities } from '@skep/contract';
+import { chooseShaping, deleteDisks, type NodeView, plannedCluster, runnerAbilities } from '@skep/contract';
 import { execInProcess, networkOfProcess } from '@skep/control-api/process-access';
 import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
@@ -106,5 +106,12 @@ class OwnProcesses implements OwnMachines {
     const giveUpAt = this.#clock.now() + GONE_MS;
     const never = new AbortController().signal;
     while (processes.some(isAlive) && this.#clock.now() < giveUpAt) await sleep(this.#clock, 20, never);
+  }
+
+  /** The data of a program with its own user lies outside the state directory. */
+  async removeDisks(stateDirectory: string): Promise<void> {
+    const { ProcessDisks } = await import('@skep/control-api/disks/process');
+    const store = new ProcessDisks(join(stateDirectory, 'machines'));
+    await deleteDisks(store, await store.list(), { isRequested: true });
   }
 }

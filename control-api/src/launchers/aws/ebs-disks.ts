@@ -13,6 +13,8 @@ export interface EbsDisk extends Disk {
   /** The ClientToken of its creation. */
   readonly token: string;
   readonly isCreating: boolean;
+  /** Set for the disk of a rehearsal, which Skep deletes without a request. */
+  readonly endsWithRun?: true | undefined;
   /** The snapshot from which it was created. */
   readonly snapshot?: string | undefined;
 }
@@ -60,6 +62,8 @@ export function diskOf({ VolumeId, State, Tags = [], Attachments = [], ...volume
   const tag = (key: string) => Tags.find(({ Key }) => Key === key)?.Value ?? '';
   const machine = Attachments.find((attachment) => attachment.State !== 'detached')?.InstanceId;
   const host = tag(tagKeys.address);
+  const createdBy = tag(tagKeys.uid);
+  const endsWithRun = createdBy !== '' && tag(tagKeys.endsWithRun) === createdBy;
   return defined({
     id: VolumeId!,
     deployment: tag(tagKeys.deployment),
@@ -69,7 +73,8 @@ export function diskOf({ VolumeId, State, Tags = [], Attachments = [], ...volume
     assignment: Disk.shape.assignment.safeParse(tag(tagKeys.assignment)).data,
     machine,
     createdAtMs: volume.CreateTime!.getTime(),
-    createdBy: tag(tagKeys.uid),
+    createdBy,
+    endsWithRun: endsWithRun || undefined,
     // Only an explicit mark allows formatting, so a volume that has lost the tag is safe.
     mayHaveData: tag(tagKeys.used) !== 'false',
     address: host === '' ? undefined : { host, ...slotPorts.listen },

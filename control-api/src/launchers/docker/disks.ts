@@ -45,7 +45,11 @@ export class DockerDisks implements DiskStore {
     const found = diskFor(request, await this.list({ cluster: config.cluster, slot: machine.slot }));
     if (found !== undefined) return found.id;
     const id = newDiskId(request);
-    const more = defined({ [labels.address]: config.listen.host, [labels.project]: disk!.project });
+    const more = defined({
+      [labels.address]: config.listen.host,
+      [labels.project]: disk!.project,
+      [labels.endsWithRun]: disk!.endsWithRun && 'true',
+    });
     await this.#engine.createVolume(id, {
       ...diskLabels(this.#owner, { ...request.machine, cluster: request.config.cluster }),
       ...more,

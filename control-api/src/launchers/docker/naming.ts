@@ -22,6 +22,8 @@ export const labels = {
   programDisk: 'skep.program-disk',
   /** Marks the disk of a program, with the uid of the cluster that has created it. A disk has no label `cluster`, because it outlives that. */
   createdBy: 'skep.created-by',
+  /** Marks the disk of a rehearsal. */
+  endsWithRun: 'skep.ends-with-run',
   /** See `Disk`. */
   assignment: 'skep.assignment',
   address: 'skep.address',

@@ -1,4 +1,6 @@
 /** Removes Docker objects by label, including objects that a dead control API left behind. */
+import { deleteDisks } from '@skep/contract';
+import { DockerDisks } from './disks.ts';
 import { DockerEngine } from './engine.ts';
 import { diskNamesOf, type Labels, labels } from './naming.ts';
 
@@ -21,15 +23,20 @@ export async function removeLabelled(engine: DockerEngine, withLabels: Labels): 
   await Promise.all(removals);
 }
 
-/** Removes the objects of every control API whose owner ID (SKEP_DOCKER_OWNER) matches. */
+/** Removes the objects of every control API whose owner ID (SKEP_DOCKER_OWNER) matches, and the disks of its rehearsals. */
 export async function removeRemains(
   matchesOwner: (owner: string) => boolean,
   socketPath?: string,
 ): Promise<void> {
   const engine = new DockerEngine(socketPath === undefined ? {} : { socketPath });
-  const made = [...(await engine.containers()), ...(await engine.networks())];
+  const ofRehearsals = await engine.volumes({ [labels.endsWithRun]: 'true' });
+  const made = [...(await engine.containers()), ...(await engine.networks()), ...ofRehearsals];
   const owners = new Set(made.flatMap(({ labels: found }) => found[labels.owner] ?? []));
   for (const owner of owners) {
-    if (matchesOwner(owner)) await removeLabelled(engine, { [labels.owner]: owner });
+    if (!matchesOwner(owner)) continue;
+    await removeLabelled(engine, { [labels.owner]: owner });
+    const store = new DockerDisks({ engine }, { owner });
+    const disks = (await store.list()).filter(({ id }) => ofRehearsals.some(({ name }) => name === id));
+    await deleteDisks(store, disks, { isRequested: true });
   }
 }

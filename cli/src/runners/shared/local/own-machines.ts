@@ -11,4 +11,6 @@ export interface OwnMachines {
   remember(nodes: readonly NodeView[]): void;
   /** Kills and removes the remaining machines after the control API has exited. */
   endAll(): Promise<void>;
+  /** Deletes the disks that a temporary control API with this state directory has left. Call it after `endAll`. */
+  removeDisks?(stateDirectory: string): Promise<void>;
 }

@@ -158,9 +158,14 @@ export class PrivateSession {
       }
       if (this.#process !== undefined) await stopControlApi(this.#process.process, clock, hurry);
     } finally {
-      await this.#machines.endAll().catch((error) => this.#options.note(describeFailure(error).message));
+      await this.#removeRemains().catch((error) => this.#options.note(describeFailure(error).message));
       if (!this.#options.keep) rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
     }
+  }
+
+  async #removeRemains(): Promise<void> {
+    await this.#machines.endAll();
+    if (this.isEphemeral) await this.#machines.removeDisks?.(join(this.directory, 'state'));
   }
 
   #share(): void {
