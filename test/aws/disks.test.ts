@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterView, RunRecord } from '@skep/contract';
+import { tagKeys } from '@skep/contract';
 import { type Running, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
@@ -12,6 +13,7 @@ import {
   openProject,
 } from '../cli/kept-data.ts';
 import { REDIS_COMMAND, redisWorkload, untilPrinted } from '../cli/lasting-runs.ts';
+import { rehearseRelease } from '../cli/releases.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { etcdImage, redisImage } from './redis-image.ts';
 
@@ -63,6 +65,17 @@ afterAll(async () => {
 }, STEP_MS);
 
 describe('on AWS', { timeout: STEP_MS }, () => {
+  it('a run rehearses changed files, and deletes its volumes', async () => {
+    const tags = new Set<string>();
+    const listDisks = () => {
+      for (const { request } of volumes()) tags.add(JSON.stringify(request));
+      return volumes();
+    };
+    await rehearseRelease('files', { run: (args) => skep(...args, '--runner', 'aws'), listDisks });
+    // `reap` finds the volumes by this tag.
+    expect([...tags]).toEqual(Array(2).fill(expect.stringContaining(tagKeys.endsWithRun)));
+  });
+
   it('etcd keeps its keys in three zones, and `replace` keeps its volumes', async () => {
     const deploy = (...args: string[]) => deployStack(...args, '--set', 'cluster=true');
     const runner = { deploy, skep, spec: zones(), image: etcdImage(), pullsImages: true };

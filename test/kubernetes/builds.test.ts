@@ -15,6 +15,7 @@ import {
   expectToProtectVolumes,
 } from '../cli/kept-data.ts';
 import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
+import { rehearseRelease } from '../cli/releases.ts';
 import { expectSecretsAndAccess } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
 import { createNamespace, run } from './cluster.ts';
@@ -66,6 +67,18 @@ it("runs the README's Redis scenario", { timeout: 1_200_000 }, async () => {
 it('runs images unchanged', { timeout: 1_200_000 }, () => expectImagesToRunUnchanged(runWithRegistry));
 
 it('runs gossipsub with its topology', { timeout: 1_200_000 }, () => runGossipsub(runWithRegistry));
+
+it.each(['files', 'build'] as const)('rehearses changed %s', { timeout: 1_200_000 }, async (field) => {
+  const { name, addDisks, kubectl, remove } = await createNamespace();
+  onTestFinished(remove, 300_000);
+  await addDisks(2);
+  const options = ['--runner', 'kubernetes', '--namespace', name, '--registry', `${REGISTRY}/lab`];
+  await rehearseRelease(field, {
+    run: (args) => runCli([...args, ...options], join(folder, name)),
+    listDisks: async () =>
+      (await kubectl('get', 'pvc', '--selector=skep.slot', '--output=name')).match(/\S+/g) ?? [],
+  });
+});
 
 /** A namespace with volumes for programs. All its commands use one state folder. */
 async function openCluster(disks: number) {
