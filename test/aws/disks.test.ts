@@ -65,16 +65,19 @@ afterAll(async () => {
 }, STEP_MS);
 
 describe('on AWS', { timeout: STEP_MS }, () => {
-  it('a run rehearses changed files, and deletes its volumes', async () => {
-    const tags = new Set<string>();
-    const listDisks = () => {
-      for (const { request } of volumes()) tags.add(JSON.stringify(request));
-      return volumes();
-    };
-    await rehearseRelease('files', { run: (args) => skep(...args, '--runner', 'aws'), listDisks });
-    // `reap` finds the volumes by this tag.
-    expect([...tags]).toEqual(Array(2).fill(expect.stringContaining(tagKeys.endsWithRun)));
-  });
+  it.each(['files', 'build'] as const)(
+    'a run rehearses changed %s, and deletes its volumes',
+    async (field) => {
+      const tags = new Set<string>();
+      const listDisks = () => {
+        for (const { request } of volumes()) tags.add(JSON.stringify(request));
+        return volumes();
+      };
+      await rehearseRelease(field, { run: (args) => skep(...args, '--runner', 'aws'), listDisks });
+      // `reap` finds the volumes by this tag.
+      expect([...tags]).toEqual(Array(2).fill(expect.stringContaining(tagKeys.endsWithRun)));
+    },
+  );
 
   it('etcd keeps its keys in three zones, and `replace` keeps its volumes', async () => {
     const deploy = (...args: string[]) => deployStack(...args, '--set', 'cluster=true');

@@ -2,6 +2,7 @@
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { processesOf } from './leftovers.ts';
@@ -35,11 +36,24 @@ it('keeps the data of a failed rehearsal on request', async () => {
   expect(listDisks()).toEqual([]);
 });
 
-it.each([
-  ['Ctrl-C', 'SIGINT'],
-  ['the death of the command', 'SIGKILL'],
-  ['the death of the command and of its control API', 'SIGKILL'],
-] as const)('deletes the disks after %s', { tags: ['needs-root'] }, async (end, signal) => {
+/** The ways in which a run can end early. Each gets the process IDs of the command and of its control API. */
+const ends: Record<string, (command: number, controlApi: number) => unknown> = {
+  'Ctrl-C': (command) => process.kill(command, 'SIGINT'),
+  'a second Ctrl-C, if the control API dies before its clean-up': async (command, controlApi) => {
+    process.kill(controlApi, 'SIGSTOP');
+    process.kill(command, 'SIGINT');
+    await setTimeout(2_000);
+    process.kill(command, 'SIGINT');
+    process.kill(controlApi, 'SIGKILL');
+  },
+  'the death of the command': (command) => process.kill(command, 'SIGKILL'),
+  'the death of the command and of its control API': (command, controlApi) => {
+    process.kill(controlApi, 'SIGKILL');
+    process.kill(command, 'SIGKILL');
+  },
+};
+
+it.each(Object.keys(ends))('deletes the disks after %s', { tags: ['needs-root'] }, async (end) => {
   const { scratch, start, listDisks } = openBench();
   const { child, finished } = start(writeRelease('files', { group: { user: 'nobody' } }).args);
   // The data of another user lies outside the run's folder.
@@ -48,10 +62,14 @@ it.each([
   await expect.poll(histories, { timeout: 60_000 }).toHaveLength(2);
   const folders = dataFolders();
   const links = folders.map((folder) => folder.replace('/var/lib', '/tmp'));
-  const children = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8').trim().split(' ');
-  child.kill(signal);
-  if (end.endsWith('control API')) for (const pid of children) process.kill(Number(pid), signal);
+  const controlApi = Number.parseInt(
+    readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8'),
+    10,
+  );
+  await ends[end]!(child.pid!, controlApi);
   await finished;
+  // The command itself must do this. The agents clean up only after a minute.
+  if (end.includes('Ctrl-C')) expect(globSync(folders)).toEqual([]);
   const leftovers = () => [...listDisks(), ...globSync([...folders, ...links]), ...processesOf(scratch)];
   await expect.poll(leftovers, { timeout: 120_000 }).toEqual([]);
 });
