@@ -109,7 +109,9 @@ it('etcd returns from snapshots after its data was ruined, and leaves a failed z
     // db-3 gets a volume that the user has restored, and the others get snapshots.
     const Tags = [{ Key: 'skep:deployment', Value: 'Skep' }];
     const AvailabilityZone = (await disks())[2]!.zone;
-    const { VolumeId } = await ec2.send(new CreateVolumeCommand({ AvailabilityZone, SnapshotId: untagged }));
+    const { VolumeId } = await ec2.send(
+      new CreateVolumeCommand({ AvailabilityZone, SnapshotId: untagged, VolumeType: 'gp3' }),
+    );
     await ec2.send(new CreateTagsCommand({ Resources: [VolumeId!], Tags }));
     const restore = ['nodes', 'restore', 'db', '--from', ...snapshots, `db-3=${VolumeId}`];
     await expect
