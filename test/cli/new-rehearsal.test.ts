@@ -1,5 +1,5 @@
 /** `skep new rehearsal`, up to the point at which Skep accepts the scenario. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
@@ -53,3 +53,13 @@ it.each([
   },
   60_000,
 );
+
+it('is refused if two folders have the same code', async () => {
+  mkdirSync(at('deployed'));
+  for (const folder of ['', 'deployed/']) {
+    writeFileSync(at(`${folder}same.yaml`), 'groups: { db: { command: sh db.sh, files: [db.sh] } }');
+    writeFileSync(at(`${folder}db.sh`), 'sleep 100');
+  }
+  writeFileSync(at('both.yaml'), 'name: both\ncluster: deployed/same.yaml\nupdate: same.yaml');
+  expect(await skep('run', at('both.yaml'), '--out', at('runs'))).toMatch(/nothing to rehearse.*exit 2$/s);
+}, 60_000);

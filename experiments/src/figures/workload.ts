@@ -75,6 +75,7 @@ export function workloadFigures(evidence: WorkloadEvidence): RunRecord['metrics'
   const lastMs = acknowledgedIn(finalAdds(evidence))[0]?.endedMs ?? Math.max(...stops);
   const ends = [0, ...acknowledged.map(({ endedMs }) => endedMs).filter((endMs) => endMs < lastMs), lastMs];
   const outagesMs = ends.slice(1).map((endMs, at) => endMs - ends[at]! - quietMs(evidence, ends[at]!, endMs));
+  const longestOutage = outagesMs.reduce((most, ms) => Math.max(most, ms), 0);
   // A node that never accepts an add, such as a replica, has no outage.
   const writers = slotsOf(acknowledgedIn(history));
   const ofWriters = addsIn(history).filter(({ slot }) => writers.has(slot));
@@ -87,8 +88,9 @@ export function workloadFigures(evidence: WorkloadEvidence): RunRecord['metrics'
     lost: lost?.length,
     missing: lost && missing.length - lost.length,
     stale: staleReads(history, lost).length,
-    longestOutage: outagesMs.reduce((most, ms) => Math.max(most, ms), 0),
-    longestNodeOutage: Math.max(0, ...byNode.map((own) => nodeOutageMs(own, evidence))),
+    longestOutage,
+    // An outage of all nodes is also one of each node.
+    longestNodeOutage: Math.max(longestOutage, ...byNode.map((own) => nodeOutageMs(own, evidence))),
     failedAdds: adds.filter((add) => add.code !== 0 && isSlow(add)).length,
     // Skep kills the open adds at the end, and those have no exit code.
     refusedAdds: adds.filter((add) => add.code !== 0 && add.code !== null && !isSlow(add)).length,

@@ -154,6 +154,13 @@ describe('an awaited update', { timeout }, () => {
     expect(textOf(await runBeside(restart, {}))).toMatch(/^passed.*older data was not checked/s);
   });
 
+  it('begins with the older values if they are lost with the new ones', async () => {
+    const record = await runAcross('replace', [], 5_000, 'loses all values with a machine');
+    expect(record.expectations.find(({ expectation }) => expectation === 'durable')!.detail).toMatch(
+      /^At the end, store-\d lacks (\d+) of the \1 values of earlier runs.* No node has them/s,
+    );
+  });
+
   it('fails if the command of the release does not exist', async () => {
     expect(textOf(await runBeside(restart, {}, 'lacks its command'))).toMatch(/^failed.*exit code 127/s);
   });

@@ -7,6 +7,7 @@ import {
   jobsRefusal,
   type StudyManifest,
   studyFiles,
+  updateRefusal,
   type VaryParameters,
 } from '@skep/contract';
 import {
@@ -125,14 +126,14 @@ export async function assign(context: Context, source: string, given: RunFlags):
 }
 
 /** Runs the setup, and packs the user's files. Rejects with `CliError` or `Interrupted`. */
-export function prepareAssignment(
+export async function prepareAssignment(
   context: Context,
   { file, study, runner, flags }: Pick<Assignment, 'file' | 'study' | 'runner' | 'flags'>,
 ): Promise<PreparedCode> {
   const plans = study.variants.map(({ plan }) => plan);
   const platform = runner.platform(context, flags);
   const outputs = [flags.junit, flags.markdown].filter((path) => path !== undefined);
-  return prepareCode(context, {
+  const code = await prepareCode(context, {
     file,
     plans,
     runner: runner.name,
@@ -140,6 +141,16 @@ export function prepareAssignment(
     outputs,
     rebuild: flags.rebuild,
   });
+  return {
+    ...code,
+    async buildImages() {
+      const builds = await code.buildImages();
+      // Only the packs and the images show whether two folders have the same code.
+      const refusal = plans.map((plan) => updateRefusal(plan, runner.abilities)).find(Boolean);
+      if (refusal !== undefined) throw usageError(refusal);
+      return builds;
+    },
+  };
 }
 
 /** The command that continues a study's folder, or repeats a bundle, in the same place. */

@@ -18,6 +18,7 @@ question: Do the update and its rollback keep all data?
 
 ${clusterText(spec, file)}
 # The next version. Skep sees new code only if its \`files\`, \`build\` or \`image\` name another place.
+# If you edit one file in place, name that here, and let \`cluster\` name its copy in a \`git worktree\` of the deployed commit.
 ${stringify({ update: next })}
 # If your program promises no way back after the whole update, write part-way. If it promises none at all, write never.
 rollback: always

@@ -339,10 +339,15 @@ const integrity: Check = (evidence) => {
 const durable: Check = (evidence, { finals, unanswered, lost, stoppedAtMs }) => {
   const acknowledged = acknowledgedIn(evidence.history);
   if (finals.length === 0) return undefined;
+  const { olderValues } = evidence;
+  const reads = finals.map(({ read }) => read);
+  const older = olderProblem(reads, olderValues ?? 0);
+  // The older values come first, because they may be all the data that the store had.
+  const lead = older ? `${older.sentence} ` : '';
   // A node that has not answered may still have the values.
   if (lost.length > 0 && unanswered.length === 0) {
     const verdict = lost.length === 1 ? 'No node has it.' : 'No node has them.';
-    const sentence = `${describeAdds(lost, evidence)}. ${verdict}${describeFates(lost, evidence)}${describePowerCut(lost, evidence)}`;
+    const sentence = `${lead}${describeAdds(lost, evidence)}. ${verdict}${describeFates(lost, evidence)}${describePowerCut(lost, evidence)}`;
     const { endedMs: atMs, slot } = lost.at(-1)!;
     return {
       problem: 'lost',
@@ -363,7 +368,7 @@ const durable: Check = (evidence, { finals, unanswered, lost, stoppedAtMs }) => 
       evidence,
       stoppedAtMs,
     );
-    const sentence = `${describeAdds(missing, evidence)}. ${describePlaces(missing, { finals, lost })}${progress}`;
+    const sentence = `${lead}${describeAdds(missing, evidence)}. ${describePlaces(missing, { finals, lost })}${progress}`;
     const { beganMs: atMs, slot } = read;
     return {
       problem: 'missing',
@@ -377,19 +382,15 @@ const durable: Check = (evidence, { finals, unanswered, lost, stoppedAtMs }) => 
   }
   if (unanswered.length > 0) return undefined;
   const passed = `the final reads have all ${acknowledged.length} acknowledged values`;
-  const { olderValues } = evidence;
   if (olderValues === undefined) return passed;
   if (olderValues === 0)
     return `${passed} (older data was not checked, because the first reads had no value of an earlier run in common)`;
-  const reads = finals.map(({ read }) => read);
   if (reads.some(({ lacksOlder }) => lacksOlder === undefined)) return undefined;
-  return (
-    olderProblem(reads, olderValues) ?? `${passed}, and ${countOf(olderValues, 'value')} of earlier runs`
-  );
+  return older ?? `${passed}, and ${countOf(olderValues, 'value')} of earlier runs`;
 };
 
 function olderProblem(finals: readonly Read[], owed: number): Problem | undefined {
-  const lacking = finals.filter(({ lacksOlder }) => lacksOlder!.count > 0);
+  const lacking = finals.filter(({ lacksOlder }) => lacksOlder?.count);
   const [read] = lacking;
   if (read === undefined) return undefined;
   const { count, first } = read.lacksOlder!;
