@@ -113,7 +113,7 @@ it('etcd returns from snapshots after its data was ruined, and leaves a failed z
       new CreateVolumeCommand({ AvailabilityZone, SnapshotId: untagged, VolumeType: 'gp3' }),
     );
     await ec2.send(new CreateTagsCommand({ Resources: [VolumeId!], Tags }));
-    const restore = ['nodes', 'restore', 'db', '--from', ...snapshots, `db-3=${VolumeId}`];
+    const restore = ['nodes', 'restore', 'db', '--backup', ...snapshots, `db-3=${VolumeId}`];
     await expect
       .poll(() => run(...restore), patiently)
       .toMatch(/db-1 +snap-\w+ +db-1 +20.*Use --yes.*exit 2$/s);

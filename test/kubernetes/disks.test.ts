@@ -125,7 +125,7 @@ it('gives a node the claim of a backup, then an empty one, and keeps its old cla
     spec,
   });
 
-  const restore = () => skep('nodes', 'restore', 'app-1', '--from', 'restored-1', '--yes');
+  const restore = () => skep('nodes', 'restore', 'app-1', '--backup', 'restored-1', '--yes');
   expect((await restore()).stderr).toContain('kubectl label pvc restored-1 skep.control-api=skep');
   await kubectl('label', 'pvc', 'restored-1', 'skep.control-api=skep');
   await kubectl('wait', 'pvc/restored-1', '--for=jsonpath={.status.phase}=Bound');

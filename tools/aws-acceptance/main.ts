@@ -294,7 +294,7 @@ async function exercise(
     await withSnapshot(ec2, disk!, signal, async (id) => {
       await skep(['exec', before.slot, 'echo ruined >$SKEP_DATA/note']);
       await skep(['disks', 'snapshots']);
-      await skep(['nodes', 'restore', before.slot, '--from', id, '--yes']);
+      await skep(['nodes', 'restore', before.slot, '--backup', id, '--yes']);
     });
     if ((await keeper(3)).tags?.note !== before.tags!.note)
       throw new Error('The restored disk has another file.');

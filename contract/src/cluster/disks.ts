@@ -108,7 +108,7 @@ export function describeCandidates(disks: readonly Disk[]): string {
   const { slot } = disks[0]!;
   return (
     `${slot} has ${disks.length} disks, ${ids}, and Skep cannot tell which has its data. In a running cluster, choose one with ` +
-    `\`skep nodes restore ${slot} --from ID\`. Otherwise delete all but one, or remove the others from the deployment. See \`skep disks\`.`
+    `\`skep nodes restore ${slot} --backup ID\`. Otherwise delete all but one, or remove the others from the deployment. See \`skep disks\`.`
   );
 }
 

@@ -166,7 +166,7 @@ export class Disks {
     const { minGiB } = order.disk!;
     const isUsed = order.disk!.isUsed || disk.mayHaveData;
     if (disk.zone !== zone) {
-      const advice = `To move the node there, run \`skep nodes restore ${slot} --from ${id}\`.`;
+      const advice = `To move the node there, run \`skep nodes restore ${slot} --backup ${id}\`.`;
       return {
         outcome: 'refused',
         message: `The volume ${id} is in ${disk.zone}, but ${slot} is in ${zone}. ${advice}`,

@@ -21,7 +21,7 @@ import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { nodeOf } from './nodes-stop.ts';
 
 interface RestoreFlags extends ClusterFlags {
-  readonly from?: readonly string[];
+  readonly backup?: readonly string[];
   /** Milliseconds since 1970. */
   readonly before?: number;
   readonly zone?: string;
@@ -35,15 +35,15 @@ interface RestoreFlags extends ClusterFlags {
 const REQUEST_MS = 300_000;
 
 const RESTORE_HELP = `
-Without --from, each node gets its newest snapshot. The old disks stay, and all these nodes stop before any starts.
+Without --backup, each node gets its newest snapshot. The old disks stay, and all these nodes stop before any starts.
 This works on AWS and Kubernetes. Examples:
   skep nodes restore db --before 2027-01-05T03:30:00Z
-  skep nodes restore db-2 --from snap-0123456789abcdef0
-  skep nodes restore db --from db-1=restored-1 db-2=restored-2 db-3=restored-3
+  skep nodes restore db-2 --backup snap-0123456789abcdef0
+  skep nodes restore db --backup db-1=restored-1 db-2=restored-2 db-3=restored-3
 The control API performs the restore, so it goes on after Ctrl-C.
 `;
 const MOVE_HELP = `
-A volume cannot leave its zone, so the node gets its newest snapshot, the one in --from, or an empty disk. It keeps its name,
+A volume cannot leave its zone, so the node gets its newest snapshot, the one in --backup, or an empty disk. It keeps its name,
 and gets a new address. The old disk stays. In a zone that has failed, EC2 cannot confirm the end of the old instance, so
 the move needs --force. Examples:
   skep nodes move db-2 --zone eu-central-1a --force
@@ -59,11 +59,11 @@ function parseTime(text: string): number {
 function withRestoreOptions(command: Command, perform: Perform): Command {
   return command
     .argument('<nodes...>', 'nodes such as db-2, or groups such as db')
-    .option('--from <ids...>', 'snapshots, volumes or claims, each as ID or as NODE=ID')
+    .option('--backup <ids...>', 'snapshots, volumes or claims, each as ID or as NODE=ID')
     .addOption(
       new Option('--before <time>', 'use the newest snapshots up to this time')
         .argParser(parseTime)
-        .conflicts('from'),
+        .conflicts('backup'),
     )
     .option('--force', 'go on if the runner cannot confirm the end of an old machine')
     .option('--dry-run', 'only check, and show the plan')
@@ -85,7 +85,7 @@ export function moveCommand(perform: Perform): Command {
   const command = clusterCommand('move', MOVE_HELP)
     .description('Move nodes out of a zone that is lost or full')
     .option('--zone <name>', 'the new zone (AWS needs it, and Kubernetes chooses by itself)')
-    .addOption(new Option('--empty-disk', 'start with an empty disk').conflicts(['from', 'before']));
+    .addOption(new Option('--empty-disk', 'start with an empty disk').conflicts(['backup', 'before']));
   return withRestoreOptions(command, perform);
 }
 
@@ -154,25 +154,25 @@ async function chooseSources(
   api: ApiClient,
   cluster: string,
   slots: readonly string[],
-  { from, before, emptyDisk }: RestoreFlags,
+  { backup, before, emptyDisk }: RestoreFlags,
 ): Promise<ReadonlyMap<string, string>> {
   if (emptyDisk) return new Map();
   const snapshots = await api.listSnapshots({ query: { cluster } });
-  if (from === undefined) return new Map(slots.map((slot) => [slot, newestOf(snapshots, slot, before)]));
+  if (backup === undefined) return new Map(slots.map((slot) => [slot, newestOf(snapshots, slot, before)]));
 
   const known = [...snapshots, ...(await api.listDisks({ query: { cluster } }))];
   const chosen = new Map<string, string>();
-  for (const text of from) {
+  for (const text of backup) {
     const [id, named] = text.split('=', 2).reverse() as [string, string?];
     const slot = named ?? (slots.length === 1 ? slots[0] : known.find((each) => each.id === id)?.slot);
     if (slot === undefined) throw usageError(printable(`${id} does not say whose it is. Write NODE=${id}.`));
     if (!slots.includes(slot))
       throw usageError(printable(`${id} is for ${slot}, but you have not named that node.`));
-    if (chosen.has(slot)) throw usageError(`--from has two sources for ${slot}. Remove one.`);
+    if (chosen.has(slot)) throw usageError(`--backup has two sources for ${slot}. Remove one.`);
     chosen.set(slot, id);
   }
   const lacking = slots.filter((slot) => !chosen.has(slot));
-  if (lacking.length > 0) throw usageError(`--from has no source for ${shortList(lacking)}.`);
+  if (lacking.length > 0) throw usageError(`--backup has no source for ${shortList(lacking)}.`);
   return chosen;
 }
 
@@ -184,7 +184,7 @@ function newestOf(snapshots: readonly RestoreSource[], slot: string, beforeMs = 
   if (newest !== undefined) return newest.id;
   const when = beforeMs === Infinity ? '' : ` up to ${describeTime(beforeMs)}`;
   throw notFoundError(
-    `Skep knows no snapshot of ${slot}${when}. See \`skep disks snapshots\`, or name a snapshot, a volume or a claim with --from.`,
+    `Skep knows no snapshot of ${slot}${when}. See \`skep disks snapshots\`, or name a snapshot, a volume or a claim with --backup.`,
   );
 }
 
