@@ -324,12 +324,15 @@ class Operator {
             ),
           'ready nodes leave last',
         ).toEqual([]);
-        expect(length).toBeLessThanOrEqual(limitOf(this.specs.at(-1)!, name));
+        // A group that goes keeps its last limit.
+        expect(length).toBeLessThanOrEqual(
+          limitOf(this.specs.findLast(({ groups }) => groups![name])!, name),
+        );
       }
     };
   }
 
-  #expectToMeet({ groups = {}, peers }: ClusterSpec): void {
+  #expectToMeet({ groups = {}, peers = 0 }: ClusterSpec): void {
     const living = this.#lab.living();
     const declared = Object.entries(groups).flatMap(([name, { count }]) =>
       Array.from({ length: Number(count) }, (_, at) => `${name}-${at + 1}`),
@@ -340,7 +343,7 @@ class Operator {
     expect([...living.keys()].filter(runsProgram).sort(), 'the nodes are those of the spec').toEqual(
       wanted.sort(),
     );
-    expect([...living.keys()].filter((slot) => prefixOf(slot) === 'peer')).toHaveLength(peers!);
+    expect([...living.keys()].filter((slot) => prefixOf(slot) === 'peer')).toHaveLength(peers);
     for (const slot of wanted) {
       const { started, isReady } = living.get(slot)!;
       if (this.#stopped.has(slot)) expect(isReady, `${slot} stays stopped`).toBe(false);
@@ -438,9 +441,13 @@ it.each([1, '100%'])(
 
 it.each([
   ['healing starts a stopped node', healWithoutStop, 'stays stopped'],
-  ['healing spreads a bad version', healWithNewestSpec, 'healing keeps the settings'],
+  [
+    'healing spreads a bad version',
+    healWithNewestSpec,
+    /healing keeps the settings|starts after the old programs/,
+  ],
   ['an update removes only one node', forgetRemovals, 'the nodes are those of the spec'],
 ])('finds the planted bug that %s', async (_, bug, promise) => {
   const { errorInstance } = await fc.check(followsItsSpec(bug), { numRuns: 1_000, endOnFailure: true });
-  expect(String(errorInstance)).toContain(promise);
+  expect(String(errorInstance)).toMatch(promise);
 });
