@@ -65,7 +65,8 @@ it('deploys, replaces a killed leader, keeps data through a second deployment an
   );
   expect(answer, JSON.stringify(answer)).toMatchObject({
     ok: true,
-    results: expect.arrayContaining([expect.objectContaining({ slot: 'app-1', generation: 2 })]),
+    // A new image keeps the instance.
+    results: expect.arrayContaining([expect.objectContaining({ slot: 'app-1', generation: 1 })]),
   });
 
   await aws('destroy', '--delete-disks');

@@ -159,7 +159,7 @@ def main() -> None:
         with agent:
             try:
                 answer(images, agent)
-            except Exception as error:
+            except Exception as error:  # noqa: BLE001 - one bad request must not end the service
                 print(f"skep: a request for an image has failed: {error!r}", file=sys.stderr, flush=True)
 
 

@@ -324,10 +324,9 @@ class Operator {
             ),
           'ready nodes leave last',
         ).toEqual([]);
-        // A group that goes keeps its last limit.
-        expect(length).toBeLessThanOrEqual(
-          limitOf(this.specs.findLast(({ groups }) => groups![name])!, name),
-        );
+        // The nodes of a group that goes may still have any earlier spec.
+        const specs = this.specs.at(-1)!.groups![name] ? this.specs.slice(-1) : this.specs;
+        expect(length).toBeLessThanOrEqual(Math.max(...specs.map((spec) => limitOf(spec, name))));
       }
     };
   }
