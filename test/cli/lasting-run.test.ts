@@ -52,7 +52,9 @@ async function expectAsItWas(): Promise<void> {
   const addsIn2s = 'n=$(redis-cli scard test); sleep 2; echo $(($(redis-cli scard test) - n)) adds';
   await expect.poll(() => redis(addsIn2s), patiently).toMatch(/^0 adds/);
   expect(await redis('redis-cli get old')).toMatch(/^data/);
-  expect(await skep(...runOn('lab', fileWith('brief', brief)))).toMatch(/only the values.*passed.*exit 0$/s);
+  expect(await skep(...runOn('lab', fileWith('brief', brief)))).toMatch(
+    /(earlier runs|older data was not checked).*passed.*exit 0$/s,
+  );
 }
 
 beforeAll(async () => {

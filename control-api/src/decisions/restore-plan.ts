@@ -120,7 +120,7 @@ function nodeWarnings(
   }
   if (leavesZone !== undefined)
     warnings.push(
-      `${slot} gets a new address. Its name follows at once, but a program that has stored the old address must be told.`,
+      `${slot} gets a new address. Its name leads there at once. If a program has stored the old address, give it the new one.`,
     );
   return warnings;
 }
