@@ -45,7 +45,7 @@ import { utPex } from './torrent/extensions/ut-pex.ts';
 import { priorityAmong } from './torrent/peers/canonical-priority.ts';
 import { PeerConnection } from './torrent/peers/peer-connection.ts';
 import { failedDials } from './torrent/peers/swarm.ts';
-import { byteRate, type RateLimits } from './torrent/rate.ts';
+import { byteRate, metadataRate, type RateLimits } from './torrent/rate.ts';
 import { createSharedLimits, type SharedLimits } from './torrent/shared-limits.ts';
 import { TorrentError } from './torrent/status.ts';
 import { type FileFilter, filterOf } from './torrent/storage/selection.ts';
@@ -94,7 +94,7 @@ export interface NodeOptions extends Policies {
 }
 
 /** How a node takes part in the DHT (BEP 5). It joins through the nodes in `bootstrap`. */
-export interface DhtChoice extends Pick<DhtOptions, 'watchLookup'> {
+export interface DhtChoice extends Pick<DhtOptions, 'watchLookup' | 'guests'> {
   readonly bootstrap: readonly Address[];
   /** Send queries, but do not respond to any (BEP 43). */
   readonly readOnly?: boolean;
@@ -217,6 +217,7 @@ class TorrentNode implements Node {
   readonly #downloadLimit: TokenBucket;
   readonly #budget: MemoryBudget;
   readonly #sharedLimits: SharedLimits;
+  readonly #metadataLimit: TokenBucket;
   readonly #dialBudget: TokenBucket;
   readonly #announceLimit: AnnounceLimit;
   readonly #pendingConnections = new Set<PeerConnection>();
@@ -256,6 +257,7 @@ class TorrentNode implements Node {
     const nowMs = host.clock.now();
     this.#uploadLimit = new TokenBucket(byteRate(options.uploadBytesPerSecond ?? Infinity), nowMs);
     this.#downloadLimit = new TokenBucket(byteRate(options.downloadBytesPerSecond ?? Infinity), nowMs);
+    this.#metadataLimit = new TokenBucket(metadataRate(options.uploadBytesPerSecond ?? Infinity), nowMs);
     this.#dialBudget = new TokenBucket(failedDials, nowMs);
     this.#announceLimit = new AnnounceLimit(host.clock);
   }
@@ -270,7 +272,7 @@ class TorrentNode implements Node {
 
   async open(): Promise<void> {
     const { dht, dataDirectory } = this.#options;
-    const { nodesFile, readOnly, enforceNodeIds, watchLookup } = dht || {};
+    const { nodesFile, readOnly, enforceNodeIds, watchLookup, guests } = dht || {};
     const dhtFile = nodesFile ?? (dataDirectory && `${dataDirectory}/dht`);
     if (dhtFile) this.#savedDht = new SavedDht(this.#host, dhtFile, nodesFile !== undefined);
     const [snapshot, reputation] = await Promise.all([this.#savedDht?.load(), this.#load('reputation')]);
@@ -282,7 +284,7 @@ class TorrentNode implements Node {
     if (this.#options.dht !== false)
       this.#dht = await createDht(
         { host: this.#port.dhtHost },
-        { local: this.listen, bootstrap, readOnly, enforceNodeIds, snapshot, peerStore, watchLookup },
+        { local: this.listen, bootstrap, readOnly, enforceNodeIds, snapshot, peerStore, watchLookup, guests },
       );
     if (this.#dht !== undefined) this.#savedDht?.watch(this.#dht);
     this.#resolveNames(
@@ -350,6 +352,7 @@ class TorrentNode implements Node {
         connector: this.#connector,
         uploadLimit: this.#uploadLimit,
         downloadLimit: this.#downloadLimit,
+        metadataLimit: this.#metadataLimit,
         dialBudget: this.#dialBudget,
         ...this.#sharedLimits,
         sources: [
@@ -435,6 +438,7 @@ class TorrentNode implements Node {
   setLimits(limits: RateLimits): void {
     const nowMs = this.#host.clock.now();
     this.#uploadLimit.setRate(byteRate(limits.uploadBytesPerSecond), nowMs);
+    this.#metadataLimit.setRate(metadataRate(limits.uploadBytesPerSecond), nowMs);
     this.#downloadLimit.setRate(byteRate(limits.downloadBytesPerSecond), nowMs);
     for (const torrent of this.torrents.values()) torrent.transfer?.onLimitsChanged();
   }

@@ -63,6 +63,17 @@ export function byteRate(bytesPerSecond: number): Rate {
   return { perSecond: bytesPerSecond, burst: Math.max(1, (bytesPerSecond * BURST_MS) / 1000) };
 }
 
+/** Holds the metadata of a very large torrent. */
+const METADATA_BURST_BYTES = 32 * 2 ** 20;
+
+/**
+ * The rate at which a node with this upload limit sends metadata (BEP 9). Without one, a stranger could fetch it again and again
+ * at full speed. Metadata has its own allowance, because new peers would otherwise never get any from a busy seed.
+ */
+export function metadataRate(uploadBytesPerSecond: number): Rate {
+  return { perSecond: uploadBytesPerSecond, burst: METADATA_BURST_BYTES };
+}
+
 /** Payload rate limits. Infinity means unlimited. */
 export interface RateLimits {
   readonly uploadBytesPerSecond: number;

@@ -35,6 +35,7 @@ export interface TorrentComponents extends SharedLimits {
   readonly connector: Connector;
   readonly uploadLimit: TokenBucket;
   readonly downloadLimit: TokenBucket;
+  readonly metadataLimit: TokenBucket;
   readonly dialBudget: TokenBucket;
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];

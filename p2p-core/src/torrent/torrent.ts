@@ -111,6 +111,7 @@ export class Torrent implements PeerSwarm {
       host,
       infoHash: options.infoHash,
       memory: components.extensionMemory,
+      metadataLimit: components.metadataLimit,
       info: () => this.#content.info,
       peers: () => this.#swarm.peers,
       addPeers: (addresses) => this.addPeers(addresses),

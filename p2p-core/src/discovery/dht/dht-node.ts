@@ -7,6 +7,7 @@ import type { Address, Clock, Host, UdpSocket } from '@skep/host';
 import { AddressVote, bindId, isBound, isBoundTo } from './bound-id.ts';
 import { BUCKET_SIZE } from './contact.ts';
 import { type Family, familyOf, hostKeyOf, isSameAddress, NO_HOST } from './endpoint.ts';
+import type { Guests } from './guests.ts';
 import { decodeKrpc, type KrpcError, type KrpcResponse, type QueryBody } from './krpc.ts';
 import { Lookup } from './lookups/lookup.ts';
 import { type LookupTask, type LookupWatcher, RunningLookup } from './lookups/running-lookup.ts';
@@ -34,6 +35,7 @@ export interface DhtNodeComponents {
   readonly host: Pick<Host, 'clock' | 'random' | 'compute'>;
   readonly socket: Pick<UdpSocket, 'send'>;
   readonly items: ItemStore;
+  readonly guests?: Guests | undefined;
   /** Returns the routing table of any family that the node serves. */
   readonly tableOf: (family: Family) => RoutingTable | undefined;
   /** Called after the node has taken a new id that matches its external address. */
@@ -125,13 +127,18 @@ export class DhtNode implements RpcOwner {
       this.traffic.dropped++;
       return;
     }
-    const answer = this.#responder.answer(message, from, nowMs);
-    if (!this.#limiter.allowAnswer(from, answer.length, nowMs)) {
+    const guests = this.mayAsk(from.host) ? undefined : this.#components.guests;
+    const answer = this.#responder.answer(message, from, nowMs, guests);
+    if (
+      !this.#limiter.allowAnswer(from, answer.length, nowMs) ||
+      guests?.allowAnswer(answer.length, nowMs) === false
+    ) {
       this.traffic.dropped++;
       return;
     }
     this.send(answer, from);
-    if (message.kind === 'query' && !message.readOnly) this.#recordSender(readId(message.id), from, nowMs);
+    if (message.kind === 'query' && !message.readOnly && guests === undefined)
+      this.#recordSender(readId(message.id), from, nowMs);
   }
 
   /** Pings a node and records the result in the routing table. */
@@ -217,6 +224,10 @@ export class DhtNode implements RpcOwner {
 
   // -------------------------------------------------------------- RpcOwner
 
+  mayAsk(host: string): boolean {
+    return this.#components.guests?.has(host) !== true;
+  }
+
   send(datagram: Uint8Array, to: Address): void {
     this.traffic.messagesOut++;
     this.traffic.bytesOut += datagram.length;
@@ -226,7 +237,7 @@ export class DhtNode implements RpcOwner {
   onAnswered(response: KrpcResponse, from: Address, nowMs: number): void {
     const { ip } = response;
     const id = readId(response.id);
-    if (ip !== undefined && this.vote.count(ip, from.host, nowMs)) this.#bindId(nowMs);
+    if (ip !== undefined && this.vote.count(ip, from.host, nowMs)) this.bindId(this.vote.winner!, nowMs);
     if (!this.accepts(id, from)) return;
     const questionable = this.table.recordResponse(id, from, nowMs);
     if (questionable !== undefined) this.ping(questionable);
@@ -255,8 +266,7 @@ export class DhtNode implements RpcOwner {
   }
 
   /** Takes a new id if the current one does not match the external address (BEP 42). */
-  #bindId(nowMs: number): void {
-    const host = this.vote.winner!;
+  bindId(host: string, nowMs: number): void {
     if (this.#options.hasFixedId || isBoundTo(this.table.ownId, host)) return;
     const known = this.table.contacts();
     this.table = new RoutingTable(bindId(randomNodeId(this.#components.host.random), host), nowMs);

@@ -61,6 +61,11 @@ export interface Dht {
    * Adds nodes from a torrent's `nodes` or a PORT message. They enter the routing table once they respond.
    */
   addNodes(addresses: readonly Address[]): void;
+  /**
+   * Sets the public address of each member, by its private one. Guests get only those, and the node's id follows its own (BEP 42).
+   * Throws RangeError without the option `guests`.
+   */
+  setPublicHosts(hosts: ReadonlyMap<string, string>): void;
   /** Pings a node, with a timeout of 4 seconds. Returns a function that cancels the ping. */
   ping(address: Address, onDone: (answered: boolean, pong?: Pong) => void): () => void;
   /**
@@ -173,6 +178,16 @@ class SocketDht implements Dht {
 
   addNodes(addresses: readonly Address[]): void {
     if (!this.#isClosed) this.#networks.addHints(addresses.map(canonical));
+  }
+
+  setPublicHosts(hosts: ReadonlyMap<string, string>): void {
+    const { guests } = this.#networks;
+    if (guests === undefined)
+      throw new RangeError('This DHT node has no guests. Create it with the option `guests`.');
+    guests.publicHosts = hosts;
+    // The node asks no guest, so nobody votes on its address.
+    const own = hosts.get(this.local.host);
+    if (own !== undefined && !this.#isClosed) this.#networks.nodeFor(own).bindId(own, this.#host.clock.now());
   }
 
   ping(address: Address, onDone: (answered: boolean, pong?: Pong) => void): () => void {

@@ -1,5 +1,6 @@
 export { bindId, isBoundTo } from './bound-id.ts';
 export { createDht, type Dht, type DhtStats, type Pong } from './dht.ts';
+export type { GuestOptions } from './guests.ts';
 export type { LookupWatcher } from './lookups/running-lookup.ts';
 export type { DhtContact, SurveyAnswer, SurveyQuery } from './lookups/survey.ts';
 export type { StoreResult } from './networks.ts';

@@ -2,6 +2,7 @@
  * IPv4 and IPv6 are separate DHTs, each with its own id, routing table and peers (BEP 32). This class joins those
  * that the socket serves, and runs every lookup in all of them.
  */
+
 import type { Address, Host, UdpSocket } from '@skep/host';
 import {
   type BencodeDict,
@@ -15,6 +16,7 @@ import { bindId, isBoundTo } from './bound-id.ts';
 import { BUCKET_SIZE, type Contact, readContacts, writeContacts } from './contact.ts';
 import { DhtNode, type Question } from './dht-node.ts';
 import { type Family, familyOf } from './endpoint.ts';
+import { Guests } from './guests.ts';
 import { Joining } from './joining.ts';
 import { type KrpcResponse, listedContacts } from './krpc.ts';
 import { checkedLookup } from './lookups/checked-lookup.ts';
@@ -53,12 +55,14 @@ export class Networks {
   /** IPv4 first. */
   readonly nodes: readonly DhtNode[];
   readonly items: ItemStore;
+  readonly guests: Guests | undefined;
   readonly #host: Host;
   readonly #networks: readonly Network[];
 
   constructor({ host, socket }: { host: Host; socket: UdpSocket }, options: DhtOptions) {
     this.#host = host;
     this.items = new ItemStore(host);
+    this.guests = options.guests && new Guests(options.guests, host.clock.now());
     const { local } = socket;
     const families: Family[] = local.host === '::' ? [4, 6] : [familyOf(local.host)];
     const saved = readSnapshot(options.snapshot);
@@ -70,7 +74,7 @@ export class Networks {
         (options.nodeId && new Uint8Array(options.nodeId)) ??
         firstId(host, bytesOf(saved?.get(`id${family}`)), local.host);
       const node = new DhtNode(
-        { host, socket, items: this.items, tableOf, onNewId: () => joining.restart() },
+        { host, socket, items: this.items, guests: this.guests, tableOf, onNewId: () => joining.restart() },
         {
           family,
           nodeId,
@@ -112,7 +116,7 @@ export class Networks {
 
   addHints(addresses: readonly Address[]): void {
     for (const { node, joining } of this.#networks) {
-      const hints = addresses.filter(({ host }) => familyOf(host) === node.family);
+      const hints = addresses.filter(({ host }) => familyOf(host) === node.family && node.mayAsk(host));
       if (hints.length > 0) joining.addHints(hints);
     }
   }

@@ -1,4 +1,5 @@
 import type { Address } from '@skep/host';
+import type { GuestOptions } from './guests.ts';
 import type { LookupWatcher } from './lookups/running-lookup.ts';
 import type { RateLimits } from './rate-limiter.ts';
 import type { PeerStoreOptions } from './storage/peer-store.ts';
@@ -28,6 +29,8 @@ export interface DhtOptions {
    * IP address. A burst may use 4 seconds of that allowance.
    */
   readonly rateLimits?: Partial<RateLimits>;
+  /** Keeps this DHT apart from the public one, although senders on the internet can reach it. See `Dht.setPublicHosts`. */
+  readonly guests?: GuestOptions | undefined;
   readonly peerStore?: PeerStoreOptions;
   readonly watchLookup?: LookupWatcher | undefined;
 }

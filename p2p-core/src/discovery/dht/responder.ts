@@ -5,6 +5,7 @@
 import type { Address, Compute } from '@skep/host';
 import { BUCKET_SIZE, nodeInfoLength, writeContacts } from './contact.ts';
 import { compactEndpoint, type Family, hostKeyOf, isLocal } from './endpoint.ts';
+import type { Guests } from './guests.ts';
 import {
   encodeKrpc,
   KRPC_PROTOCOL_ERROR,
@@ -47,8 +48,8 @@ export class Responder {
     this.#family = family;
   }
 
-  /** The datagram to send back, valid until the next message is encoded. */
-  answer(query: KrpcQuery | RejectedQuery, from: Address, nowMs: number): Uint8Array {
+  /** The datagram to send back, valid until the next message is encoded. `guests` is set if the sender is one. */
+  answer(query: KrpcQuery | RejectedQuery, from: Address, nowMs: number, guests?: Guests): Uint8Array {
     const { transactionId } = query;
     const response: Draft = {
       kind: 'response',
@@ -57,21 +58,27 @@ export class Responder {
       // A local address is of no use for choosing an id (BEP 42).
       ip: isLocal(hostKeyOf(from.host)) ? undefined : compactEndpoint(from),
     };
-    const refusal = query.kind === 'rejected' ? query : this.#fill(response, query, from, nowMs);
+    const refusal = query.kind === 'rejected' ? query : this.#fill(response, query, from, nowMs, guests);
     if (refusal === undefined) return encodeKrpc(response);
     return encodeKrpc({ kind: 'error', transactionId, code: refusal.code, message: refusal.reason });
   }
 
-  #fill(response: Draft, query: KrpcQuery, from: Address, nowMs: number): Refusal | undefined {
+  #fill(
+    response: Draft,
+    query: KrpcQuery,
+    from: Address,
+    nowMs: number,
+    guests?: Guests,
+  ): Refusal | undefined {
     const { compute, tokens, peers, items } = this.#components;
     switch (query.method) {
       case 'ping':
         break;
       case 'find_node':
-        this.#listNodes(response, query.target, query.want);
+        this.#listNodes(response, query.target, query.want, guests);
         break;
       case 'sample_infohashes':
-        this.#listNodes(response, query.target, query.want);
+        this.#listNodes(response, query.target, query.want, guests);
         // The interval is 0 because every query gets the next part of the store.
         response.sample = {
           infoHashes: peers.nextInfoHashes(),
@@ -80,11 +87,12 @@ export class Responder {
         };
         break;
       case 'get_peers': {
-        this.#listNodes(response, query.infoHash, query.want);
+        this.#listNodes(response, query.infoHash, query.want, guests);
         // Filters and peers together may not fit into one IP packet.
         if (query.scrape) response.filters = peers.scrape(query.infoHash, nowMs, compute);
         else {
-          const values = peers.sample(query.infoHash, nowMs, undefined, query.noSeed);
+          const stored = peers.sample(query.infoHash, nowMs, undefined, query.noSeed);
+          const values = guests?.publishAddresses(stored) ?? stored;
           if (values.length > 0) response.values = values.map(compactEndpoint);
         }
         response.token = tokens.issue(from.host, nowMs);
@@ -97,7 +105,7 @@ export class Responder {
         break;
       }
       case 'get': {
-        this.#listNodes(response, query.target, query.want);
+        this.#listNodes(response, query.target, query.want, guests);
         response.token = tokens.issue(from.host, nowMs);
         const item = items.get(query.target, nowMs);
         const isKnown = item?.seq !== undefined && query.seq !== undefined && item.seq <= query.seq;
@@ -111,13 +119,18 @@ export class Responder {
     return undefined;
   }
 
-  #listNodes(response: Draft, target: Uint8Array, want: readonly Family[] | undefined): void {
-    if (want?.includes(4) ?? this.#family === 4) response.nodes = this.#closest(target, 4);
-    if (want?.includes(6) ?? this.#family === 6) response.nodes6 = this.#closest(target, 6);
+  #listNodes(
+    response: Draft,
+    target: Uint8Array,
+    want: readonly Family[] | undefined,
+    guests?: Guests,
+  ): void {
+    if (want?.includes(4) ?? this.#family === 4) response.nodes = this.#closest(target, 4, guests);
+    if (want?.includes(6) ?? this.#family === 6) response.nodes6 = this.#closest(target, 6, guests);
   }
 
-  #closest(target: Uint8Array, family: Family): Uint8Array | undefined {
-    const table = this.#components.tableOf(family);
-    return table && writeContacts(table.closest(readId(target), BUCKET_SIZE), family, nodeBuffers[family]);
+  #closest(target: Uint8Array, family: Family, guests?: Guests): Uint8Array | undefined {
+    const closest = this.#components.tableOf(family)?.closest(readId(target), BUCKET_SIZE);
+    return closest && writeContacts(guests?.publishContacts(closest) ?? closest, family, nodeBuffers[family]);
   }
 }

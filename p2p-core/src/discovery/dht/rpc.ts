@@ -23,6 +23,8 @@ export interface RpcComponents {
 }
 
 export interface RpcOwner {
+  /** Whether a query may go to this IP address. */
+  mayAsk(host: string): boolean;
   /** Sends a datagram. The buffer is valid only during the call. */
   send(datagram: Uint8Array, to: Address): void;
   /** Called for each response, before the query's handler. */
@@ -52,10 +54,10 @@ export class Rpc {
 
   /**
    * Sends a query. Returns false and never calls `handler` if 512 queries are pending, this Rpc is closed, or
-   * the address is invalid.
+   * the address is invalid or forbidden.
    */
   query(address: Address, body: QueryBody, handler: ResponseHandler): boolean {
-    if (this.#isClosed) return false;
+    if (this.#isClosed || !this.#owner.mayAsk(address.host)) return false;
     const nowMs = this.#clock.now();
     const transactionId = this.#transactions.begin(address, handler, nowMs);
     if (transactionId === undefined) return false;

@@ -1,6 +1,7 @@
 /** The interface of a wire extension (BEP 10). To add one, write a file here and list it in `index.ts`. */
 
 import type { Address, HeldMemory, Host } from '@skep/host';
+import type { TokenBucket } from '@skep/host/timing';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import type { BencodeDict } from '../../wire/bencode.ts';
 
@@ -55,6 +56,8 @@ export interface ExtensionContext {
   readonly infoHash: Uint8Array;
   /** Limits the large buffers of the extensions of all torrents. Report what the session holds for peers. */
   readonly memory: HeldMemory;
+  /** Limits the bytes of metadata that all torrents send. @default no limit */
+  readonly metadataLimit?: TokenBucket;
   /** Undefined while a magnet has no metadata. */
   info(): TorrentInfo | undefined;
   /** All connected peers, including those without this extension. */

@@ -1,4 +1,5 @@
 import { HeldMemory } from '@skep/host';
+import { TokenBucket } from '@skep/host/timing';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { ExtensionContext, ExtensionPeer } from './extension.ts';
@@ -82,4 +83,18 @@ test('unfinished metadata takes limited memory over all torrents of a node', { t
   // The oldest torrents have lost their pieces, and start again.
   expect(torrents[1]!()).toContain(0);
   expect(torrents[9]!()).not.toContain(0);
+});
+
+test('rejects the requests that exceed the limit for metadata', () => {
+  const answers: (string | undefined)[] = [];
+  const context = {
+    host: { clock: { now: () => 0 } },
+    info: () => ({ infoBytes: new Uint8Array(100) }),
+    metadataLimit: new TokenBucket({ perSecond: 1, burst: 250 }, 0),
+    send: (_peer: unknown, payload: Uint8Array) => answers.push(decodeMetadataMessage(payload)?.type),
+  };
+  const session = utMetadata.start(context as unknown as ExtensionContext);
+  for (let count = 0; count < 3; count++)
+    session.onMessage({} as ExtensionPeer, encodeMetadataMessage({ type: 'request', piece: 0 }));
+  expect(answers).toEqual(['data', 'data', 'reject']);
 });

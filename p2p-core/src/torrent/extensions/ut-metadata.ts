@@ -83,7 +83,9 @@ class MetadataSession implements ExtensionSession {
     const from = piece * METADATA_PIECE_LENGTH;
     const data = this.#infoBytes?.subarray(from, from + METADATA_PIECE_LENGTH);
     // Reject requests from a peer that reads too slowly, so that its send queue stays bounded.
-    if (data !== undefined && data.length > 0 && !peer.isCongested) {
+    const canSend = data !== undefined && data.length > 0 && !peer.isCongested;
+    const { metadataLimit, host } = this.#context;
+    if (canSend && metadataLimit?.trySpend(data.length, host.clock.now()) !== false) {
       this.#send(peer, { type: 'data', piece, totalSize: this.#infoBytes!.length, data });
     } else {
       this.#send(peer, { type: 'reject', piece });
