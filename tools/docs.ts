@@ -191,6 +191,8 @@ function describeChange(change: FieldChange): string {
   if (change.effect === 'restart') return '**Restarts the programs in turn.** They keep their machines.';
   if (change.effect === 'grow')
     return '**Grows the disks on AWS and Kubernetes,** and replaces their machines in turn. A smaller size affects only new disks.';
+  if (change.effect === 'open')
+    return '**Applies new ports and sources at once.** Adding or removing this field, or `elasticIps` in a group, replaces the machines in turn.';
   if (change.effect === 'replace')
     return `**Replaces the machines${change.nodes ? ` of ${change.nodes}` : ''} in turn.**`;
   return change.effect === 'resize' ? '**Adds or removes nodes.**' : '**Applies at once.**';

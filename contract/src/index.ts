@@ -44,6 +44,8 @@ export * from './cluster/owner.ts';
 export * from './cluster/piece-map.ts';
 export * from './cluster/plan.ts';
 export * from './cluster/programs.ts';
+export * from './cluster/public-access.ts';
+export * from './cluster/public-fields.ts';
 export * from './cluster/redeployment.ts';
 export * from './cluster/report-interval.ts';
 export * from './cluster/reputation.ts';

@@ -30,6 +30,7 @@ import { type AlertProps, Monitoring } from './monitoring.ts';
 import { checkRegionOfZones, DEFAULT_CIDR, type INetwork, Network } from './network.ts';
 import { NodeFleet } from './node-fleet.ts';
 import { ProgramDisks } from './program-disks.ts';
+import { PublicAccess } from './public-access.ts';
 import { grantSecrets, type SecretSource } from './secret-grants.ts';
 import { createServiceLinkedRole } from './service-linked-roles.ts';
 import { BACKUP_TAG, tagDeployment } from './tags.ts';
@@ -198,7 +199,10 @@ export class Cluster extends Construct implements ec2.IConnectable {
   readonly deploymentName: string;
   /** Selects the current disks of all programs, and nothing else, as in `plan.addSelection('Disks', { resources: [cluster.disks] })`. */
   readonly disks: backup.BackupResource;
+  /** The Elastic IPs of each group that has any, as in `cluster.elasticIps.boot[0]`. An open swarm has them in `bootstrap`. */
+  readonly elasticIps: Readonly<Record<string, readonly string[]>>;
   readonly #cluster: DeclaredCluster | undefined;
+  readonly #access: PublicAccess | undefined;
   readonly #disks: ProgramDisks;
 
   constructor(scope: Construct, id: string, props: ClusterProps = {}) {
@@ -266,6 +270,15 @@ export class Cluster extends Construct implements ec2.IConnectable {
       onDemandFallback: props.onDemandFallback ?? false,
     });
     this.connections = this.fleet.connections;
+    // Another name means another cluster. Both run during that update, so they cannot share addresses.
+    this.#access =
+      spec &&
+      new PublicAccess(this, `Access-${spec.name}`, {
+        vpc: this.network.vpc,
+        cluster: spec.name,
+        spec: this.#cluster!.publicSpec,
+      });
+    this.elasticIps = this.#access?.elasticIps ?? {};
     for (const each of this.#cluster?.repositories ?? []) each.grantPull(this.fleet.role);
     this.controlPlane = new ControlPlane(this, 'ControlPlane', {
       ...host,
@@ -323,6 +336,22 @@ export class Cluster extends Construct implements ec2.IConnectable {
     this.#addOutputs(props, spec?.name, running);
   }
 
+  /**
+   * The network rules of one group, as in `cluster.connectionsOf('api').allowFrom(balancer, ec2.Port.tcp(8080))`. They add to
+   * `connections`. A closed group gets its own security group by this call, so adding or removing the call replaces its machines.
+   * Throws if the declared cluster has no such group.
+   */
+  connectionsOf(group: string): ec2.Connections {
+    if (this.#cluster === undefined)
+      throw new Error('The stack declares no cluster, so it has no groups. Use `connections`.');
+    const { publicSpec, securityGroups } = this.#cluster;
+    const names = [...contract.groupSizes(publicSpec).keys()];
+    if (!names.includes(group))
+      throw new Error(`There is no group ${group}. Choose from ${names.join(', ')}.`);
+    if (contract.publicAccessOf(publicSpec, group) === undefined) securityGroups.add(group);
+    return this.#access!.securityGroupOf(group).connections;
+  }
+
   #declared(
     { rollingUpdate = true, allowEmptyMembers }: ClusterProps,
     image: string,
@@ -343,10 +372,12 @@ export class Cluster extends Construct implements ec2.IConnectable {
   ): void {
     const { controlPlane, imageBuilder, functions, fleet, image, logGroup } = this;
     const { ami } = fleet.baseRevision(image);
+    const addresses = Object.entries(this.elasticIps).map(([group, own]) => `${group}=${own.join(',')}`);
     const outputs: Record<string, string> = {
       ...(clusterName && { ClusterName: clusterName }),
       ...(running && { OutdatedNodes: running.getAttString('OutdatedNodes') }),
       ...(replace && { ReplacedCluster: replace }),
+      ...(addresses.length > 0 && { ElasticIps: addresses.join(' ') }),
       Deployment: this.deploymentName,
       DiskPolicy: this.#disks.policy,
       ControlSettings: Lazy.string({ produce: () => controlPlane.settingsHash }),

@@ -3,7 +3,7 @@ import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import * as contract from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { Annotations, Aws, IgnoreMode, IgnoreStrategy, Token } from 'aws-cdk-lib';
+import { Annotations, Aws, IgnoreMode, IgnoreStrategy, Lazy, Token } from 'aws-cdk-lib';
 import { InstanceType } from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import { DockerImageAsset, Platform } from 'aws-cdk-lib/aws-ecr-assets';
@@ -36,7 +36,9 @@ export type GroupSpec = Omit<NonNullable<RestSpec['groups']>[string], 'image' | 
 };
 
 /** A cluster in the form of the REST API, such as `{ peers: 5, graceMs: 9000 }`. */
-export type ClusterSpec = Partial<Omit<RestSpec, 'groups'>> & { groups?: Record<string, GroupSpec> };
+export type ClusterSpec = Partial<Omit<RestSpec, 'groups' | 'securityGroups'>> & {
+  groups?: Record<string, GroupSpec>;
+};
 
 /** Stands in the spec for a value that CloudFormation fills in. */
 const UNRESOLVED = 'unresolved';
@@ -50,6 +52,10 @@ export class DeclaredCluster extends Construct {
   readonly secrets: SecretSource[] = [];
   /** The groups whose nodes have disks. */
   readonly groupsWithDisks: readonly { readonly name: string; readonly count: number }[];
+  /** The fields that say which groups there are, and which of them are open. */
+  readonly publicSpec: contract.PublicSpec;
+  /** The closed groups that have their own security groups. A caller may add some until the synthesis. */
+  readonly securityGroups = new Set<string>();
   readonly #architecture: Architecture;
   readonly #groups: Readonly<Record<string, GroupSpec>>;
 
@@ -95,7 +101,15 @@ export class DeclaredCluster extends Construct {
     const checked = checkSpec(spec);
     if (checked) checkSpot(checked, props.spotGroups);
     this.groupsWithDisks = checked ? contract.groupsWithDisks(checked) : [];
-    this.properties = { Spec: JSON.stringify(spec), ...(props.spec.groups && { Groups: late }) };
+    // A token hides the parsed spec. The fields of `public` decide which resources exist, so they can have none.
+    this.publicSpec = checked ?? (spec as contract.PublicSpec);
+    if (Token.isUnresolved(JSON.stringify([spec.public, Object.values(groups).map((each) => each.public)])))
+      throw new Error('cluster: `public` cannot have a token. To admit such a source, use `connectionsOf`.');
+    const produce = () => {
+      const securityGroups = this.securityGroups.size > 0 ? [...this.securityGroups].sort() : undefined;
+      return JSON.stringify({ ...spec, securityGroups });
+    };
+    this.properties = { Spec: Lazy.string({ produce }), ...(props.spec.groups && { Groups: late }) };
   }
 
   #imageOf(name: string, { build, image }: GroupSpec): string | undefined {

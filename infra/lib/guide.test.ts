@@ -12,7 +12,11 @@ import { readClusterFile } from './deployment-context.ts';
 import { Network } from './network.ts';
 
 const read = (page: string) => readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8');
-const snippets = ['how-to/use-the-cdk.md', 'reference/aws-constructs.md'].flatMap((page) => {
+const snippets = [
+  'how-to/use-the-cdk.md',
+  'how-to/let-outsiders-join.md',
+  'reference/aws-constructs.md',
+].flatMap((page) => {
   return [...read(page).matchAll(/```ts\n(.*?)```/gs)].map(([, code], at) => [at + 1, page, code!] as const);
 });
 

@@ -6,7 +6,7 @@ import { Aws } from 'aws-cdk-lib';
 import type * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { acknowledgeWildcard } from './acknowledgements.ts';
-import { assignedTags, DEPLOYMENT_TAG, DISK_TAG, MACHINE_TAG, USED_TAG } from './tags.ts';
+import { assignedTags, DEPLOYMENT_TAG, DISK_TAG, GROUP_TAG, MACHINE_TAG, USED_TAG } from './tags.ts';
 
 export interface LaunchScope {
   readonly launchTemplateId: string;
@@ -17,7 +17,7 @@ export interface LaunchScope {
   readonly usesSpot: boolean;
 }
 
-/** Allows listing instances, and launching them within `scope` with the deployment's tag. Also allows giving them disks. */
+/** Allows listing instances, and launching them within `scope` with the deployment's tag. Also allows giving them disks and Elastic IPs. */
 export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, scope: LaunchScope): void {
   const launchTemplate = ec2Arn('launch-template', scope.launchTemplateId);
   const taggedAtLaunch = { [`aws:RequestTag/${DEPLOYMENT_TAG}`]: deploymentName };
@@ -105,6 +105,7 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     ['ec2:DescribeLaunchTemplateVersions', 'ec2:DescribeVolumesModifications', 'ec2:DescribeSnapshots'],
     ['*'],
   );
+  grantGroupNetworks(grantee, deploymentName);
   grant(grantee, 'PassInstanceRole', ['iam:PassRole'], [scope.instanceRole.roleArn], {
     StringEquals: { 'iam:PassedToService': 'ec2.amazonaws.com' },
   });
@@ -123,6 +124,29 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     StringEquals: ofDeployment,
   });
   grantDescribe(grantee);
+}
+
+/** These rights follow tags, and not ids. During an update, a node may need a resource that only the earlier template has. */
+function grantGroupNetworks(grantee: iam.IGrantable, deploymentName: string): void {
+  const ofGroup = taggedWith(deploymentName, GROUP_TAG);
+  const ofMachine = taggedWith(deploymentName, MACHINE_TAG);
+  const associate = ['ec2:AssociateAddress'];
+  grant(
+    grantee,
+    'WithSecurityGroupsOfGroups',
+    ['ec2:RunInstances'],
+    anyOf(grantee, 'security-group'),
+    ofGroup,
+  );
+  grant(grantee, 'AssociateElasticIpsOfGroups', associate, anyOf(grantee, 'elastic-ip'), ofGroup);
+  grant(
+    grantee,
+    'AssociateWithTaggedMachines',
+    associate,
+    anyOf(grantee, 'instance', 'network-interface'),
+    ofMachine,
+  );
+  grant(grantee, 'DescribeGroupNetworks', ['ec2:DescribeAddresses', 'ec2:DescribeSecurityGroups'], ['*']);
 }
 
 /** The condition that a resource belongs to the deployment and has `tag`. The control API's instance and root volumes lack both such tags. */
@@ -192,7 +216,10 @@ function grant(
 }
 
 /** Returns wildcard ARNs, because IDs are unknown before launch. Callers must add a condition. */
-function anyOf(grantee: iam.IGrantable, ...kinds: ('instance' | 'volume' | 'network-interface')[]): string[] {
+function anyOf(
+  grantee: iam.IGrantable,
+  ...kinds: ('instance' | 'volume' | 'network-interface' | 'security-group' | 'elastic-ip')[]
+): string[] {
   const arns = kinds.map((kind) => ec2Arn(kind, '*'));
   for (const arn of arns) {
     acknowledgeWildcard(

@@ -1,4 +1,4 @@
-import type { FleetSettings } from '@skep/contract';
+import { ENGINE_PORT, type FleetSettings } from '@skep/contract';
 import { Aws, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
@@ -33,8 +33,6 @@ export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
   readonly onDemandFallback?: boolean;
 }
 
-/** Port for BitTorrent (TCP) and the DHT (UDP). */
-const NODE_PORT = 6881;
 /**
  * The ring's UDP port. A refused TCP connection to this port proves that the agent has exited. Index nodes are
  * not in the ring, and serve the index at this TCP port.
@@ -148,10 +146,15 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     return Stack.of(this).toJsonString({ ...this.baseRevision(image), defaultAmi });
   }
 
-  /** The template's ID and version, as JSON for an environment variable. */
+  /** The template's ID, version and security group, as JSON for an environment variable. */
   get launchTemplateJson(): string {
     const { launchTemplateId, latestVersionNumber } = this.launchTemplate;
-    return Stack.of(this).toJsonString({ id: launchTemplateId, version: latestVersionNumber });
+    const { securityGroupId } = this.securityGroup;
+    return Stack.of(this).toJsonString({
+      id: launchTemplateId,
+      version: latestVersionNumber,
+      securityGroupId,
+    });
   }
 
   /** The node subnets, as JSON for an environment variable. */
@@ -167,7 +170,7 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
 
   /** Lets the members of `group` search the index nodes, exchange files with the peers, and pause nodes. */
   allowControlFrom(group: ec2.ISecurityGroup): void {
-    this.securityGroup.addIngressRule(group, ec2.Port.tcp(NODE_PORT), 'imports and copies');
+    this.securityGroup.addIngressRule(group, ec2.Port.tcp(ENGINE_PORT), 'imports and copies');
     this.securityGroup.addIngressRule(group, ec2.Port.tcp(RING_PORT), 'searches');
     this.securityGroup.addIngressRule(group, ec2.Port.tcp(FREEZER_PORT), 'pause faults');
   }

@@ -9,6 +9,8 @@ export const DEPLOYMENT_TAG = 'skep:deployment';
 export const STACK_TAG = 'skep:stack';
 /** Set at launch on a machine's resources. The control API's instance does not have it. */
 export const MACHINE_TAG = 'skep:token';
+/** Set on the security group and the Elastic IPs of a group. The shared security groups do not have it. */
+export const GROUP_TAG = 'skep:group';
 /** Set on the volume of a slot. Root volumes do not have it. */
 export const DISK_TAG = 'skep:disk';
 /** Set on the disks of a rehearsal. */

@@ -32,7 +32,7 @@ export const DeployEnvironment = z.object({
   ...expiry,
   ...stack,
   /** It names the security group, but no network interface. */
-  SKEP_LAUNCH_TEMPLATE: json(z.object({ id: text, version: text })),
+  SKEP_LAUNCH_TEMPLATE: json(z.object({ id: text, version: text, securityGroupId: text.optional() })),
   SKEP_SUBNETS: json(z.array(NodeSubnet).min(1)),
   SKEP_FLEET: json(FleetSettings),
   /** See `LaunchOptions.baseRevision`. */

@@ -33,6 +33,8 @@ export interface NodeUserDataOptions {
   readonly config: MachineOrder['config'];
   /** The slot's volume, if it has one. */
   readonly disk?: NodeDisk | undefined;
+  /** The public address that the instance gets after its launch. */
+  readonly elasticIp?: string | undefined;
   /** The log group in CloudWatch. Without it, the log goes only to the console. */
   readonly logs?: Omit<boot.LogStream, 'stream'>;
 }
@@ -40,10 +42,28 @@ export interface NodeUserDataOptions {
 const MACHINE_DIRECTORY = '/var/lib/skep/machine';
 const METADATA_ADDRESS = '169.254.169.254';
 
-/** Asks the instance metadata service for the address that EC2 chose. */
-const READ_ADDRESS = `metadata() { curl --silent --show-error --fail --retry 5 "\${@:2}" "http://${METADATA_ADDRESS}/latest/$1"; }
-session=$(metadata api/token --request PUT --header 'X-aws-ec2-metadata-token-ttl-seconds: 60')
-address=$(metadata meta-data/local-ipv4 --header "X-aws-ec2-metadata-token: $session")`;
+/** Defines a shell function that reads one value from the instance metadata service. */
+const READ_METADATA = `metadata() { curl --silent --show-error --fail --retry 5 "\${@:2}" "http://${METADATA_ADDRESS}/latest/$1"; }
+session=$(metadata api/token --request PUT --header 'X-aws-ec2-metadata-token-ttl-seconds: 600')
+read_value() { metadata "meta-data/$1" --header "X-aws-ec2-metadata-token: $session"; }`;
+
+/** Asks for the address that EC2 chose. */
+const READ_ADDRESS = `${READ_METADATA}
+address=$(read_value local-ipv4)`;
+
+/** The `deploy` function usually needs a few seconds. */
+const ELASTIC_IP_SECONDS = 120;
+
+/** The association changes the instance's public address, which breaks its open connections. So the first pull must wait for it. */
+function awaitElasticIp(address: string): string {
+  return `${READ_METADATA}
+until [ "$(read_value public-ipv4 2>/dev/null)" = ${address} ]; do
+  ((SECONDS < ${ELASTIC_IP_SECONDS})) || { echo 'skep: this instance has not got its Elastic IP ${address}' >&2; exit 1; }
+  sleep 2
+done
+echo 'skep: this instance has its Elastic IP ${address}'
+`;
+}
 
 const forPrograms = {
   hostsFile: '/etc/hosts',
@@ -59,7 +79,13 @@ const MAX_BYTES = 16_384;
  * Returns the document as plain text. The output is deterministic. Throws if the image name has no digest or
  * the document exceeds EC2's size limit.
  */
-export function renderNodeUserData({ image, config: ordered, disk, logs }: NodeUserDataOptions): string {
+export function renderNodeUserData({
+  image,
+  config: ordered,
+  disk,
+  elasticIp,
+  logs,
+}: NodeUserDataOptions): string {
   const config = { ...ordered, ...(disk && { diskDirectory: DISK_TARGET }) };
   if (!imagePattern.test(image)) {
     throw new Error(`the image ${image} must be named as registry/repository@sha256:digest`);
@@ -86,7 +112,11 @@ export function renderNodeUserData({ image, config: ordered, disk, logs }: NodeU
       ...companionFiles(config),
       boot.unitFile('skep-agent.service', agentUnit(machine, config)),
     ],
-    boot.file(`${boot.PROGRAMS}/set-up-machine`, '0700', setupScript(machine, { image, config, disk }, log)),
+    boot.file(
+      `${boot.PROGRAMS}/set-up-machine`,
+      '0700',
+      setupScript(machine, { image, config, disk, elasticIp }, log),
+    ),
   );
   const bytes = new TextEncoder().encode(userData).length;
   if (bytes > MAX_BYTES) {
@@ -138,7 +168,7 @@ ${config.role === 'program' ? boot.serviceEnd(MAX_PROGRAM_STOP_MS, 'journal') : 
 
 function setupScript(
   machine: string,
-  { image, config, disk }: Omit<NodeUserDataOptions, 'logs'>,
+  { image, config, disk, elasticIp }: Omit<NodeUserDataOptions, 'logs'>,
   log: boot.LogStream | undefined,
 ): string {
   const runsUserCode = config.strategy || config.role === 'program' || config.hasClients;
@@ -149,7 +179,7 @@ chown -R ${boot.CONTAINER_UID}:${boot.CONTAINER_UID} ${MACHINE_DIRECTORY}
 chmod 0700 ${MACHINE_DIRECTORY}
 ${boot.MAKE_DATA_DIRECTORY}
 
-retry pull '${image}'
+${elasticIp ? awaitElasticIp(elasticIp) : ''}retry pull '${image}'
 ${config.image ? `retry pull '${config.image}'\n` : ''}${disk ? mountDisk(disk) : ''}
 # The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
 if ! iptables --insert OUTPUT --destination ${METADATA_ADDRESS} --match owner --uid-owner ${boot.CONTAINER_UID} --jump REJECT; then

@@ -119,7 +119,8 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
     async () => {
       const { verification } = user.account.front.instances;
       verification.isPending = true;
-      acceptance = startAcceptance('--pause', '--base-image', BASE_IMAGE);
+      const via = user.account.front.internet.commandPrefix('home').join(' ');
+      acceptance = startAcceptance('--pause', '--base-image', BASE_IMAGE, '--via', via);
       const { finished, output, report } = acceptance;
       const isWaiting = () => verification.refusedLaunches > 0 && output().includes(BEING_VERIFIED);
       await Promise.race([finished, expect.poll(isWaiting, { timeout: STEP_MS }).toBe(true)]);
@@ -129,7 +130,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
         expect.poll(() => output().includes('Press Enter'), { timeout: 3 * STEP_MS }).toBe(true),
       ]);
       expect(report(), output()).toMatch(
-        /Extend the time to live \| passed.*Let it expire \| passed.*rolling update \| passed.*Run a study \| passed.*with a topology \| passed.*find the file again \| passed/s,
+        /Extend the time to live \| passed.*Let it expire \| passed.*replaced leader \| passed.*rolling update \| passed.*Run a study \| passed.*with a topology \| passed.*find the file again \| passed/s,
       );
       expect(report(), report()).not.toContain('| failed |');
       expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);

@@ -34,7 +34,13 @@ export async function createOutputsStack(
   const none: Record<
     keyof Omit<
       StackOutputs,
-      'ClusterName' | 'OutdatedNodes' | 'ControlSettings' | 'Image' | 'Url' | 'LoadBalancerDnsName'
+      | 'ClusterName'
+      | 'ElasticIps'
+      | 'OutdatedNodes'
+      | 'ControlSettings'
+      | 'Image'
+      | 'Url'
+      | 'LoadBalancerDnsName'
     >,
     Value
   > = {

@@ -4,6 +4,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 /** In a fresh clone, vitest knows no durations and sorts by size. These files take much longer than their size suggests. */
 const slowFiles = [
   'aws/disks',
+  'aws/open-cluster',
   'aws/kept-disks',
   'aws/restores',
   'aws/declared-program',

@@ -14,6 +14,7 @@ import { EC2Client } from '@aws-sdk/client-ec2';
 import {
   type ClusterView,
   createApiClient,
+  ENGINE_PORT,
   ListAnswer,
   parseMachineId,
   ReapAnswer,
@@ -47,13 +48,17 @@ const USAGE = `Usage: npm run aws:acceptance -- [options]
                                     On AWS's Free plan: t3.small, or t4g.small for arm64
   --local-build                     build all images with your Docker engine, for an account without CodeBuild
   --base-image IMAGE                image with Node 24 for the program that it builds (default: from ECR Public)
+  --via COMMAND                     starts the check of the public addresses, such as "outside" in the emulator
   --report FILE                     default: aws-acceptance.md
   --pause                           wait for Enter before destroying the stack
   --yes                             do not ask for confirmation`;
 
 const CLUSTER = 'acceptance';
-/** The smallest ring that survives its leader. With the control API, it needs as many instances as the study. */
-const SPEC = `name: ${CLUSTER}, bootstrap: 3, index: 0, peers: 0`;
+/**
+ * The smallest ring that survives its leader. With the control API, it needs as many instances as the study. It is open to
+ * all, because this computer's public address is unknown. Without peers, it has no files that a stranger could download.
+ */
+const SPEC = `name: ${CLUSTER}, bootstrap: 3, index: 0, peers: 0, public: { from: [anywhere] }`;
 const SCENARIO = `name: acceptance
 cluster: { bootstrap: 1, peers: 2 }
 content: [{ name: a.bin, bytes: 2 MiB }]
@@ -75,6 +80,7 @@ const { values: flags } = parseArgs({
     'instance-type': { type: 'string' },
     'base-image': { type: 'string', default: 'public.ecr.aws/docker/library/node:24-slim' },
     report: { type: 'string', default: 'aws-acceptance.md' },
+    via: { type: 'string' },
     'local-build': { type: 'boolean' },
     pause: { type: 'boolean' },
     yes: { type: 'boolean' },
@@ -140,15 +146,18 @@ async function step(name: string, work: () => Promise<unknown>, { cleansUp = fal
 }
 
 /** Starts `skep` in its own process group, so that Ctrl-C cannot stop the command that cleans up. */
-function start(args: readonly string[]): Running {
+function start(args: readonly string[], prefix: readonly string[] = []): Running {
   signal.throwIfAborted();
   report.log(`$ skep ${args.join(' ')}`);
-  return startCli(args, state, {}, [], { detached: true });
+  return startCli(args, state, {}, prefix, { detached: true });
 }
 
 /** Runs `skep` and resolves with its standard output. Rejects unless it exits with an `accepted` status. */
-async function skep(args: readonly string[], { accepted = [0], quiet = false } = {}): Promise<string> {
-  const { child, finished } = start(args);
+async function skep(
+  args: readonly string[],
+  { accepted = [0], quiet = false, prefix = [] as string[] } = {},
+): Promise<string> {
+  const { child, finished } = start(args, prefix);
   const stop = () => child.kill('SIGINT');
   signal.addEventListener('abort', stop);
   if (!quiet) child.stderr?.on('data', (text) => process.stdout.write(text));
@@ -222,6 +231,20 @@ async function exercise(
     await until('the replacement', ({ nodes }) =>
       nodes.every((node) => node.state === 'serving' && (node.slot !== slot || node.generation > generation)),
     );
+  });
+  await step('Reach each Elastic IP from this computer, also that of the replaced leader', async () => {
+    const declared = outputs.ElasticIps?.replace('bootstrap=', '').split(',');
+    const hosts = (await api.listNodes({ params: { cluster: CLUSTER } })).map(
+      ({ publicAddress }) => publicAddress,
+    );
+    if (String(hosts) !== String(declared))
+      throw new Error(`The nodes have ${hosts}, but the stack has ${declared}.`);
+    for (const address of hosts) {
+      const ping = ['torrent', 'dht', 'ping', `${address}:${ENGINE_PORT}`, '--json'];
+      const { isIdValid } = JSON.parse(await skep(ping, { prefix: flags.via?.split(' ') }));
+      if (!isIdValid)
+        throw new Error(`The node at ${address} does not know that this is its public address.`);
+    }
   });
   await step('Deploy a rolling update', async () => {
     const params = { cluster: CLUSTER };

@@ -60,5 +60,8 @@ export function prepareShell(
     SKEP_AWS_CLI: awsCli.path,
     SKEP_AWS_CLI_VERSION: awsCli.majorVersion,
     SKEP_AWS_CLI_HOME: homedir(),
+    // bin/outside reads these.
+    SKEP_OUTSIDE_HOME: account.front.internet.commandPrefix('home').join(' '),
+    SKEP_OUTSIDE_NEIGHBOUR: account.front.internet.commandPrefix('neighbour').join(' '),
   };
 }

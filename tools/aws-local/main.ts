@@ -19,7 +19,8 @@ import {
 const USAGE = `Usage: npm run aws:local [-- [--new-account] [--free-plan] [COMMAND [ARGUMENT...]]]
 
 Starts an emulated AWS account, and opens a shell in which npx cdk, aws and npx skep reach it.
-With a command, it runs that instead, and exits with the command's status.
+With a command, it runs that instead, and exits with the command's status. In the shell,
+"outside COMMAND" runs a program behind a home router, as a stranger to an open cluster.
 
   --new-account   no CodeBuild, no EC2 Fleet, no Spot, 5 vCPUs and a slow tunnel
   --free-plan     the account is on AWS's Free plan

@@ -48,6 +48,8 @@ export const tagKeys = {
   uid: 'skep:uid',
   slot: 'skep:slot',
   group: 'skep:group',
+  /** Counts the Elastic IPs of a group, from 1. */
+  number: 'skep:number',
   generation: 'skep:generation',
   attempt: 'skep:attempt',
   /** The machine's token, also used as the ClientToken of its launch. */
@@ -81,6 +83,14 @@ export const MachineToken = z
   .meta({ id: 'MachineToken' });
 export type MachineToken = z.infer<typeof MachineToken>;
 
+/** The parts of a stack that a machine of its cluster needs. The `deploy` function finds them by their tags. */
+export const NetworkOrder = z.strictObject({
+  hasSecurityGroup: z.boolean(),
+  /** The number of the group's Elastic IP that the machine gets. */
+  elasticIp: z.int().min(1).optional(),
+});
+export type NetworkOrder = z.infer<typeof NetworkOrder>;
+
 /**
  * A request to launch one machine. It omits the directories, which the machine chooses itself. The request is
  * therefore identical whichever process sends it.
@@ -99,8 +109,15 @@ export const MachineOrder = z.strictObject({
   placement: MachinePlacement.optional(),
   choices: Placement.extend({ zones: PlacementNames.optional() }).optional(),
   disk: DiskOrder.optional(),
+  /** With this, the outcome has the machine's public address. A closed cluster needs that too, because an update may open it. */
+  network: NetworkOrder.optional(),
 });
 export type MachineOrder = z.infer<typeof MachineOrder>;
+
+/** Whether EC2 Fleet can launch a machine. A fleet's request can name neither an address nor a security group. */
+export function usesFleet({ config, network }: Pick<MachineOrder, 'config' | 'network'>): boolean {
+  return config.listen.host === undefined && !network?.hasSecurityGroup;
+}
 
 /**
  * The result of one launch:
@@ -119,6 +136,7 @@ export const LaunchOutcome = z.discriminatedUnion('outcome', [
     /** The address and the placement that EC2 Fleet chose. */
     host: z.string().optional(),
     placement: MachinePlacement.optional(),
+    publicHost: z.string().optional(),
     revision: Revision.optional(),
     /** The slot's volume, which is attached to the instance. */
     volume: Volume.optional(),

@@ -72,7 +72,11 @@ export function planStackUpdate(
   declared: Omit<DeclaredCluster, 'BaseRevision'>,
   base: Revision,
 ): (ClusterPlan & { readonly estimatedMs: number }) | { readonly refusal: string } {
-  const declaration = { spec: declaredSpec(declared), rollingUpdate: declared.RollingUpdate === 'true' };
+  const declaration = {
+    spec: declaredSpec(declared),
+    owner: 'stack' as const,
+    rollingUpdate: declared.RollingUpdate === 'true',
+  };
   const planned = planChange(running, declaration, { base, abilities: runnerAbilities.aws });
   if ('refusal' in planned) return planned;
   const { plan, obstacle } = planned;

@@ -23,6 +23,7 @@ import {
 import { IndexStatus, ServeIndex, UseIndex } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
 import { commandFields, EntryLogSettings, ProgramStatus, RunProgram } from './programs.ts';
+import { PortRange } from './public-fields.ts';
 import { MAX_REPORT_DELAY_MS } from './report-interval.ts';
 import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
@@ -83,6 +84,8 @@ export const AgentConfig = z
     entryLog: EntryLogSettings.extend({ observationsPerSecond: z.number().positive() }).optional(),
     /** The pcap file to which the node's packets are appended. */
     captureFile: z.string().min(1).optional(),
+    /** Set if outsiders can reach the node. Its DHT then treats them as guests. */
+    isOpen: z.literal(true).optional(),
     /** The NAT in front of this node. */
     nat: NatKind.optional(),
     /** The image of this node's group. The launcher runs it beside the agent. */
@@ -335,6 +338,15 @@ export const Command = z
     }),
     /** While the control API does not respond, tell these bootstrap nodes that this machine is alive. */
     z.object({ kind: z.literal('send-heartbeats'), addresses: z.array(Address).max(128) }),
+    /**
+     * Each node of an open cluster gets this. `publicHosts` has the public address of each node by its private one, also that
+     * of a closed node, which calls open nodes from there. `openPorts` are those of this node.
+     */
+    z.object({
+      kind: z.literal('use-public-addresses'),
+      publicHosts: z.record(z.string(), z.ipv4()),
+      openPorts: z.array(PortRange).readonly(),
+    }),
     UseIndex,
     ServeIndex,
     SetConditions,

@@ -12,6 +12,7 @@ import { InstanceCounters } from './instance.ts';
 import { OTHERS } from './members.ts';
 import { Owner, RunSettings } from './owner.ts';
 import { MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
+import { PublicSwarm } from './public-fields.ts';
 import { UpdateView } from './redeployment.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { Revision } from './revision.ts';
@@ -86,6 +87,15 @@ export const ClusterSpec = z
     ),
     packs: Packs.optional().describe('The pack of each entry of `files`, as `POST /v1/packs` returns it.'),
     builds: Builds.optional(),
+    public: PublicSwarm.optional().describe(
+      'Lets BitTorrent clients outside the cluster join its DHT, and download from its peers. Only a stack on AWS does that.',
+    ),
+    securityGroups: z
+      .array(GroupName)
+      .optional()
+      .describe(
+        'Closed groups that have their own security groups. The construct fills this in for `connectionsOf`.',
+      ),
     directory: z
       .string()
       .max(4_096)
@@ -262,6 +272,12 @@ export const NodeView = z
     health: NodeHealth,
     /** Missing if each machine gets its own address, and this one has not joined yet or has exited. */
     address: Address.optional(),
+    publicAddress: z
+      .string()
+      .optional()
+      .describe(
+        'The IP address at which outsiders reach the node. Only an open node has one, once its machine has it.',
+      ),
     placement: MachinePlacement.optional(),
     revision: Revision.optional(),
     specVersion: z

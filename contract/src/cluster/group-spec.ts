@@ -8,6 +8,7 @@ import { DiskSetting } from './disks.ts';
 import { GroupName } from './identity.ts';
 import { hasOwnCommand, isProgram, OTHERS } from './members.ts';
 import { commandFields, MAX_PROGRAM_STOP_MS, MaxUnavailable, programFields } from './programs.ts';
+import { PublicGroup } from './public-fields.ts';
 import { SecretSources } from './secrets.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
 
@@ -130,6 +131,7 @@ export const groupFields = {
 const onlyForPrograms = [
   ...Object.keys({ ...programFields, ...programMachineFields, ...groupFields.policy }),
   'disk',
+  'public',
 ];
 
 const GroupSpec = z
@@ -146,6 +148,9 @@ const GroupSpec = z
       disk: DiskSetting.optional().describe(
         'The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.',
       ),
+      public: PublicGroup.optional().describe(
+        'Opens ports of these programs to computers outside the cluster. Only a stack on AWS does that.',
+      ),
       ...groupFields.policy,
       ...groupFields.fixed,
     },
@@ -161,6 +166,7 @@ const GroupSpec = z
       [params && !strategy, 'params', 'only a strategy takes parameters: add strategy, or remove this field'],
       [image && build, 'build', 'Skep builds the image of this group: remove image, or remove this field'],
       [group.nat && attack, 'nat', 'an attacker cannot be behind a NAT: remove one of them'],
+      [group.nat && group.public, 'public', 'nobody can call a node behind a NAT: remove one of them'],
       [strategy && attack, 'strategy', 'an attacker cannot have a strategy: remove one of them'],
       [strategy && client !== 'skep', 'strategy', 'only Skep can run a strategy: remove client'],
       [client === 'custom' && !hasCommand, 'client', 'a custom client needs a command: add one'],

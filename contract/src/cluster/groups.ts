@@ -23,6 +23,7 @@ import {
   roleOfGroup,
 } from './members.ts';
 import { PROGRAM_STOP_MS, READY_WITHIN_MS } from './programs.ts';
+import { type PublicAccess, publicAccessOf } from './public-access.ts';
 import type { StrategyConfig } from './strategy.ts';
 import { zoneNamesOf } from './zones.ts';
 
@@ -48,6 +49,10 @@ export interface MachineTemplate
   };
   /** Set for a command that starts in the folder of the spec, because it has neither `files` nor an image. */
   readonly directory?: string;
+  /** Set for an open node. The ports and the sources are rules of its security group, so their change needs no new machine. */
+  readonly publicAddress?: 'temporary' | 'elastic';
+  /** Set if the machine is in its group's security group, beside that of all nodes. */
+  readonly hasSecurityGroup?: true;
 }
 
 /** A program must restart if any of these settings changes. */
@@ -111,7 +116,9 @@ export function resolveGroups(spec: GroupsSpec): ReadonlyMap<string, Group> {
     const role = roleOfGroup(spec, name);
     const declared = declaredGroup(spec, name) ?? { count };
     const policy = policyOf(spec, role, declared);
-    return { name, role, count, policy, template: templateOf(spec, role, declared, policy) };
+    const template = templateOf(spec, role, declared, policy);
+    const machine = { ...template.machine, ...networkOf(spec, name, publicAccessOf(spec, name)) };
+    return { name, role, count, policy, template: { ...template, machine } };
   });
   return new Map(groups.map((group) => [group.name, group]));
 }
@@ -169,6 +176,16 @@ function machineOf(spec: GroupsSpec, group: GroupSpec, image: string | undefined
     secrets: secrets && { sources: secrets, directory },
     directory: startsInDirectory ? directory : undefined,
   };
+}
+
+function networkOf(
+  spec: GroupsSpec,
+  group: string,
+  access: PublicAccess | undefined,
+): Partial<MachineTemplate> {
+  if (access)
+    return { hasSecurityGroup: true, publicAddress: access.elasticIps > 0 ? 'elastic' : 'temporary' };
+  return spec.securityGroups?.includes(group) ? { hasSecurityGroup: true } : {};
 }
 
 /** The settings of a peer's BitTorrent engine. */

@@ -9,6 +9,8 @@ const ListedNode = z.object({
   name: SlotName,
   group: z.string(),
   address: Address.shape.host,
+  /** Set for an open node. */
+  publicAddress: Address.shape.host.optional(),
   region: z.string().optional(),
   /** The control API has checked these. It would be slow if each agent checked the tags of all nodes again. */
   tags: z.record(z.string(), z.string()),

@@ -70,6 +70,8 @@ export interface OwnerRules {
   readonly acceptsRuns: boolean;
   /** Whether it is ephemeral: the control API deletes it at its shutdown. An agent that exits after `orphanMs` also deletes its own data. */
   readonly endsWithControlApi: boolean;
+  /** Whether `public` has an effect. The owner then provides the security groups and the Elastic IPs. */
+  readonly opensPorts: boolean;
 }
 
 const ofLastingCluster: OwnerRules = {
@@ -81,7 +83,10 @@ const ofLastingCluster: OwnerRules = {
   healsBeforeGrowth: true,
   acceptsRuns: true,
   endsWithControlApi: false,
+  opensPorts: false,
 };
+
+const ofStack: OwnerRules = { ...ofLastingCluster, opensPorts: true };
 
 const ofRun: OwnerRules = {
   hasDisks: false,
@@ -92,12 +97,14 @@ const ofRun: OwnerRules = {
   healsBeforeGrowth: false,
   acceptsRuns: false,
   endsWithControlApi: true,
+  opensPorts: false,
 };
 
 const ofRehearsal: OwnerRules = { ...ofRun, hasDisks: true, deletesDisks: true, repeatsChecks: true };
 
 /** The rules of a cluster, from its view or its row. */
 export function rulesOf({ owner, run }: Ownership): OwnerRules {
+  if (owner === 'stack') return ofStack;
   if (owner !== 'run') return ofLastingCluster;
   const rules = run?.isRehearsal ? ofRehearsal : ofRun;
   return run?.isKept ? { ...rules, endsWithControlApi: false } : rules;

@@ -11,8 +11,10 @@ import { EmptyData, misplacedDataRefusal } from './disks.ts';
 import { type Group, type NodeTemplate, resolveGroups } from './groups.ts';
 import { GroupName, SlotName } from './identity.ts';
 import { hasPrograms, membersOf, Numbering, programGroups } from './members.ts';
-import { Owner, rulesOf } from './owner.ts';
+import { Owner, type Ownership, rulesOf } from './owner.ts';
 import { canRepeat } from './programs.ts';
+import { isOpen, OPENS_NOTHING, openGroups, publicAccessOf } from './public-access.ts';
+import { formatPortRange } from './public-fields.ts';
 import { UpdateView } from './redeployment.ts';
 import { launchedRevision, outdatedParts, Revision } from './revision.ts';
 import { runsProgram } from './roles.ts';
@@ -35,6 +37,8 @@ const RunningNode = z.object({
   hasOldSecrets: z.boolean().optional(),
   /** The largest size that a launch has asked for, even if the volume did not grow. Missing without a volume. */
   diskGiB: z.int().optional(),
+  /** The number of the node's Elastic IP, if that differs from the number in its name. */
+  addressNumber: z.int().optional(),
   /** See `DiskUsage`. */
   emptyData: EmptyData.optional(),
 });
@@ -155,9 +159,48 @@ export function hasWork({ add, adopt, restart, replace, remove }: ClusterPlan): 
 }
 
 /** The plan for a cluster that does not exist yet. */
-export function planCreation(spec: ClusterSpec): ClusterPlan {
+export function planCreation(spec: ClusterSpec, { owner }: Ownership = {}): ClusterPlan {
   const add = membersOf(spec).map(({ slot }) => slot);
-  return { ...emptyPlan, add, notes: notesOnChecks(spec, add) };
+  return { ...emptyPlan, add, notes: [...notesOnChecks(spec, add), ...notesOnAccess(spec, owner)] };
+}
+
+/** Says what outsiders can reach from now on, and which Elastic IPs end. `before` is the spec of the running cluster. */
+function notesOnAccess(spec: ClusterSpec, owner: Owner | undefined, before?: ClusterSpec): string[] {
+  if (!rulesOf({ owner }).opensPorts) return isOpen(spec) ? [OPENS_NOTHING] : [];
+  const opened = openGroups(spec)
+    .filter(({ count, sources }) => count > 0 && sources.length > 0)
+    .map(({ name, ports, sources }) => {
+      const from = sources.includes('0.0.0.0/0') ? 'Anyone' : shortList(sources);
+      return `${from} can reach ${name} at ${ports.map(formatPortRange).join(', ')}.`;
+    });
+  const released = openGroups(before ?? {}).flatMap(({ name, elasticIps }) => {
+    const count = elasticIps - elasticIpsOf(spec, name);
+    return count > 0
+      ? `The stack releases ${countOf(count, 'Elastic IP')} of ${name}. You cannot get a released address back.`
+      : [];
+  });
+  return [...opened, ...released];
+}
+
+const elasticIpsOf = (spec: ClusterSpec, group: string) => publicAccessOf(spec, group)?.elasticIps ?? 0;
+
+/**
+ * CloudFormation deletes a security group or an Elastic IP at the end of a deployment. A node that still had one would keep its
+ * open ports, and could not be healed.
+ */
+function leftBehindRefusal(running: RunningCluster, spec: ClusterSpec, stay: readonly OutdatedNode[]) {
+  const wanted = resolveGroups(spec);
+  const losing = stay.filter(({ slot, parts }) => {
+    if (!parts.includes('public') && !parts.includes('securityGroup')) return false;
+    const { group, specVersion } = running.nodes.find((node) => node.slot === slot)!;
+    const own = resolveGroups(running.earlierSpecs[specVersion] ?? running.spec).get(group)!.template.machine;
+    const next = wanted.get(group)!.template.machine;
+    const losesAddress = own.publicAddress === 'elastic' && next.publicAddress !== 'elastic';
+    return losesAddress || (own.hasSecurityGroup && !next.hasSecurityGroup);
+  });
+  if (losing.length === 0) return undefined;
+  const slots = shortList(losing.map(({ slot }) => slot));
+  return `This change deletes a security group or an Elastic IP, so it must give ${slots} a new machine. Start stopped nodes first, and deploy with a rolling update. To close the ports at once, set \`from: []\` instead.`;
 }
 
 /** Names the groups of these slots whose only check cannot repeat. */
@@ -180,7 +223,7 @@ export function planChange(
   const { spec, rollingUpdate = true, isRollback = false, maxNodes } = declaration;
   const refusal = changeRefusal(running, declaration, abilities);
   if (refusal !== undefined) return { refusal };
-  const sizes = planSizes(running, resolveGroups(spec));
+  const sizes = planSizes(running, spec);
   const { additions, adopt, remove } = maxNodes === undefined ? sizes : withOnlyNewGroups(sizes, running);
   const attackers = Object.keys(additions).find((key) => spec.groups?.[key]?.attack);
   if (attackers !== undefined)
@@ -198,7 +241,9 @@ export function planChange(
   const updated = [...work.restart, ...work.replace].map(({ slot }) => slot);
   const replaced = work.replace.map(({ slot }) => slot);
   const unsafe =
-    stoppedRefusal(running, spec, { updated, add, remove }) ?? dataLossRefusal(staying, spec, replaced);
+    stoppedRefusal(running, spec, { updated, add, remove }) ??
+    dataLossRefusal(staying, spec, replaced) ??
+    (rulesOf(declaration).opensPorts ? leftBehindRefusal(running, spec, work.stayOutdated) : undefined);
   // CloudFormation cannot follow the advice, and a rollback must at least repair the nodes that are down.
   if (unsafe !== undefined && !isRollback) return { refusal: unsafe };
   const plan = {
@@ -218,7 +263,11 @@ export function planChange(
   const givenUp = misplaced.filter((node) => isRollback || goesBack(running, spec, node));
   const blocking = misplaced.find((node) => !givenUp.includes(node));
   const obstacle = blocking && misplacedDataRefusal(blocking.slot, blocking.emptyData!.imageVolume!);
-  const notes = [...notesOn(plan, running, spec, abilities), ...notesOnData(plan, running)];
+  const notes = [
+    ...notesOn(plan, running, spec, abilities),
+    ...notesOnData(plan, running),
+    ...notesOnAccess(spec, declaration.owner, running.spec),
+  ];
   if (obstacle !== undefined) notes.push(`The update will stop at once. ${obstacle}`);
   return {
     spec,
@@ -337,9 +386,17 @@ export function describeStoppedObstacle(cluster: string, stopped: readonly strin
   );
 }
 
-/** The nodes of a program are numbered from 1 to its count. Skep's own nodes never reuse a name, so the oldest ones stay. */
-function planSizes(running: RunningCluster, groups: ReadonlyMap<string, Group>) {
-  const byGroup = Map.groupBy(running.nodes, ({ group }) => group);
+/**
+ * The nodes of a program are numbered from 1 to its count. Skep's own nodes never reuse a name, so the oldest ones stay. A node
+ * must leave if the spec has no Elastic IP with its number.
+ */
+function planSizes(running: RunningCluster, spec: ClusterSpec) {
+  const groups = resolveGroups(spec);
+  const elasticIps = new Map(openGroups(spec).map((group) => [group.name, group.elasticIps]));
+  const lacksAddress = ({ slot, group, addressNumber = numberOf(slot) }: RunningNode) =>
+    addressNumber > (elasticIps.get(group) || Infinity);
+  const mayStay = running.nodes.filter((node) => !lacksAddress(node));
+  const byGroup = Map.groupBy(mayStay, ({ group }) => group);
   const numbering = new Numbering(running.lastNumbers);
   const counted = new Set<string>();
   const additions: Record<string, string[]> = {};
@@ -359,8 +416,8 @@ function planSizes(running: RunningCluster, groups: ReadonlyMap<string, Group>) 
   return {
     additions,
     adopt: slotsWhere(({ slot, isDeclared }) => !isDeclared && counted.has(slot)),
-    remove: slotsWhere(({ slot, group, isDeclared }) =>
-      isDeclared ? !counted.has(slot) : !groups.has(group),
+    remove: slotsWhere((node) =>
+      node.isDeclared ? !counted.has(node.slot) : !groups.has(node.group) || lacksAddress(node),
     ),
   };
 }

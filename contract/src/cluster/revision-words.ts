@@ -8,6 +8,7 @@ const partNames: Record<string, string> = {
   groupImage: 'the group’s image',
   instanceTypes: 'the instance types',
   ami: 'the AMI',
+  securityGroup: 'the security group',
   override: 'the settings that were made by hand',
   secretValue: 'the value of a secret',
   machine: 'the slot has no machine',

@@ -19,11 +19,13 @@ interface RollingChange {
 
 export type FieldChange =
   | RollingChange
-  | { readonly effect: 'at once' | 'resize' | 'grow' }
+  | { readonly effect: 'at once' | 'resize' | 'grow' | 'open' }
   | { readonly effect: 'refuse'; readonly reason: string };
 
 const atOnce = { effect: 'at once' } as const;
 const resize = { effect: 'resize' } as const;
+/** `templateChanges` finds the nodes that need a new machine for it. */
+const open = { effect: 'open' } as const;
 const restart = { effect: 'restart' } as const;
 const replace = { effect: 'replace' } as const;
 const replacePeers = { ...replace, nodes: 'BitTorrent peers' } as const;
@@ -49,6 +51,8 @@ const cluster = {
   seed: { ...restart, nodes: 'programs' },
   packs: restart,
   builds: replace,
+  public: open,
+  securityGroups: { ...replace, nodes: 'the nodes of these groups' },
   directory: { ...replace, nodes: 'commands without files or an image' },
   strategy: replacePeers,
   sources: replacePeers,
@@ -79,6 +83,7 @@ const group: Rows<GroupSpec> = {
   ...rowsFor(groupFields.policy, atOnce),
   // `changesOf` compares the size with that of the disk, which never shrinks.
   disk: { effect: 'grow' },
+  public: open,
   ...rowsFor(groupFields.program, restart),
   ...rowsFor(groupFields.machine, replace),
   ...rowsFor(groupFields.fixed, ofSwarm),
@@ -96,7 +101,7 @@ export type ClusterWideSpec = Omit<
   ClusterSpec,
   RollingField | keyof RunnerSettings | 'groups' | 'placement' | 'maxUnavailable' | 'restart'
 > &
-  Layout<GroupLayout & Pick<GroupSpec, 'region'>>;
+  Layout<GroupLayout & Pick<GroupSpec, 'region' | 'public'>>;
 
 /** The rows for the spec's own fields, for those of `placement`, and for those of each group. */
 export const changeTable = { cluster, placement, group };
@@ -108,7 +113,13 @@ export interface NodeChange {
 }
 
 /** The names of changes that differ from the names of their settings in files. */
-const partNames: Record<string, string> = { image: 'groupImage', packs: 'files', baseStrategy: 'strategy' };
+const partNames: Record<string, string> = {
+  image: 'groupImage',
+  packs: 'files',
+  baseStrategy: 'strategy',
+  publicAddress: 'public',
+  hasSecurityGroup: 'securityGroup',
+};
 
 /** A cache by the old template. An update compares all nodes in each step, and the nodes of one group have the same answer. */
 const knownChanges = new WeakMap<NodeTemplate, { after: NodeTemplate; changes: NodeChange[] }>();

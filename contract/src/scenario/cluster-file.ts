@@ -5,7 +5,7 @@ import { ScenarioForm } from './scenario.ts';
 
 /** Parses the content of a cluster file into a cluster spec and its `setup`. */
 export const ClusterFile = fileForm(
-  ClusterSpec.omit({ packs: true, builds: true })
+  ClusterSpec.omit({ packs: true, builds: true, securityGroups: true })
     .partial({ name: true })
     .extend({ setup: ScenarioForm.shape.setup }),
 );

@@ -194,6 +194,7 @@ export const ScenarioForm = z.strictObject({
     directory: true,
     packs: true,
     builds: true,
+    securityGroups: true,
     seed: true,
     restart: true,
     start: true,

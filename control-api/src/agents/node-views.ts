@@ -14,6 +14,7 @@ import {
 import { addressOf } from '../decisions/addresses.ts';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
 import { missingSlots } from '../decisions/programs.ts';
+import { openHostOf } from '../decisions/public-addresses.ts';
 import type { MachineRow, SlotRow } from '../decisions/rows.ts';
 import { slotChanges } from '../decisions/updates/update-row.ts';
 import type { Liveness } from './liveness.ts';
@@ -26,6 +27,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   const report = latest?.report;
   const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
   const address = addressOf(state, slot);
+  const publicAddress = openHostOf(state, slot);
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
   // A serving machine without a report has been silent at least since the control API restarted.
   const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
@@ -45,6 +47,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     health: healthOverTime(state, { slot, machine, program, health }, now),
     ...stopOf(slot, program),
     ...(address && { address }),
+    ...(publicAddress && { publicAddress }),
     ...(machine.name === undefined ? {} : { machine: machine.name }),
     ...(machine.placement === undefined ? {} : { placement: machine.placement }),
     ...revisionOf(state, slot, machine),

@@ -85,7 +85,9 @@ function resultOf({ random }: Host, row: IndexRow, live: readonly NodeView[]): S
   const infoHash = toHex(row.infoHash);
   const seeds = live
     .filter(({ torrents }) => torrents.some((each) => each.infoHash === infoHash && each.state === 'seeding'))
-    .flatMap(({ address }) => address ?? []);
+    .flatMap(({ address, publicAddress }) =>
+      address ? { ...address, host: publicAddress ?? address.host } : [],
+    );
   const peers = shuffle(random, seeds).slice(0, SEEDS_PER_MAGNET);
   return {
     infoHash,

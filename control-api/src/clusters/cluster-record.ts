@@ -236,6 +236,7 @@ export class ClusterRecord implements ClusterState {
     if (table === 'slots' && value?.tags) return withoutTags(value) !== withoutTags(this.slots.get(id));
     if (table !== 'machines') return true;
     const before = this.#maps.machines.get(id);
+    if (before?.publicHost !== value?.publicHost) return true;
     // Programs wait until each launch has returned its name.
     if (value?.state === 'joined' && before?.name !== value.name) return true;
     return before?.state !== value?.state || before?.reason !== value?.reason || before?.host !== value?.host;
@@ -245,6 +246,7 @@ export class ClusterRecord implements ClusterState {
   #isPeerStarting({ table, id, value }: Change): boolean {
     if (table !== 'machines' || value === undefined) return false;
     const before = this.#maps.machines.get(id);
+    if (before?.publicHost !== value.publicHost) return false;
     if (value.host !== undefined && (before?.host !== value.host || before.state !== 'joined')) return false;
     if (!isPeerOrProgram(this.slots.get(value.slot)?.role) || !['joined', 'serving'].includes(value.state))
       return false;

@@ -21,6 +21,7 @@ import { isBehindNat, policyOf, stopGraceOf } from './groups.ts';
 import { serveIndexCommand, useIndexCommands } from './index-nodes.ts';
 import { metainfoOf } from './metainfo-parts.ts';
 import { type ProgramCommand, programCommands } from './programs.ts';
+import { isOpenSlot, publicAddressCommands } from './public-addresses.ts';
 import { type MachineRow, machineKey, type SlotRow, type TorrentRow } from './rows.ts';
 import { scriptCommands, selfTestCommand } from './self-tests.ts';
 
@@ -64,7 +65,10 @@ export function commandsFor(
   const address = addressOf(state, slot);
   // The agent has joined before its launch returned. It waits, because no other node can reach it yet.
   if (address === undefined) return [];
+  // An open node must know its public address before it tells others about itself.
+  if (machine.name === undefined && isOpenSlot(state, slot)) return [];
   const common = [
+    ...publicAddressCommands(state, slot),
     ...conditionsCommand(state, slot, networkContext, now),
     ...selfTestCommands(state, machine),
     ...scriptCommands(state, address, machine),

@@ -24,6 +24,7 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import { hostOf } from './addresses.ts';
 import type { ClusterState } from './decision.ts';
+import { hasOpenNodes, publicHostOf } from './public-addresses.ts';
 import type { SlotRow } from './rows.ts';
 import { graphOf } from './topology.ts';
 
@@ -80,6 +81,7 @@ export function baseConditions(
 /** Groups the hosts of the other slots that this one reaches by latency. */
 function pathsByLatency(network: NetworkSpec, state: ClusterState, slot: SlotRow): [number, string[]][] {
   const byLatency = new Map<number, string[]>();
+  const hostsOfSlot = hostFinder(state);
   const graph = graphOf(state);
   const edges = graph?.neighbours.get(slot.slot);
   const reached = graph?.includes(slot.slot)
@@ -87,12 +89,12 @@ function pathsByLatency(network: NetworkSpec, state: ClusterState, slot: SlotRow
     : state.slots.keys();
   for (const other of reached) {
     const row = state.slots.get(other);
-    const host = row && hostOf(state, row);
-    if (row === undefined || other === slot.slot || host === undefined) continue;
+    const hosts = hostsOfSlot(row);
+    if (row === undefined || other === slot.slot || hosts.length === 0) continue;
     const latencyMs = edges?.get(other)?.latencyMs ?? latencyBetweenMs(network, state.about.spec, slot, row);
-    const hosts = byLatency.get(latencyMs);
-    if (hosts === undefined) byLatency.set(latencyMs, [host]);
-    else hosts.push(host);
+    const known = byLatency.get(latencyMs);
+    if (known === undefined) byLatency.set(latencyMs, hosts);
+    else known.push(...hosts);
   }
   return [...byLatency];
 }
@@ -228,10 +230,16 @@ function pathsOf(
 }
 
 function hostsOf(nodes: readonly FaultNode[], state: ClusterState): string[] {
-  return nodes.flatMap((node) => {
-    const row = state.slots.get(node);
-    return (row && hostOf(state, row)) ?? [];
-  });
+  return nodes.map((node) => state.slots.get(node)).flatMap(hostFinder(state));
+}
+
+/** Returns a function that lists the addresses of a slot. In an open cluster, packets to the public one must not bypass a fault. */
+function hostFinder(state: ClusterState): (row: SlotRow | undefined) => string[] {
+  const withPublic = hasOpenNodes(state);
+  return (row) => {
+    const hosts = [row && hostOf(state, row), row && withPublic ? publicHostOf(state, row) : undefined];
+    return hosts.filter((host) => host !== undefined);
+  };
 }
 
 function pathTowards(hosts: readonly string[], path: Path): PathConditions[] {

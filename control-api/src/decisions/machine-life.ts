@@ -6,6 +6,7 @@
  */
 
 import { rulesOf, runsProgram } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import type { LaunchedMachine } from '../ports/launcher.ts';
 import { completeRing } from './addresses.ts';
 import {
@@ -32,6 +33,7 @@ export function decideLaunched(
   {
     name,
     host,
+    publicHost,
     placement,
     revision,
     volume,
@@ -51,12 +53,17 @@ export function decideLaunched(
     ...(machine.state === 'failed' ? { ...known, state: 'launching' } : machine),
     name,
     ...(host !== undefined && { host }),
+    ...(publicHost !== undefined && { publicHost }),
     ...(placement && { placement }),
     ...(revision && { revision }),
     ...(trace && { trace }),
     sinceMs: now,
   };
   changes.push(put.machine(launched), ...completeRing(state, launched));
+  const row = state.slots.get(slot)!;
+  const elasticIp = templateOf(state, row).machine.publicAddress === 'elastic' ? publicHost : undefined;
+  if (row.generation === generation && row.elasticIp !== elasticIp)
+    changes.push(put.slot(defined({ ...row, elasticIp })));
   const disk = state.disks.get(slot);
   if (disk && volume) {
     const { restoredId: _id, ...kept } = disk;
@@ -182,6 +189,7 @@ export function decideNextAttempt(
   const {
     name: _name,
     host: _host,
+    publicHost: _publicHost,
     revision: _revision,
     trace: _trace,
     placement: failed,

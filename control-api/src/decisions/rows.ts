@@ -80,6 +80,10 @@ export interface SlotRow extends Member {
   readonly attackerIndex?: number;
   /** Use addresses.ts to find the address of the slot's current machine. */
   readonly addresses: SlotPlace;
+  /** Set for a bootstrap slot whose Elastic IP has another number than its name. It has the number also in a closed cluster. */
+  readonly addressNumber?: number;
+  /** The slot's Elastic IP, once a launch has returned it. */
+  readonly elasticIp?: string | undefined;
   /** The IP address after the latest move. `addresses` keeps the first one, so that no other slot gets that. */
   readonly movedTo?: string;
   /** The current generation. Older ones are fenced: they can no longer act for the slot. */
@@ -148,6 +152,8 @@ export interface MachineRow {
   readonly name?: string;
   /** The IP address that the launch of the current attempt returned, if the slot has none. */
   readonly host?: string;
+  /** The public address of the current attempt, in the cluster of a stack. */
+  readonly publicHost?: string;
   /** The launcher's own record of the current attempt. See `LaunchedMachine`. */
   readonly trace?: string;
   /** When the current attempt was created, launched or joined, whichever happened last. */

@@ -39,6 +39,7 @@ import {
 } from '../decisions/machine-life.ts';
 import { placementCount } from '../decisions/placement.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
+import { networkOrderOf } from '../decisions/public-addresses.ts';
 import { type AboutRow, type Attempt, type EffectRow, effectKey, machineKey } from '../decisions/rows.ts';
 import {
   EndUnconfirmed,
@@ -254,7 +255,12 @@ export class Reconciler {
           config: this.#options.configFor(record, machine),
           rules: rulesOf(record.about),
           ...(startsEmpty && { emptyDisk: true }),
-          ...defined({ disk, placement, choices: placementOf(template) }),
+          ...defined({
+            disk,
+            placement,
+            choices: placementOf(template),
+            network: networkOrderOf(record, slot),
+          }),
         }),
       );
       if (this.#stopped || record.ended) return;

@@ -16,6 +16,7 @@ import {
   missingFiles,
   type Ownership,
   planCreation,
+  publicRefusal,
   resolveGroups,
   rulesOf,
   runnerSettingsOf,
@@ -53,6 +54,7 @@ export function createSpecHandlers(
       throw badRequest('Only the cluster of a run has the field `run`. Remove it.');
     const refusal =
       clusterRefusal(spec, launcher.abilities) ??
+      publicRefusal(spec, rulesOf({ owner, run }), launcher.abilities) ??
       zoneCountRefusal(spec.placement, launcher.zones) ??
       runSettingsRefusal(run ?? {}, spec, launcher.abilities);
     if (refusal !== undefined) throw badRequest(refusal);
@@ -86,7 +88,7 @@ export function createSpecHandlers(
       throw badRequest(
         `There are disks of a cluster ${spec.name}, which this run would delete. Choose another name.`,
       );
-    const plan = planCreation(spec);
+    const plan = planCreation(spec, query);
     const { all, own, diskPlan, hasUnknown } = await planDisks(spec, plan.add, query);
     const cluster = {
       spec,
@@ -131,7 +133,7 @@ export function createSpecHandlers(
       if (!isDryRun) await requirePacks(packs, spec.packs);
       if (clusters.byName(name) === undefined && !query.ifVersion) {
         if (isDryRun) {
-          const plan = planCreation(spec);
+          const plan = planCreation(spec, query);
           const { diskPlan } = await planDisks(spec, plan.add, query, isDryRun);
           return withSecrets(spec, async () => ({ plan: withDiskPlan(plan, diskPlan) }));
         }

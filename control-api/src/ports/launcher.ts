@@ -20,6 +20,7 @@ import type {
   DiskPreparation,
   DiskStore,
   MachinePlacement,
+  NetworkOrder,
   OwnerRules,
   PlacementChoices,
   RestoreSource,
@@ -27,7 +28,7 @@ import type {
   Role,
   Volume,
 } from '@skep/contract';
-import { chooseDisk } from '@skep/contract';
+import { chooseDisk, ENGINE_PORT } from '@skep/contract';
 import type { Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 
@@ -91,7 +92,7 @@ export interface DiskRestorer {
 }
 
 /** The ports of a machine that has its own IP address. */
-export const slotPorts = { listen: { port: 6_881 }, ringPort: 6_882, healthPort: 6_883 } as const;
+export const slotPorts = { listen: { port: ENGINE_PORT }, ringPort: 6_882, healthPort: 6_883 } as const;
 
 export interface LaunchRequest {
   readonly machine: MachineRef;
@@ -111,6 +112,8 @@ export interface LaunchRequest {
   readonly emptyDisk?: boolean;
   /** Set if the slot has a disk, which outlives its machines. The launcher finds it with `diskFor`, or creates it. */
   readonly disk?: DiskOrder;
+  /** Set in the cluster of a stack. */
+  readonly network?: NetworkOrder;
   /** Instance type and zone. Runners without these concepts ignore it. */
   readonly placement?: MachinePlacement;
   /** All instance types and zones that the cluster allows. A runner may choose from them instead. */
@@ -126,6 +129,8 @@ export interface LaunchedMachine {
    * once this one has exited. `launch` must return it unless the machine has exited. `list` may omit it.
    */
   readonly host?: string;
+  /** The machine's public address, if it has one and the request has `network`. */
+  readonly publicHost?: string;
   /** Where the machine runs, if the runner chose from `choices`. */
   readonly placement?: MachinePlacement;
   /** Set by a launcher that records it. Otherwise it follows from `baseRevision` and the request. */

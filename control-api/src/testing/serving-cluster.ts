@@ -58,10 +58,10 @@ export const newCluster = (spec: ClusterSpec): NewCluster => ({
   ...runnerSettingsOf(spec, rulesOf({})),
 });
 
-/** Three bootstrap nodes and two peers, all serving, led by bootstrap-1@1 in term 5. */
-export function serving(overrides: object = {}): ClusterRecord {
+/** Three bootstrap nodes and two peers, all serving, led by bootstrap-1@1 in term 5. The nodes of a stack have public addresses. */
+export function serving(overrides: object = {}, owner?: NewCluster['owner']): ClusterRecord {
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, peers: 2, ...overrides });
-  const cluster = newCluster(spec);
+  const cluster = { ...newCluster(spec), owner };
   const addresses = plannedSlots(cluster).map(({ role, groupHosts }, index) => ({
     listen: {
       // Only AWS has a placement. There, EC2 chooses the address of a peer, and of a program without a disk.
@@ -73,13 +73,16 @@ export function serving(overrides: object = {}): ClusterRecord {
   }));
   const state = new ClusterRecord('u');
   apply(state, decideCreateCluster(cluster, 'u', addresses, T0));
-  for (const effect of [...state.effects.values()])
-    apply(state, decideLaunched(state, effect, { name: 'm' }, T0));
+  for (const [index, effect] of [...state.effects.values()].entries()) {
+    const publicHost = owner === 'stack' ? `198.18.0.${index + 1}` : undefined;
+    apply(state, decideLaunched(state, effect, { name: 'm', publicHost }, T0));
+  }
   for (const machine of [...state.machines.values()]) {
     const value = { ...machine, state: 'serving' as const, tokenSha256: machine.slot };
     state.apply({ table: 'machines', id: `${machine.slot}@1`, value });
   }
   const holder = { slot: 'bootstrap-1', generation: 1 };
-  apply(state, decideLease(state, { action: 'acquire', holder, term: 5 }, T0));
+  if (state.slots.has(holder.slot))
+    apply(state, decideLease(state, { action: 'acquire', holder, term: 5 }, T0));
   return state;
 }

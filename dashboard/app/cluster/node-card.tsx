@@ -59,6 +59,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
         <p>
           {[
             current.address && current.address.host + (hasEngine ? `:${current.address.port}` : ''),
+            current.publicAddress && `public ${current.publicAddress}`,
             current.machine,
             current.placement?.zone,
           ]

@@ -16,16 +16,20 @@ import {
   hasOwnCommand,
   hasPrograms,
   initialEdges,
+  isNetworkFault,
+  isOpen,
   isPeerOrProgram,
   labelsOf,
   leaderSlot,
   type MachineId,
+  OPENS_NOTHING,
   obstacleAmong,
   packKey,
   packsOf,
   plannedRun,
   type RunnerName,
   type RunRecord,
+  rulesOf,
   runnerAbilities,
   runsProgram,
   type ScenarioPlan,
@@ -195,6 +199,7 @@ class Experiment {
   async run(): Promise<RunRecord> {
     try {
       const view = await (this.#plan.target ? this.#requireFit() : this.#start());
+      this.#measured = joined(this.#measured, { warnings: accessWarnings(this.#plan, view) });
       if (runnerAbilities[this.#options.runner]?.runsImages) this.#images = await this.#subject.images();
       await this.#workload?.prepare(view, () => this.#viewAtStart());
       await this.#proceed(await this.#prepareContent(view));
@@ -607,3 +612,13 @@ const unusedDockerfiles = ({ cluster }: ScenarioPlan): string[] =>
   Object.entries(cluster.groups ?? {})
     .filter(([, { build }]) => build !== undefined)
     .map(([name]) => `The Dockerfile of ${name} was not used. Its nodes ran this computer's own programs.`);
+
+/** The warnings of a run on a cluster whose spec has `public`. */
+function accessWarnings({ timeline }: ScenarioPlan, cluster: ClusterView): string[] {
+  if (!isOpen(cluster.spec)) return [];
+  if (!rulesOf(cluster).opensPorts) return [OPENS_NOTHING];
+  if (!timeline.some(({ fault }) => fault && isNetworkFault(fault))) return [];
+  return [
+    'This cluster is open. Its network faults apply to public addresses too, but an outsider can still relay between two nodes.',
+  ];
+}

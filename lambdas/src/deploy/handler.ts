@@ -5,6 +5,7 @@ import { EC2Client } from '@aws-sdk/client-ec2';
 import { DeployRequest } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { deploymentTable } from '../deployment-table.ts';
+import { Ec2GroupNetworks } from '../ec2/ec2-group-networks.ts';
 import { Ec2Instances } from '../ec2/ec2-instances.ts';
 import { Ec2Runs } from '../ec2/ec2-runs.ts';
 import { Ec2Volumes } from '../ec2/ec2-volumes.ts';
@@ -29,13 +30,17 @@ const components = once((): DeployComponents => {
     { ec2: new EC2Client(), clock },
     { ...deployment, stack: environment.SKEP_STACK, template },
   );
+  const networks = new Ec2GroupNetworks(
+    { ec2: new EC2Client() },
+    { ...deployment, stack: environment.SKEP_STACK },
+  );
   const logs = { region: environment.AWS_REGION, group: environment.SKEP_LOG_GROUP };
   const logsClient = new CloudWatchLogsClient();
   const readLog: DeployComponents['readLog'] = (request) => readMachineLog(logsClient, logs.group, request);
   const renderUserData = (options: NodeUserDataOptions) => renderNodeUserData({ ...options, logs });
   const baseRevision = environment.SKEP_BASE_REVISION;
   const launches = new Launches(
-    { clock, random, compute, agreements, runs, instances, volumes, renderUserData },
+    { clock, random, compute, agreements, runs, instances, volumes, networks, renderUserData },
     {
       subnets: environment.SKEP_SUBNETS,
       launchTemplate: template,

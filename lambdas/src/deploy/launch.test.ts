@@ -2,7 +2,15 @@ import { type LaunchOutcome, type MachineOrder, tableKeys } from '@skep/contract
 import { MemoryStore } from '@skep/control-api';
 import { createVirtualHost } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
-import type { Instance, InstanceRuns, Instances, RunOutcome, RunParameters } from '../ec2/instances.ts';
+import type {
+  ElasticIp,
+  GroupNetworks,
+  Instance,
+  InstanceRuns,
+  Instances,
+  RunOutcome,
+  RunParameters,
+} from '../ec2/instances.ts';
 import type { Volumes } from '../ec2/volumes.ts';
 import { LaunchAgreements } from '../launches/agreement.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
@@ -11,7 +19,7 @@ import { Launches, type LaunchOptions } from './launch.ts';
 
 const options: LaunchOptions = {
   subnets: testSubnets,
-  launchTemplate: { id: 'lt-all', version: '1' },
+  launchTemplate: { id: 'lt-all', version: '1', securityGroupId: 'sg-all' },
   fleet: testFleet,
   baseRevision: { image: 'registry/skep@sha256:old' },
 };
@@ -36,9 +44,23 @@ function world(answers: (parameters: RunParameters, call: number) => RunOutcome 
   const instances: Instances = {
     find: async (machines) =>
       listed.filter(({ machine }) => machines.some(({ token }) => token === machine?.token)),
-    list: async () => listed,
+    list: async ({ instanceIds }) =>
+      listed.filter(({ instanceId }) => instanceIds?.includes(instanceId) ?? true),
     terminate: async () => [],
     consoleOutput: async () => '',
+  };
+  const ofStack = {
+    securityGroups: ['sg-own'],
+    holder: undefined as ElasticIp['holder'],
+    takeovers: [] as boolean[],
+  };
+  const networks: GroupNetworks = {
+    securityGroups: async () => ofStack.securityGroups,
+    elasticIp: async () => ({ allocationId: 'eipalloc-1', host: '198.51.100.1', holder: ofStack.holder }),
+    async associate(_allocationId, instanceId, takesOver) {
+      ofStack.holder = instanceId;
+      ofStack.takeovers.push(takesOver);
+    },
   };
   const components = { clock, random, compute, agreements, runs, instances };
   /** Advances virtual time until `action` resolves. */
@@ -50,6 +72,8 @@ function world(answers: (parameters: RunParameters, call: number) => RunOutcome 
       result = value;
       isDone = true;
     });
+    // A launch waits a minute for an instance, and `until` gives up after a minute.
+    await virtual.until(() => isDone || clock.now() - fromMs > 30_000);
     await virtual.until(() => isDone);
     return { result: result!, tookMs: clock.now() - fromMs };
   }
@@ -59,6 +83,7 @@ function world(answers: (parameters: RunParameters, call: number) => RunOutcome 
     ...virtual,
     calls,
     listed,
+    ofStack,
     agreements,
     row: async () => (await agreements.read(key))?.row,
     async launch(
@@ -67,7 +92,7 @@ function world(answers: (parameters: RunParameters, call: number) => RunOutcome 
     ) {
       const { renderUserData: render = renderUserData, ...rest } = changed;
       const launches = new Launches(
-        { ...components, volumes: {} as Volumes, renderUserData: render },
+        { ...components, volumes: {} as Volumes, networks, renderUserData: render },
         { ...options, ...rest },
       );
       const { result, tookMs } = await runToCompletion(launches.launch(orders));
@@ -395,5 +420,65 @@ describe('in an account that denies EC2 Fleet', () => {
     );
     expect((await launch([peer(1)])).first.outcome).toBe('not-launched');
     expect(calls.filter(({ frozen }) => frozen.withoutFleet)).toEqual([]);
+  });
+});
+
+describe('a machine of a stack', () => {
+  const running = { ...created('i-new', 'running').instance, host: '10.0.0.4' };
+  const withElasticIp = { ...order, network: { hasSecurityGroup: true, elasticIp: 1 } };
+
+  it('gets both security groups, which EC2 Fleet could not name', async () => {
+    const { launch, listed, calls } = world(() => created('i-new'));
+    listed.push({ ...running, publicHost: '198.51.100.9' });
+    const { first } = await launch([{ ...fleetOrder(), network: { hasSecurityGroup: true } }]);
+    expect(first).toMatchObject({ outcome: 'launched', publicHost: '198.51.100.9' });
+    expect(calls[0]!.frozen).toMatchObject({ withoutFleet: true, securityGroupIds: ['sg-all', 'sg-own'] });
+  });
+
+  it.each([
+    [[], 'no security group for others'],
+    [['sg-old', 'sg-own'], 'sg-old, sg-own'],
+  ])('is not launched with the security groups %j', async (ids, message) => {
+    const { launch, ofStack, calls } = world(() => created('i-new'));
+    ofStack.securityGroups = ids;
+    expect(messageOf((await launch([withElasticIp])).first)).toContain(message);
+    expect(calls).toEqual([]);
+  });
+
+  it.each([
+    [undefined, 'launched'],
+    [true, 'refused'],
+  ] as const)('without a public address and with isOpen %s is %s', async (isOpen, outcome) => {
+    const { launch, listed } = world(() => created('i-new'));
+    listed.push(running);
+    const config = { ...order.config, isOpen };
+    const { first } = await launch([{ ...order, config, network: { hasSecurityGroup: false } }]);
+    expect(first.outcome).toBe(outcome);
+  });
+
+  it('gets its Elastic IP once, and only when it runs', async () => {
+    const { launch, listed, ofStack } = world(() => created('i-new'));
+    listed.push({ ...running, state: 'pending' });
+    expect(messageOf((await launch([withElasticIp])).first)).toContain('cannot take its Elastic IP');
+    listed[0] = running;
+    await launch([withElasticIp]);
+    expect((await launch([withElasticIp])).first).toMatchObject({ publicHost: '198.51.100.1' });
+    expect(ofStack).toMatchObject({ holder: 'i-new', takeovers: [false] });
+  });
+
+  it.each([
+    ['a running instance', 'running', 'i-other'],
+    ['an instance outside the deployment', undefined, 'i-other'],
+    ['an instance that is stuck in its shutdown', 'shutting-down', 'i-new'],
+  ] as const)('and an Elastic IP that %s has', async (_holder, state, winner) => {
+    const { launch, listed, ofStack } = world(() => created('i-new'));
+    listed.push(running);
+    if (state) listed.push({ instanceId: 'i-other', state });
+    ofStack.holder = 'i-other';
+    const { first } = await launch([withElasticIp]);
+    expect([ofStack.holder, first.outcome]).toEqual([
+      winner,
+      winner === 'i-new' ? 'launched' : 'not-launched',
+    ]);
   });
 });

@@ -14,6 +14,7 @@ import {
   type Revision,
   subnetOf,
   tableKeys,
+  usesFleet,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Compute } from '@skep/host';
@@ -22,7 +23,6 @@ import { backoffMs, mapLimit, sleep } from '@skep/host/timing';
 import {
   type Instance,
   type InstanceRuns,
-  type Instances,
   isAlive,
   type RunOutcome,
   type RunParameters,
@@ -31,12 +31,12 @@ import { type FrozenParameters, type LaunchRow, MARGIN_MS } from '../launches/ag
 import { awsRetry } from '../retry.ts';
 import type { NodeUserDataOptions } from '../user-data.ts';
 import { type DiskComponents, Disks } from './disks.ts';
+import { associateElasticIp, findNetwork, type MachineNetwork, type NetworkComponents } from './networks.ts';
 import { type Place, placeOf, withoutFleet } from './place.ts';
 
-export interface LaunchComponents extends DiskComponents {
+export interface LaunchComponents extends DiskComponents, NetworkComponents {
   readonly compute: Pick<Compute, 'hash'>;
   readonly runs: InstanceRuns;
-  readonly instances: Instances;
   readonly renderUserData: (options: Omit<NodeUserDataOptions, 'logs'>) => string;
 }
 
@@ -44,7 +44,11 @@ export interface LaunchOptions {
   /** Subnets of the slots that keep their addresses. */
   readonly subnets: readonly NodeSubnet[];
   readonly fleet: FleetSettings;
-  readonly launchTemplate: { readonly id: string; readonly version: string };
+  readonly launchTemplate: {
+    readonly id: string;
+    readonly version: string;
+    readonly securityGroupId?: string | undefined;
+  };
   /** Skep's image as `repository@sha256:…`, and the instance type and the AMI of the template. */
   readonly baseRevision: Revision;
   /** Time after which launches are rejected, in ISO 8601. */
@@ -58,7 +62,7 @@ export interface LaunchOptions {
  */
 const MAX_CONCURRENT_RUNS = 8;
 const MAX_CONCURRENT_FLEETS = 25;
-/** How long to wait until EC2 lists the addresses that it chose, and until an instance can take its volume. */
+/** How long to wait until EC2 lists the addresses that it chose, and until an instance can take its volume or its Elastic IP. */
 const ADDRESS_TIMEOUT_MS = 20_000;
 const ATTACH_TIMEOUT_MS = 60_000;
 const POLL_MS = 1_000;
@@ -90,8 +94,9 @@ interface Permission {
   readonly othersUntilMs: number;
 }
 
-/** A launch whose instance exists, but has no known address or lacks its volume. */
+/** A launch whose instance exists, but has no known addresses, or lacks its volume or its Elastic IP. */
 interface Unfinished {
+  readonly order: MachineOrder;
   readonly machine: MachineToken;
   readonly outcome: LaunchOutcome & { outcome: 'launched' };
 }
@@ -118,8 +123,7 @@ export class Launches {
 
   /** Returns one outcome per machine, in input order. Never rejects: errors become outcomes. */
   async launch(orders: readonly MachineOrder[]): Promise<LaunchOutcome[]> {
-    const inFleets = orders.filter(({ config }) => config.listen.host === undefined);
-    const usesOnlyFleets = inFleets.length === orders.length && !this.#isFleetDenied;
+    const usesOnlyFleets = orders.every(usesFleet) && !this.#isFleetDenied;
     const limit = usesOnlyFleets ? MAX_CONCURRENT_FLEETS : MAX_CONCURRENT_RUNS;
     const outcomes = await mapLimit(orders, limit, async (order): Promise<LaunchOutcome> => {
       const { token } = order.machine;
@@ -130,20 +134,21 @@ export class Launches {
         return { token, outcome: 'not-launched', message: `${formatMachineId(order.machine)}: ${message}` };
       }
     });
-    const unfinished = orders.flatMap(({ machine, config }, at) => {
+    const unfinished = orders.flatMap((order, at) => {
+      const { machine, config, network } = order;
       const outcome = outcomes[at]!;
       if (outcome.outcome !== 'launched') return [];
-      return config.listen.host === undefined || outcome.volume ? { machine, outcome } : [];
+      return config.listen.host === undefined || outcome.volume || network ? { order, machine, outcome } : [];
     });
     const finished = await this.#finish(unfinished);
     return outcomes.map((outcome) => finished.get(outcome.token) ?? outcome);
   }
 
-  /** Waits until EC2 lists the instances with their addresses, and attaches their volumes. Returns the outcomes by token. */
+  /** Waits until EC2 lists the instances with their addresses, and attaches their volumes and Elastic IPs. Returns the outcomes by token. */
   async #finish(launches: readonly Unfinished[]): Promise<ReadonlyMap<string, LaunchOutcome>> {
     const { clock, instances } = this.#components;
-    const hasVolumes = launches.some(({ outcome }) => outcome.volume);
-    const deadlineMs = clock.now() + (hasVolumes ? ATTACH_TIMEOUT_MS : ADDRESS_TIMEOUT_MS);
+    const needsRunning = launches.some(({ order, outcome }) => outcome.volume ?? order.network);
+    const deadlineMs = clock.now() + (needsRunning ? ATTACH_TIMEOUT_MS : ADDRESS_TIMEOUT_MS);
     const finished = new Map<string, LaunchOutcome>();
     for (let open = launches; open.length > 0; ) {
       const found = await instances.find(open.map(({ machine }) => machine)).catch((error: Error) => error);
@@ -170,18 +175,38 @@ export class Launches {
 
   /** Returns the final outcome, or the reason to wait. */
   async #finishOne(
-    { machine, outcome }: Unfinished,
+    { order, machine, outcome }: Unfinished,
     instance: Instance | undefined,
   ): Promise<Outcome | string> {
     if (instance !== undefined && !isAlive(instance)) return outcomeOf(instance);
     if (instance?.host === undefined) return 'EC2 does not list its address yet';
     const { instanceId, state, host, placement } = instance;
+    const address = await this.#publicHostOf(order, instance);
+    if (typeof address === 'string' || 'outcome' in address) return address;
     if (outcome.volume !== undefined) {
       if (state !== 'running') return 'it does not run yet, and so cannot take its volume';
       const problem = await this.#disks.attach(machine.slot, outcome.volume.id, instanceId);
       if (problem !== undefined) return problem;
     }
-    return { ...outcome, instanceId, host, placement };
+    return { ...outcome, instanceId, host, placement, ...address };
+  }
+
+  /** Returns the part of the outcome, a refusal, or the reason to wait. An instance that runs without a public address never gets one. */
+  async #publicHostOf(
+    order: MachineOrder,
+    { instanceId, state, publicHost }: Instance,
+  ): Promise<{ publicHost?: string } | Outcome | string> {
+    if (order.network === undefined) return {};
+    if (order.network.elasticIp !== undefined) {
+      if (state !== 'running') return 'it does not run yet, and so cannot take its Elastic IP';
+      const associated = await associateElasticIp(this.#components, order, instanceId);
+      return typeof associated === 'string' ? associated : { publicHost: associated.host };
+    }
+    if (publicHost !== undefined) return { publicHost };
+    if (state !== 'running') return 'EC2 does not list its public address yet';
+    if (!order.config.isOpen) return {};
+    const message = `${formatMachineId(order.machine)} has no public address, so outsiders could not reach it. Use public subnets that assign one (mapPublicIpOnLaunch).`;
+    return { outcome: 'refused', message };
   }
 
   async #launch(order: MachineOrder): Promise<Outcome> {
@@ -195,27 +220,34 @@ export class Launches {
         message: `the deployment's time to live ended at ${expiresAt}: deploy it again with a longer one`,
       };
     }
-    if (order.disk === undefined) return this.#launchInstance(order, place);
+    const network = await findNetwork(this.#components, order);
+    if (order.disk === undefined) return this.#launchInstance(order, place, network);
     const { zone } = subnetOf(order.config.listen.host!, subnets)!;
     const provided = await this.#disks.provide(order, zone);
     if ('outcome' in provided) return provided;
     const { volume, isUsed } = provided;
-    const outcome = await this.#launchInstance(order, place, { volumeId: volume.id, isUsed });
+    const outcome = await this.#launchInstance(order, place, network, { volumeId: volume.id, isUsed });
     return outcome.outcome === 'launched' ? { ...outcome, volume } : outcome;
   }
 
   async #launchInstance(
     order: MachineOrder,
     place: Place,
+    network: MachineNetwork,
     disk?: NodeUserDataOptions['disk'],
   ): Promise<Outcome> {
     const { clock, compute, renderUserData } = this.#components;
-    const { baseRevision } = this.#options;
-    const render = (imageToRun: string) => renderUserData({ image: imageToRun, config: order.config, disk });
+    const { baseRevision, launchTemplate } = this.#options;
+    const { securityGroupId, elasticIp } = network;
+    const render = (imageToRun: string) =>
+      renderUserData({ image: imageToRun, config: order.config, disk, elasticIp });
     const hashOf = (text: string) => toHex(compute.hash('sha256', new TextEncoder().encode(text)));
-    const avoidsFleet = this.#isFleetDenied && order.config.listen.host === undefined;
+    const avoidsFleet = order.config.listen.host === undefined && (this.#isFleetDenied || !usesFleet(order));
     const chosen = avoidsFleet ? withoutFleet(place, order.machine.attempt) : place;
-    const wanted = this.#frozen(order, chosen, hashOf(render(baseRevision.image)));
+    const wanted = {
+      ...this.#frozen(order, chosen, hashOf(render(baseRevision.image))),
+      ...(securityGroupId && { securityGroupIds: [launchTemplate.securityGroupId!, securityGroupId] }),
+    };
 
     const deadlineMs = clock.now() + LAUNCH_TIMEOUT_MS;
     const permission = await this.#permission(order.machine, wanted, clock.wallTime() + LAUNCH_TIMEOUT_MS);
@@ -237,7 +269,7 @@ export class Launches {
     if (result.last.kind !== 'fleet-denied' || avoidsFleet) return outcome;
     // The row takes other parameters only if no call can still create an instance.
     this.#isFleetDenied = true;
-    return this.#launchInstance(order, place, disk);
+    return this.#launchInstance(order, place, network, disk);
   }
 
   #frozen(order: MachineOrder, place: Place, userDataSha256: string): FrozenParameters {

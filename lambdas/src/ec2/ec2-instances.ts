@@ -127,6 +127,7 @@ export function instanceOf(instance: Ec2Instance): Instance | undefined {
     ...(StateReason?.Message === undefined ? {} : { reason: StateReason.Message }),
     ...(machine === undefined ? {} : { machine }),
     ...(PrivateIpAddress && { host: PrivateIpAddress }),
+    ...(instance.PublicIpAddress && { publicHost: instance.PublicIpAddress }),
     ...(InstanceType && zone && { placement: { instanceType: InstanceType, zone } }),
   };
 }

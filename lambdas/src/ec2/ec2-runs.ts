@@ -76,6 +76,7 @@ function runInput(deployment: string, parameters: RunParameters): RunInstancesCo
     InstanceType: instanceType as _InstanceType | undefined,
     SubnetId: subnetId,
     PrivateIpAddress: address,
+    SecurityGroupIds: frozen.securityGroupIds,
     ...(frozen.isSpot && { InstanceMarketOptions: { MarketType: 'spot' } }),
     UserData: base64(userData),
     TagSpecifications: tagSpecifications(deployment, parameters),

@@ -16,6 +16,7 @@ export interface Instance {
   readonly machine?: MachineToken;
   /** The private IP address. EC2 Fleet's response does not contain it, but listings do. */
   readonly host?: string;
+  readonly publicHost?: string;
   readonly placement?: MachinePlacement;
 }
 
@@ -74,6 +75,28 @@ export interface Instances {
   terminate(instanceIds: readonly string[], crash?: boolean): Promise<readonly string[]>;
   /** Returns the most recent console output that EC2 has kept. */
   consoleOutput(instanceId: string): Promise<string>;
+}
+
+export interface ElasticIp {
+  readonly allocationId: string;
+  readonly host: string;
+  /** The instance that has the address, or else its network interface. */
+  readonly holder?: string | undefined;
+}
+
+/** Names a group of the stack's cluster. */
+export interface GroupName {
+  readonly cluster: string;
+  readonly group: string;
+}
+
+/** The security groups and the Elastic IPs that the stack has for its cluster. All methods reject with EC2's errors. */
+export interface GroupNetworks {
+  /** Returns ids. There are several if CloudFormation could not delete an earlier one. */
+  securityGroups(group: GroupName): Promise<readonly string[]>;
+  elasticIp(group: GroupName, number: number): Promise<ElasticIp | undefined>;
+  /** Without `takesOver`, this fails if another instance has the address. */
+  associate(allocationId: string, instanceId: string, takesOver: boolean): Promise<void>;
 }
 
 /** Network interfaces that have the deployment's tag. */

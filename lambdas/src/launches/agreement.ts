@@ -27,8 +27,10 @@ export const FrozenParameters = z.object({
   /** The places for the instance, best first. A machine with a given address has exactly one. */
   pools: z.array(z.object({ subnetId: z.string(), instanceType: z.string().optional() })).min(1),
   isSpot: z.boolean().optional(),
-  /** Set if RunInstances launches a machine without a given address, because the account denies EC2 Fleet. */
+  /** Set if RunInstances launches a machine without a given address, because it has `securityGroupIds` or the account denies EC2 Fleet. */
   withoutFleet: z.literal(true).optional(),
+  /** They replace the template's security group. */
+  securityGroupIds: z.array(z.string()).optional(),
   expiresAt: z.string().optional(),
   stack: z.string().optional(),
   /** Hex digest. The user data itself contains secrets and is not stored. */

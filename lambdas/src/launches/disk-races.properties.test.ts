@@ -3,11 +3,13 @@
  * crash, and nobody waits for that. Between two machines, the cluster may end, and a new one of
  * the same name begins. No volume may be lost, leak, or be formatted after it was used.
  */
+
 import type { MachineOrder } from '@skep/contract';
 import { sleep } from '@skep/host/timing';
 import { describe, expect, it } from 'vitest';
 import { markUsed } from '../deploy/disks.ts';
 import { Launches } from '../deploy/launch.ts';
+import type { GroupNetworks } from '../ec2/instances.ts';
 import type { NewVolume } from '../ec2/volumes.ts';
 import { ClusterTeardown } from '../teardown/cluster.ts';
 import { deleteByIds } from '../teardown/disks.ts';
@@ -49,6 +51,7 @@ function openAccount(seed: number, bugs: Bugs) {
   const bootDisks = new Map<string, { volumeId: string; isUsed: boolean }>();
   const launches = new Launches(
     {
+      networks: {} as GroupNetworks,
       ...components,
       renderUserData: ({ disk }) => JSON.stringify(disk),
       runs: {

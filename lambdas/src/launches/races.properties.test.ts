@@ -3,10 +3,11 @@
  * late and lists instances late. Invariant: no instance runs after teardown has returned `gone`,
  * and no token ever has two instances.
  */
+
 import type { LaunchOutcome, MachineOrder, MachineToken } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { Launches } from '../deploy/launch.ts';
-import type { RunParameters } from '../ec2/instances.ts';
+import type { GroupNetworks, RunParameters } from '../ec2/instances.ts';
 import type { Volumes } from '../ec2/volumes.ts';
 import { ClusterTeardown } from '../teardown/cluster.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
@@ -60,6 +61,7 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
   const { clock } = world;
   const launches = new Launches(
     {
+      networks: {} as GroupNetworks,
       clock,
       random: { float: () => 0.5, bytes: (length) => new Uint8Array(length) },
       compute: hashing,

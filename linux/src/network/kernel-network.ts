@@ -2,6 +2,7 @@
 import type { Conditions, LinkConditions, PathConditions } from '@skep/host';
 import {
   captureRules,
+  countedHostsRules,
   counterRules,
   natRules,
   netemClass,
@@ -26,6 +27,7 @@ import type {
   NatKind,
   NetworkHelper,
   PacketCounter,
+  PublicNetwork,
   ResetCounts,
   Tool,
 } from './target.ts';
@@ -67,7 +69,7 @@ export async function openKernelNetwork(
   if (options.nat) await helper.ask({ tool: 'nft', input: `${natRules(options.device, options.nat)}\n` });
   // A node gets its own multicast and broadcast back through its device.
   const skipped = [...options.exemptHosts, options.address];
-  await helper.ask({ tool: 'nft', input: `${counterRules(options.device, skipped)}\n` });
+  await helper.ask({ tool: 'nft', input: `${counterRules(options.device, skipped, options.ranges)}\n` });
   if (options.capture) {
     await helper.ask({ capture: options.capture });
     await helper.ask({ tool: 'nft', input: `${captureRules(options.device, skipped)}\n` });
@@ -112,6 +114,9 @@ class KernelNetwork implements KernelTarget {
   /** The broadcast addresses of all subnets in which the node has been. */
   readonly #broadcasts: Set<string>;
   readonly #hasCapture: boolean;
+  #public: PublicNetwork = { publicHosts: {}, openPorts: [] };
+  /** The private address of each public one so far. The counters of a dead machine must stay with its node. */
+  readonly #privateHosts = new Map<string, string>();
   #hasPower = true;
   #link: LinkConditions = {};
   #paths: readonly PathConditions[] = [];
@@ -155,8 +160,36 @@ class KernelNetwork implements KernelTarget {
     });
   }
 
-  counters(): Promise<Counters> {
-    return this.#inOrder(() => this.#helper.ask({ counters: true }));
+  setPublicNetwork(network: PublicNetwork): Promise<void> {
+    return this.#inOrder(async () => {
+      if (JSON.stringify(network) === JSON.stringify(this.#public)) return;
+      this.#public = network;
+      for (const [host, publicHost] of Object.entries(network.publicHosts))
+        this.#privateHosts.set(publicHost, host);
+      const others = this.#publicHosts().filter((host) => host !== network.publicHosts[this.#address]);
+      await this.#run('nft', countedHostsRules(others));
+      await this.#setPaths(this.#paths);
+    });
+  }
+
+  #publicHosts(): string[] {
+    return [...new Set(Object.values(this.#public.publicHosts))];
+  }
+
+  async counters(): Promise<Counters> {
+    const counters = await this.#inOrder(() => this.#helper.ask({ counters: true }));
+    if (this.#privateHosts.size === 0) return counters;
+    return { ...counters, sent: this.#byNode(counters.sent), received: this.#byNode(counters.received) };
+  }
+
+  /** Adds the bytes of each public address to those of its private one. */
+  #byNode(bytes: Record<string, number>): Record<string, number> {
+    const sums: Record<string, number> = {};
+    for (const [host, count] of Object.entries(bytes)) {
+      const node = this.#privateHosts.get(host) ?? host;
+      sums[node] = (sums[node] ?? 0) + count;
+    }
+    return sums;
   }
 
   async countSent(id: string, paths: readonly PathConditions[]): Promise<PacketCounter> {
@@ -222,8 +255,9 @@ class KernelNetwork implements KernelTarget {
 
   async resetConnections(hosts: readonly string[]): Promise<ResetCounts> {
     const spared = [...this.#exemptHosts, this.#address, this.#nat?.ownAddress];
+    const others = hosts.filter((host) => !spared.includes(host));
     const { reset = 0, left = 0 } = await this.#helper.ask({
-      reset: hosts.filter((host) => !spared.includes(host)),
+      reset: [...others, ...others.flatMap((host) => this.#public.publicHosts[host] ?? [])],
     });
     return { reset, left };
   }
@@ -255,7 +289,8 @@ class KernelNetwork implements KernelTarget {
       [{ with: [...this.#exemptHosts, this.#nat?.ownAddress ?? this.#address] }, ...paths],
       this.facts.delay === 'netem',
       (delay) => this.#idOf(delay),
-      this.#ranges,
+      this.#ranges && [...this.#ranges, ...this.#publicHosts()],
+      this.#public.openPorts,
     );
     if (this.#classes.length > known) await this.#addDelayClasses(known);
     // The kernel passes up to 64 kB as one packet, so one drop would lose dozens of segments.

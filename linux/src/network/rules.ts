@@ -1,6 +1,6 @@
 /** Turns network conditions and NAT into input for `tc` and `nft`. `link` is the node's network device. */
 import type { PathConditions } from '@skep/host';
-import type { DelayClass, Nat, NatKind } from './target.ts';
+import type { DelayClass, Nat, NatKind, PublicNetwork } from './target.ts';
 
 /** Max queueing delay of a link, similar to that of a home router. */
 const QUEUE_MS = 100;
@@ -66,7 +66,8 @@ export const netemClass = (id: number, [delayMs, jitterMs]: DelayClass): string 
 /**
  * Returns three tables, each as input that replaces it. The receiver drops packets, because a drop at the sender gives
  * the program an error that no real network would. Both ends of a path get its conditions, so nothing is
- * missed. `idOf` numbers the delay classes from 1. No path applies to an address outside `ranges`.
+ * missed. `idOf` numbers the delay classes from 1. No path applies to an address outside `ranges`, except at the
+ * node's `openPorts`.
  *
  * The receiver also delays packets. A delay at the sender would take them out of the socket's buffer before the
  * rate limit. The program would then never block, and would overflow the link's queue.
@@ -77,6 +78,7 @@ export function pathRules(
   hasNetem: boolean,
   idOf: (delay: DelayClass) => number,
   ranges?: readonly string[],
+  openPorts: PublicNetwork['openPorts'] = [],
 ): string[] {
   const enter = (delay: DelayClass) =>
     hasNetem
@@ -106,14 +108,22 @@ export function pathRules(
     const choices = listed.flatMap((path, at) =>
       matchesOf(path, field).map((match) => `${match} goto path${at}`),
     );
-    const outside = ranges && `ip ${field} != { ${ranges.join()} } accept`;
+    const ownPort = field === 'saddr' ? 'dport' : 'sport';
+    const affected = [
+      ranges ? `ip ${field} { ${ranges.join()} }` : '',
+      ...openPorts.map(
+        ({ protocol, first, last }) =>
+          `${protocol} ${ownPort} ${first === last ? first : `${first}-${last}`}`,
+      ),
+    ];
     // Deleting a hook of the family ip would drop all packets that wait in the netfilter queue.
     const clear = name.startsWith('ip ') ? 'flush' : 'delete';
     return `table ${name}
     ${clear} table ${name}
     table ${name} {
       ${listed.map((path, at) => chain(`path${at}`, rulesOf(path))).join('\n')}
-      ${chain('choose', [...hook, outside, ...choices])}
+      ${chain('choose', choices)}
+      ${chain('select', [...hook, ...affected.map((match) => `${match} goto choose`)])}
     }`;
   };
   // Incoming packets are dropped and delayed before the connection tracking of a NAT sees them.
@@ -151,19 +161,28 @@ export function sentPacketRules(table: string, link: string, paths: readonly Pat
 
 /**
  * Counts bytes by address. An incoming packet counts only if no fault and no NAT has dropped it.
- * Sets have no `size`, because the kernel would allocate it at once. It limits them to 65,535 elements anyway.
+ * Sets have no `size`, because the kernel would allocate it at once. It limits them to 65,535 elements anyway, and forgets
+ * none. Outsiders could fill them, so with `ranges` only nodes, multicast and broadcast count.
  */
-export function counterRules(link: string, skipped: readonly string[]): string {
+export function counterRules(link: string, skipped: readonly string[], ranges?: readonly string[]): string {
   const count = (set: string, hook: string, device: string, field: string) =>
     `set ${set} { type ipv4_addr; flags dynamic; }
     ${chain(set, [
       `type filter hook ${hook} priority 300`,
+      ranges && `ip ${field} != { ${ranges.join()}, 224.0.0.0/3 } ip ${field} != @public_hosts accept`,
       `${device} "${link}" ip ${field} != { ${skipped.join()} } update @${set} { ip ${field} counter }`,
     ])}`;
   return `table ip skep_traffic {
+    set public_hosts { type ipv4_addr; }
     ${count('sent', 'output', 'oifname', 'daddr')}
     ${count('received', 'input', 'iifname', 'saddr')}
   }`;
+}
+
+/** Makes the table of `counterRules` count the traffic with these addresses too, in place of the earlier ones. */
+export function countedHostsRules(hosts: readonly string[]): string {
+  const add = hosts.length > 0 ? `\nadd element ip skep_traffic public_hosts { ${hosts.join()} }` : '';
+  return `flush set ip skep_traffic public_hosts${add}`;
 }
 
 /** Logs the same packets that `counterRules` count. skep-network-helper/capture.py receives them. */

@@ -25,12 +25,26 @@ export interface KernelFacts {
   readonly delay: 'netem' | 'nfqueue';
 }
 
+/** How a node of an open cluster meets the internet. */
+export interface PublicNetwork {
+  /** The public address of each node, by its private one. */
+  readonly publicHosts: Readonly<Record<string, string>>;
+  /** The ports at which outsiders reach this node. */
+  readonly openPorts: readonly {
+    readonly protocol: 'tcp' | 'udp';
+    readonly first: number;
+    readonly last: number;
+  }[];
+}
+
 /** The rules in the node's own network namespace. */
 export interface KernelTarget {
   readonly facts?: KernelFacts;
   /** Resolves if the rules stop working, or if a call fails that changes or reads them. */
   readonly lost: Promise<Error>;
   setConditions(conditions: Conditions): Promise<void>;
+  /** Lets the conditions reach these addresses and ports too. Counters and resets then treat both addresses of a node as one. */
+  setPublicNetwork(network: PublicNetwork): Promise<void>;
   counters(): Promise<Counters>;
   /** Counts the packets that the node sends on those of `paths` that have ports. `id` has only digits. */
   countSent(id: string, paths: readonly PathConditions[]): Promise<PacketCounter>;

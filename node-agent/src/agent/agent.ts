@@ -4,6 +4,7 @@
  */
 
 import type { AgentConfig, Command, NodeEvent, Report, ReportAnswer, TorrentDetail } from '@skep/contract';
+import { OUTSIDE_DHT_BYTES_PER_SECOND } from '@skep/contract/cluster/public-access';
 import { isForPeople } from '@skep/contract/events/raw-data';
 import type { Host, HttpServer } from '@skep/host';
 import { ShapedHost } from '@skep/host/shaped';
@@ -200,10 +201,11 @@ class Machine implements Agent {
     else {
       if (config.strategy ?? config.baseStrategy) this.#strategy = this.#startStrategy(startStrategy);
       const policies = this.#strategy?.policies;
+      const guests = config.isOpen && { bytesPerSecond: OUTSIDE_DHT_BYTES_PER_SECOND };
       const { node, service } = await this.#startNode({
         listen: config.listen,
         // Other nodes cannot query a node behind a NAT, so it stays out of their routing tables (BEP 43).
-        dht: { bootstrap: [], readOnly: config.nat !== undefined, watchLookup },
+        dht: { bootstrap: [], readOnly: config.nat !== undefined, watchLookup, guests },
         reputation: this.#policy,
         addressGroupOf,
         ...policies,

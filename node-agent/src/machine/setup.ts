@@ -81,6 +81,7 @@ export function brokenNetwork(error: Error): KernelTarget {
   return {
     lost: new Promise(() => undefined),
     setConditions: fail,
+    setPublicNetwork: fail,
     counters: fail,
     countSent: fail,
     isMulticastOrBroadcast: () => false,

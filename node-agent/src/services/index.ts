@@ -15,6 +15,7 @@ import { nodeHolder } from './node-holder.ts';
 import { NodeListService } from './node-list.ts';
 import { createPortFaultService } from './port-faults.ts';
 import { ProgramService } from './program.ts';
+import { createPublicAddressService } from './public-addresses.ts';
 import { createReputationService } from './reputation.ts';
 import { createRingService } from './ring.ts';
 import { createSelfTestService } from './self-test.ts';
@@ -46,6 +47,7 @@ export function createProgramServices(machine: MachineContext, lists: NodeLists)
   // The list comes first, because the conditions may cut the node off from the control API.
   const all = [
     list,
+    createPublicAddressService(context),
     createNetworkConditionsService(context),
     ...(context.kernel ? [createPortFaultService(context, context.kernel)] : []),
     program,
@@ -68,8 +70,9 @@ export function createServices(context: ServiceContext, attack?: Service): Servi
   const torrents = runsClient
     ? new ClientService(context)
     : createTorrentService(context, nodeHolder(context, context.config.seedForMs));
-  // Conditions come first, so that they affect everything the other services send.
+  // Conditions come early, so that they affect everything the other services send.
   const all = [
+    createPublicAddressService(context, context.config.isOpen && context.node.dht),
     conditions,
     attack,
     dht,

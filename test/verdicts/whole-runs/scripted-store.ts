@@ -362,6 +362,8 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     this.#address = address;
   }
 
+  async setPublicNetwork(): Promise<void> {}
+
   async resetConnections() {
     // As on a busy computer, the program prints once more before the fault takes effect.
     await sleep(this.#host.clock, TICK_MS);

@@ -81,6 +81,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
         network: label,
         gateway: network.gateway,
         label,
+        image: instanceImage,
         onError,
         build,
       },

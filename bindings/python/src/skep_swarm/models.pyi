@@ -89,6 +89,25 @@ class ClusterFileGroupsBuild(TypedDict):
     """
 
 
+ClusterFileGroupsPublic = TypedDict(
+    'ClusterFileGroupsPublic',
+    {
+        'ports': list[int | str],
+        'from': list[str],
+        'elasticIps': NotRequired[int],
+    },
+)
+
+
+ClusterFilePublic = TypedDict(
+    'ClusterFilePublic',
+    {
+        'from': list[str],
+        'elasticIps': NotRequired[int],
+    },
+)
+
+
 class ClusterFileNetworkLatency(TypedDict):
     """
     One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions. Default: 0s.
@@ -229,6 +248,16 @@ class ClusterSpecGroupsReady(TypedDict):
 ClusterSpecGroupsInstanceType: TypeAlias = str
 
 
+ClusterSpecGroupsPublic = TypedDict(
+    'ClusterSpecGroupsPublic',
+    {
+        'ports': list[int | str],
+        'from': list[str],
+        'elasticIps': NotRequired[int],
+    },
+)
+
+
 ClusterSpecGroupsAfterItem: TypeAlias = str
 
 
@@ -241,6 +270,15 @@ class ClusterSpecPacks(TypedDict):
     """
     The SHA-256 of a single file. For a folder, the same as `id`.
     """
+
+
+ClusterSpecPublic = TypedDict(
+    'ClusterSpecPublic',
+    {
+        'from': list[str],
+        'elasticIps': NotRequired[int],
+    },
+)
 
 
 class ClusterSpecBuildContext(TypedDict):
@@ -1380,6 +1418,10 @@ class ClusterFileGroups(TypedDict):
     """
     The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
     """
+    public: NotRequired[ClusterFileGroupsPublic]
+    """
+    Opens ports of these programs to computers outside the cluster. Only a stack on AWS does that.
+    """
     after: NotRequired[list[str]]
     """
     Groups of programs. This group first starts when all their nodes are ready.
@@ -1535,6 +1577,10 @@ class ClusterFile(TypedDict):
     sources: NotRequired[dict[str, str]]
     """
     The text of each strategy file, by its path. The `skep` command fills this in.
+    """
+    public: NotRequired[ClusterFilePublic]
+    """
+    Lets BitTorrent clients outside the cluster join its DHT, and download from its peers. Only a stack on AWS does that.
     """
     directory: NotRequired[str]
     """
@@ -1700,6 +1746,10 @@ class ClusterSpecGroups(TypedDict):
     disk: NotRequired[str]
     """
     The minimum size of the disk that keeps `SKEP_DATA` in a lasting cluster. By default, 10GiB. With `none`, each machine gets an empty folder.
+    """
+    public: NotRequired[ClusterSpecGroupsPublic]
+    """
+    Opens ports of these programs to computers outside the cluster. Only a stack on AWS does that.
     """
     after: NotRequired[list[ClusterSpecGroupsAfterItem]]
     """
@@ -2114,6 +2164,10 @@ class Node(TypedDict):
     state: NodeState
     health: NodeHealth
     address: NotRequired[Address]
+    publicAddress: NotRequired[str]
+    """
+    The IP address at which outsiders reach the node. Only an open node has one, once its machine has it.
+    """
     placement: NotRequired[MachinePlacement]
     revision: NotRequired[Revision]
     specVersion: NotRequired[int]
@@ -2688,6 +2742,14 @@ class ClusterSpec(TypedDict):
     builds: NotRequired[dict[str, BuiltImage]]
     """
     The image of each `build`. The key is its context, followed by its options for `docker build`.
+    """
+    public: NotRequired[ClusterSpecPublic]
+    """
+    Lets BitTorrent clients outside the cluster join its DHT, and download from its peers. Only a stack on AWS does that.
+    """
+    securityGroups: NotRequired[list[str]]
+    """
+    Closed groups that have their own security groups. The construct fills this in for `connectionsOf`.
     """
     directory: NotRequired[str]
     """

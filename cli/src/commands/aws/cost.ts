@@ -5,7 +5,7 @@ import { readSpec } from '../../operations/scenario/spec-file.ts';
 import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
 import { costOf } from '../../runners/aws/cost/cost.ts';
 import { costLines } from '../../runners/aws/cost/cost-table.ts';
-import { deploymentSize } from '../../runners/aws/cost/deployment-size.ts';
+import { deploymentSize, withoutCluster } from '../../runners/aws/cost/deployment-size.ts';
 import { priceTable } from '../../runners/aws/cost/price-table.ts';
 import { priceRegion, withRegionOption } from '../../runners/aws/flags.ts';
 import type { AppContext, RegionFlags } from '../../runners/interface/flags.ts';
@@ -44,7 +44,7 @@ export function costCommand(perform: Perform): Command {
           contentBytes: flags.contentSize,
           loadBalancer: flags.loadBalancer ?? settings.loadBalancer,
         });
-        const cost = costOf(priceTable, hasCluster ? size : { ...size, nodes: [], disks: [] });
+        const cost = costOf(priceTable, hasCluster ? size : withoutCluster(size));
         if ((flags.set?.spot ?? 'false') !== 'false')
           context.output.note(
             'Spot prices change all the time, so this estimate uses the higher on-demand prices.',

@@ -23,7 +23,11 @@ import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
 import { findCdk, STACK_ID } from '../../runners/aws/cdk.ts';
 import type { Cost } from '../../runners/aws/cost/cost.ts';
 import { printCost } from '../../runners/aws/cost/cost-table.ts';
-import { deploymentDefaults, deploymentSize } from '../../runners/aws/cost/deployment-size.ts';
+import {
+  deploymentDefaults,
+  deploymentSize,
+  withoutCluster,
+} from '../../runners/aws/cost/deployment-size.ts';
 import { nativeArchitecture } from '../../runners/aws/deploy-options.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { describeKept, openDisks } from '../../runners/aws/disks.ts';
@@ -98,7 +102,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     ...settings,
     ...(localBuild && { isPrebuilt: true }),
   });
-  const deployed = hasCluster ? size : { ...size, nodes: [], disks: [] };
+  const deployed = hasCluster ? size : withoutCluster(size);
   const cost = printCost(output, deployed);
   const identity = await account.identity();
   output.note(`Signed in as ${identity.caller}`);
@@ -240,6 +244,7 @@ function report({ output }: Context, deployed: Report): void {
   output.line(`Deployed ${stack} to ${region} in ${formatDuration(tookMs)}. It expires at ${expiresAt}.`);
   const { Url, LoadBalancerDnsName, OutdatedNodes = 'none', ClusterName } = deployed.outputs;
   if (Url !== undefined) output.line(`  ${Url} must point to ${LoadBalancerDnsName}`);
+  for (const group of deployed.outputs.ElasticIps?.split(' ') ?? []) output.line(`  Elastic IPs:   ${group}`);
   if (OutdatedNodes !== 'none') {
     output.line(`  Outdated:      ${OutdatedNodes}`);
     output.line(`  To update:     connect, and run skep nodes redeploy --outdated --cluster ${ClusterName}`);

@@ -54,7 +54,7 @@ export function nodesCommand(perform: Perform): Command {
               .filter(({ fault }) => fault.nodes.includes(slot))
               .map((each) => `${faultWords(each.fault)} (${timeLeft(each, context.host.clock.wallTime())})`);
           const rows = cluster.nodes.map((node) => rowOf(node, faultsOf(node)));
-          const optional = ['REVISION', 'GROUP', 'PROGRAM', 'STARTS', 'DISK', 'FAULTS', 'METRICS'];
+          const optional = ['PUBLIC', 'REVISION', 'GROUP', 'PROGRAM', 'STARTS', 'DISK', 'FAULTS', 'METRICS'];
           if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');
           for (const line of formatFilledColumns(header, rows, optional)) context.output.line(line);
           for (const line of [...describeTroubles(cluster.nodes), ...describeAbsent(cluster, flags)])
@@ -72,6 +72,7 @@ const header = [
   'STATE',
   'RING',
   'ADDRESS',
+  'PUBLIC',
   'MACHINE',
   'REVISION',
   'LAST SEEN',
@@ -98,6 +99,7 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
     stateOf(node),
     node.moving === undefined ? ring : `${ring} (${node.moving})`,
     addressOf(node),
+    node.publicAddress ?? '-',
     node.machine ?? '-',
     revisionOf(node),
     node.heardAgoMs === undefined ? '-' : `${formatDuration(node.heardAgoMs)} ago`,

@@ -2,10 +2,17 @@ import { existsSync, statfsSync } from 'node:fs';
 import {
   type ClusterView,
   clusterKindOf,
+  ENGINE_PORT,
+  formatPortRange,
   isNearlyFull,
+  isOpen,
   isTroubled,
   type NodeView,
+  OPENS_NOTHING,
+  openGroups,
   type RedeploymentView,
+  roleOfGroup,
+  rulesOf,
 } from '@skep/contract';
 import { countOf, shortList } from '@skep/contract/words';
 import { sleep } from '@skep/host/timing';
@@ -84,6 +91,7 @@ export function statusCommand(perform: Perform): Command {
         const nowMs = context.host.clock.wallTime();
         const lines = clusters.flatMap((cluster, index) => [
           ...describeCluster(cluster, healing[index]!),
+          ...describeAccess(cluster).map((line) => `  public  ${line}`),
           ...describeAbsent(cluster, flags).map((line) => `  absent  ${line}`),
           ...[describeOutdated(cluster, flags) ?? []].flat().map((line) => `  update  ${line}`),
           ...describeNewerAmi(cluster, flags).map((line) => `  AMI     ${line}`),
@@ -165,6 +173,22 @@ function describeCluster(
         ...(state === 'failed' && reason ? [`          ${reason}`] : []),
       ]),
   ];
+}
+
+/** Says where outsiders reach the cluster. Skep's own nodes need only one line, with the options for a BitTorrent client. */
+function describeAccess(cluster: ClusterView): string[] {
+  const { spec, nodes } = cluster;
+  if (!rulesOf(cluster).opensPorts) return isOpen(spec) ? [OPENS_NOTHING] : [];
+  return openGroups(spec).flatMap(({ name, ports, sources }) => {
+    const hosts = nodes.flatMap(({ group, publicAddress }) => (group === name && publicAddress) || []);
+    const isProgram = roleOfGroup(spec, name) === 'program';
+    if (hosts.length === 0 || (!isProgram && name !== 'bootstrap')) return [];
+    const from = sources.includes('0.0.0.0/0') ? 'anywhere' : sources.join(', ') || 'no outsider';
+    if (isProgram)
+      return `${name} at ${shortList(hosts)}, ports ${ports.map(formatPortRange).join(', ')}, from ${from}`;
+    const options = hosts.map((host) => `--dht-bootstrap ${host}:${ENGINE_PORT}`);
+    return `from ${from}: skep get MAGNET ${options.join(' ')}`;
+  });
 }
 
 const describeOverload = (delayMs: number) =>

@@ -18,7 +18,9 @@ export interface AccountNeeds {
   /** For a deployment, the stack's present instances count as free, because it keeps or replaces them. */
   readonly stack: string;
   /** A run has no `controlInstanceType`, because its control API is already running. */
-  readonly size: Pick<DeploymentSize, 'nodes' | 'zones'> & { readonly controlInstanceType?: string };
+  readonly size: Pick<DeploymentSize, 'nodes' | 'zones' | 'access'> & {
+    readonly controlInstanceType?: string;
+  };
   readonly placement?: ClusterSpec['placement'];
   readonly context: AppContext;
   /** The options of the deployment. Advice repeats them in its command. */
@@ -48,6 +50,7 @@ interface Quota {
 const quotas = {
   onDemand: { service: 'ec2', code: 'L-1216C47A', request: 64 },
   spot: { service: 'ec2', code: 'L-34B43A08', request: 64 },
+  elasticIps: { service: 'ec2', code: 'L-0263D0A3', request: 6 },
   lambda: { service: 'lambda', code: 'L-B99A9384', request: 1_001 },
   arm64: { service: 'codebuild', code: 'L-5ED1D25B', request: 2 },
   x86_64: { service: 'codebuild', code: 'L-9D07B6EF', request: 2 },
@@ -109,6 +112,7 @@ export const accountChecks: readonly AccountCheck[] = [
     check: checkSpot,
   },
   ...typeChecks,
+  { name: 'Elastic IPs', applies: ({ size }) => (size.access?.elasticIps ?? 0) > 0, check: checkElasticIps },
   { name: 'concurrent Lambda functions', check: checkLambda },
   buildCheck,
   {
@@ -253,6 +257,22 @@ export async function offeringsOf(account: AwsAccount, types: string[]) {
   });
 }
 
+async function checkElasticIps(account: AwsAccount, needs: AccountNeeds): Promise<Finding> {
+  const { EC2Client, DescribeAddressesCommand } = await import('@aws-sdk/client-ec2');
+  const [limit, { Addresses = [] }] = await Promise.all([
+    limitOf(account, quotas.elasticIps),
+    account.ask((abortSignal) =>
+      new EC2Client(account.settings).send(new DescribeAddressesCommand({}), { abortSignal }),
+    ),
+  ]);
+  const used = Addresses.filter((address) => !isOwn(address, needs)).length;
+  const needed = needs.size.access!.elasticIps;
+  const note = `The quota is ${limit}, and others use ${used}. Skep needs ${needed}.`;
+  return used + needed <= limit
+    ? { state: 'ok', note }
+    : shortage(account, quotas.elasticIps, used + needed, note);
+}
+
 async function checkLambda(account: AwsAccount): Promise<Finding> {
   const { LambdaClient, GetAccountSettingsCommand } = await import('@aws-sdk/client-lambda');
   const { AccountLimit } = await account.ask((abortSignal) =>
@@ -324,7 +344,7 @@ async function limitOf(account: AwsAccount, { service, code }: Quota): Promise<n
   return Quota.Value;
 }
 
-function isOwn({ Tags = [] }: Instance, { stack }: AccountNeeds): boolean {
+function isOwn({ Tags = [] }: Pick<Instance, 'Tags'>, { stack }: AccountNeeds): boolean {
   return Tags.some(({ Key, Value }) => Key === tagKeys.deployment && Value === stack);
 }
 

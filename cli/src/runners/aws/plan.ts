@@ -33,7 +33,11 @@ const DESCRIBE_MS = 60_000;
 
 /** The plan for a new stack. `spec` is undefined if it declares no cluster. */
 export function firstPlan(spec: ClusterSpec | undefined): Plan {
-  return { ...(spec ? planCreation(spec) : emptyPlan), controlApi: 'starts', estimatedMs: 0 };
+  return {
+    ...(spec ? planCreation(spec, { owner: 'stack' }) : emptyPlan),
+    controlApi: 'starts',
+    estimatedMs: 0,
+  };
 }
 
 /** Compares the new template with the deployed stack and its nodes. Rejects with `CliError` if the stack would refuse it. */

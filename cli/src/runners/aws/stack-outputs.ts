@@ -11,6 +11,8 @@ export const StackOutputs = z.object({
   ClusterName: text.optional(),
   /** The nodes of that cluster that the last deployment has left outdated, or `none`. */
   OutdatedNodes: text.optional(),
+  /** The Elastic IPs of that cluster by group, as in `boot=198.51.100.1,198.51.100.2 api=198.51.100.3`. */
+  ElasticIps: z.string().optional(),
   /** Changes with the settings of the control API's instance. */
   ControlSettings: text.optional(),
   /** Names of Lambda functions. */

@@ -56,6 +56,7 @@ import {
 import { getsDisk } from '../disks.ts';
 import { stopGraceOf } from '../groups.ts';
 import { missingSlots } from '../programs.ts';
+import { newAddressNumber, openJoinRefusal } from '../public-addresses.ts';
 import { machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
 import { rewire } from '../topology.ts';
 import { inPhase, recordsOf } from '../updates/records.ts';
@@ -118,7 +119,9 @@ export function decideAddNode(
     ...(!isMissing && { isAddedByHand: true as const }),
     ...(node.bootstrap && { bootstrap: node.bootstrap }),
   };
-  return decideAddSlot(state, fields, now);
+  const added = decideAddSlot(state, fields, now);
+  const obstacle = 'answer' in added ? openJoinRefusal(state, added.answer) : undefined;
+  return obstacle ? refuse('bad-request', obstacle) : added;
 }
 
 /** The name of the next node that an operator adds. It avoids the names that a running update will add. */
@@ -150,6 +153,7 @@ export function decideAddSlot(state: ClusterState, fields: NewSlotFields, now: n
   const slot: SlotRow = {
     ...fields,
     ...(desired && { desired }),
+    ...(role === 'bootstrap' && newAddressNumber(state, name)),
     role,
     numberInGroup,
     generation,

@@ -33,6 +33,7 @@ function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): R
     isDeclared: !slot.isAddedByHand,
     machine: staysEmpty(state, slot, machine) ? 'none' : unlessEmpty,
     hasOldSecrets: machine.hasOldSecrets,
+    addressNumber: slot.addressNumber,
     diskGiB: askedGiBOf(state, slot, machine),
     emptyData: isUp(machine) ? machine.emptyData : undefined,
   };

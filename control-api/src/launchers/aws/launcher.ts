@@ -34,6 +34,7 @@ import {
   subnetOf,
   TeardownAnswer,
   type TeardownRequest,
+  usesFleet,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { Clock, Timer } from '@skep/host';
@@ -231,16 +232,16 @@ export class AwsLauncher implements Launcher {
   /** Every machine starts with an empty root volume, which is deleted with the instance. */
   async launch(request: LaunchRequest): Promise<LaunchedMachine> {
     const { machine } = request;
-    const launches = request.config.listen.host === undefined ? this.#fleets : this.#runs;
+    const launches = usesFleet(request) ? this.#fleets : this.#runs;
     const outcome = await launches.add(request).catch((error: Error) => {
       throw new LaunchError('not-launched', error.message, { cause: error });
     });
     switch (outcome.outcome) {
       case 'launched': {
-        const { instanceId, host, placement, revision, volume } = outcome;
+        const { instanceId, host, publicHost, placement, revision, volume } = outcome;
         this.#adopt(machine, instanceId);
         if (this.#unknownExits.delete(instanceId)) this.#checkInBackground(instanceId);
-        return { machine, name: instanceId, ...defined({ host, placement, revision, volume }) };
+        return { machine, name: instanceId, ...defined({ host, publicHost, placement, revision, volume }) };
       }
       case 'exited': {
         const name = outcome.instanceId ?? 'an instance that EC2 no longer lists';
@@ -481,8 +482,8 @@ export class AwsLauncher implements Launcher {
   }
 }
 
-function orderOf({ machine, config, placement, choices, disk }: LaunchRequest): MachineOrder {
-  return { machine, config, ...defined({ choices, placement, disk }) };
+function orderOf({ machine, config, placement, choices, disk, network }: LaunchRequest): MachineOrder {
+  return { machine, config, ...defined({ choices, placement, disk, network }) };
 }
 
 function isAlive({ state }: ListedInstance): boolean {

@@ -3,8 +3,12 @@ Adds missing CloudFormation, IAM and Lambda features to MiniStack without changi
 Python runs this file at startup when its folder is in PYTHONPATH.
 """
 
+import http.client
+import os
+import re
 import string
 import threading
+import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
@@ -57,6 +61,60 @@ def _security_group_rule(resource_type: str, authorize: Action, revoke: Action) 
         revoke(_rule_parameters(properties))
 
     return {"create": create, "delete": delete}
+
+
+def _call_front(parameters: dict[str, str]) -> dict[str, str]:
+    """Calls EC2 at the front proxy, and returns the plain fields of the answer. Raises ValueError for an error."""
+    connection = http.client.HTTPConnection(urllib.parse.urlsplit(os.environ["AWS_ENDPOINT_URL"]).netloc)
+    # The proxy reads only the name of the service from a signature.
+    headers = {"Authorization": "AWS4-HMAC-SHA256 Credential=test/20270101/any/ec2/aws4_request"}
+    try:
+        connection.request("POST", "/", urllib.parse.urlencode(parameters), headers)
+        response = connection.getresponse()
+        fields = dict(re.findall(r"<(\w+)>([^<]+)</", response.read().decode()))
+    finally:
+        connection.close()
+    if response.status >= 400:
+        raise ValueError(f"{fields['Message']} ({fields['Code']})")
+    return fields
+
+
+def _elastic_ip() -> dict[str, object]:
+    """https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-resource-ec2-eip.html"""
+    attributes: dict[str, dict[str, str]] = {}
+
+    def create(logical_id: str, properties: Properties, stack_name: str) -> Created:
+        parameters = {"Action": "AllocateAddress", "TagSpecification.1.ResourceType": "elastic-ip"}
+        tags = properties.get("Tags") or [{"Key": "aws:cloudformation:stack-name", "Value": stack_name}]
+        for number, tag in enumerate(tags, 1):
+            for field in ("Key", "Value"):
+                parameters[f"TagSpecification.1.Tag.{number}.{field}"] = tag[field]
+        answer = _call_front(parameters)
+        address = answer["publicIp"]
+        attributes[address] = {"PublicIp": address, "AllocationId": answer["allocationId"]}
+        return address, attributes[address]
+
+    def update(address: str, *_: object) -> Created:
+        return address, attributes[address]
+
+    def delete(address: str, properties: Properties) -> None:
+        _call_front({"Action": "ReleaseAddress", "AllocationId": attributes[address]["AllocationId"]})
+
+    return {"create": create, "update": update, "delete": delete}
+
+
+def _template_data_xml(original: Callable[[Properties], str]) -> Callable[[Properties], str]:
+    """
+    Lists the security groups of a network interface as AWS does. The SDK would find none:
+    https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_LaunchTemplateInstanceNetworkInterfaceSpecification.html
+    """
+
+    def to_xml(data: Properties) -> str:
+        return re.sub(
+            r"<groupSet>.*?</groupSet>", lambda found: found[0].replace("item>", "groupId>"), original(data)
+        )
+
+    return to_xml
 
 
 def _secret_string(original: Callable[[Properties], str]) -> Callable[[Properties], str]:
@@ -235,6 +293,8 @@ def _patch() -> None:
         if name in handlers:
             raise RuntimeError(f"MiniStack now supports {name}; remove this patch")
         handlers[name] = _security_group_rule(name, authorize, revoke)
+    handlers["AWS::EC2::EIP"] = _elastic_ip()
+    ec2._lt_data_xml = _template_data_xml(ec2._lt_data_xml)
     provisioners._sm_secret_string = _secret_string(provisioners._sm_secret_string)
     provisioners._custom_resource_create = _custom_resource_create(
         provisioners._custom_resource_create, provisioners._custom_resource_delete

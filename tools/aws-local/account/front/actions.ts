@@ -7,6 +7,7 @@
  */
 import { type AutoScalingClient, DescribeAutoScalingGroupsCommand } from '@aws-sdk/client-auto-scaling';
 import type { Request } from '../../../../infra/testing/policies.ts';
+import type { ElasticIps } from './elastic-ips.ts';
 import type { Instances } from './instances.ts';
 import { launchOf } from './launch.ts';
 import { readForm } from './query-protocol.ts';
@@ -27,6 +28,7 @@ export interface Call {
 export interface ActionSources {
   readonly instances: Instances;
   readonly volumes: Volumes;
+  readonly elasticIps: ElasticIps;
   readonly records: Records;
   readonly autoScaling: AutoScalingClient;
   /** Returns the ARN of the role in an instance profile. */
@@ -194,11 +196,16 @@ export class Actions {
       case 'ec2:ModifyVolume':
       case 'ec2:DeleteVolume':
         return this.#onVolume(action, input.VolumeId);
-      case 'ec2:DeleteNetworkInterface': {
-        const id = input.NetworkInterfaceId;
-        const owner = this.#sources.instances.all().find((each) => each.networkInterfaceId === id);
-        const context = tagKeys('ResourceTag', owner?.launch.interfaceTags ?? []);
-        return [{ action, resource: this.arn('ec2', `network-interface/${id}`), context }];
+      case 'ec2:DeleteNetworkInterface':
+        return [this.#onInterface(action, input.NetworkInterfaceId)];
+      case 'ec2:AssociateAddress': {
+        const { elasticIps, instances } = this.#sources;
+        const context = tagKeys('ResourceTag', elasticIps.get(input.AllocationId).tags);
+        return [
+          { action, resource: this.arn('ec2', `elastic-ip/${input.AllocationId}`), context },
+          this.#onInstance(action, input.InstanceId),
+          this.#onInterface(action, instances.get(input.InstanceId).networkInterfaceId),
+        ];
       }
       case 'autoscaling:UpdateAutoScalingGroup': {
         const name = input.AutoScalingGroupName;
@@ -260,6 +267,12 @@ export class Actions {
     return { action, resource: this.arn('ec2', `instance/${id}`), context };
   }
 
+  #onInterface(action: string, id: string): Request {
+    const owner = this.#sources.instances.all().find((each) => each.networkInterfaceId === id);
+    const context = tagKeys('ResourceTag', owner?.launch.interfaceTags ?? []);
+    return { action, resource: this.arn('ec2', `network-interface/${id}`), context };
+  }
+
   /** A call for a missing volume gets the error `NotFound` instead. */
   #onVolume(action: string, id: string): Request[] {
     const volume = this.#sources.volumes.all().find(({ volumeId }) => volumeId === id);
@@ -306,8 +319,13 @@ export class Actions {
       template,
       `arn:aws:ec2:${this.#region}::image/${launch.imageId}`,
       this.arn('ec2', `subnet/${launch.subnetId}`),
-      ...launch.securityGroupIds.map((id) => this.arn('ec2', `security-group/${id}`)),
     ];
+    const stored = await records.securityGroups();
+    const onGroups = launch.securityGroupIds.map((id) => ({
+      action,
+      resource: this.arn('ec2', `security-group/${id}`),
+      context: tagKeys('ResourceTag', stored.find(({ GroupId }) => GroupId === id)?.Tags ?? []),
+    }));
     // AWS does not document that a fleet supplies this key.
     const fromTemplate = operation === 'RunInstances' ? { 'ec2:LaunchTemplate': template } : {};
     const created = ['instance', 'volume', 'network-interface'].flatMap((kind) => {
@@ -322,7 +340,7 @@ export class Actions {
       resource: await roleOfProfile(launch.instanceProfile!),
       context: { 'iam:PassedToService': 'ec2.amazonaws.com' },
     };
-    return [...used.map((resource) => ({ action, resource })), ...created, passRole];
+    return [...used.map((resource) => ({ action, resource })), ...onGroups, ...created, passRole];
   }
 }
 

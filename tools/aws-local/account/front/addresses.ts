@@ -1,5 +1,5 @@
 /**
- * Validates and assigns private addresses in a subnet. MiniStack assigns arbitrary ones.
+ * Validates and assigns the addresses of instances. MiniStack assigns arbitrary ones.
  * https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html
  */
 import { Ec2Error } from './query-protocol.ts';
@@ -35,6 +35,14 @@ export function takeAddress({ cidr, subnetId }: Subnet, taken: ReadonlySet<strin
     'InsufficientFreeAddressesInSubnet',
     `There are not enough free addresses in ${subnetId}.`,
   );
+}
+
+/**
+ * The public address with this number, from the range for tests of networks (RFC 2544). Neighbours differ in their /24, because
+ * BitTorrent clients accept only a few DHT nodes from one.
+ */
+export function publicAddress(kind: 'temporary' | 'elastic', number: number): string {
+  return `198.${kind === 'temporary' ? 18 : 19}.${number % 256}.${10 + Math.floor(number / 256)}`;
 }
 
 function numberOf(address: string): number {

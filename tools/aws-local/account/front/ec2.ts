@@ -1,6 +1,7 @@
 /** The EC2 actions that the front proxy handles itself. */
 
 import type * as z from 'zod';
+import type { ElasticIps } from './elastic-ips.ts';
 import { checkFilters, type Filterable, matches } from './filters.ts';
 import { Fleets } from './fleets.ts';
 import { holdsItsAddress, type Instance, type Instances } from './instances.ts';
@@ -14,7 +15,9 @@ import {
   writeResponse,
 } from './query-protocol.ts';
 import {
+  AllocateAddress,
   AnyLaunch,
+  AssociateAddress,
   AttachVolume,
   CreateFleet,
   CreateSnapshot,
@@ -24,6 +27,7 @@ import {
   DeleteSnapshot,
   DeleteTags,
   DeleteVolume,
+  DescribeAddresses,
   DescribeInstances,
   DescribeInstanceTypeOfferings,
   DescribeInstanceTypes,
@@ -32,6 +36,7 @@ import {
   DescribeVolumes,
   GetConsoleOutput,
   ModifyVolume,
+  ReleaseAddress,
   RunInstances,
   type Tag,
   TerminateInstances,
@@ -68,7 +73,7 @@ export class Ec2 {
   readonly #actions: Handlers;
 
   constructor(
-    { instances, volumes }: { instances: Instances; volumes?: Volumes },
+    { instances, volumes, elasticIps }: { instances: Instances; volumes?: Volumes; elasticIps?: ElasticIps },
     { account, region }: Ec2Options,
   ) {
     this.#instances = instances;
@@ -77,6 +82,7 @@ export class Ec2 {
     this.#actions = {
       ...(volumes && volumeActions(volumes)),
       ...(volumes && snapshotActions(volumes, account)),
+      ...(elasticIps && addressActions(elasticIps)),
       CreateFleet: (parameters) => {
         this.#denyInProject('ec2:CreateFleet');
         if (read(AnyLaunch, parameters).DryRun)
@@ -305,6 +311,42 @@ function snapshotActions(volumes: Volumes, account: string): Handlers {
   };
 }
 
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Address.html */
+function addressActions(elasticIps: ElasticIps): Handlers {
+  return {
+    AllocateAddress(parameters) {
+      const tags = read(AllocateAddress, parameters).TagSpecification.flatMap(({ Tag }) => Tag);
+      const { allocationId, address } = elasticIps.allocate(tags);
+      return { allocationId, publicIp: address, domain: 'vpc' };
+    },
+    DescribeAddresses(parameters) {
+      const { Filter } = read(DescribeAddresses, parameters);
+      const found = elasticIps
+        .all()
+        .filter(({ tags, address }) => matches(Filter, tags, { 'public-ip': address }));
+      return {
+        addressesSet: found.map((each) => ({
+          allocationId: each.allocationId,
+          publicIp: each.address,
+          domain: 'vpc',
+          instanceId: elasticIps.holderOf(each)?.instanceId,
+          networkInterfaceId: elasticIps.holderOf(each)?.networkInterfaceId,
+          tagSet: tagSet(each.tags),
+        })),
+      };
+    },
+    AssociateAddress(parameters) {
+      const { AllocationId, InstanceId, AllowReassociation } = read(AssociateAddress, parameters);
+      elasticIps.associate(AllocationId, InstanceId, AllowReassociation);
+      return { associationId: AllocationId.replace('eipalloc', 'eipassoc') };
+    },
+    ReleaseAddress(parameters) {
+      elasticIps.release(read(ReleaseAddress, parameters).AllocationId);
+      return { return: true };
+    },
+  };
+}
+
 function read<T>(schema: z.ZodType<T>, parameters: Parameters): T {
   const { data, error } = schema.safeParse(parameters);
   if (error === undefined) return data;
@@ -331,6 +373,8 @@ function instanceContent(instance: Instance): Content {
           subnetId: subnet.subnetId,
           vpcId: subnet.vpcId,
           privateIpAddress: address,
+          // The answer to RunInstances has none yet.
+          ipAddress: state === 'pending' ? undefined : instance.publicAddress,
           networkInterfaceSet: [attachedInterface(instance)],
         }
       : {}),

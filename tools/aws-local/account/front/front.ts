@@ -1,7 +1,8 @@
 /**
  * The front proxy sits between clients and MiniStack. It adds missing features of EC2, Auto Scaling, instance
- * metadata, EventBridge, CodeBuild, private DNS and IAM.
+ * metadata, EventBridge, CodeBuild, private DNS, IAM, security groups and public addresses.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,9 +17,11 @@ import { SQSClient } from '@aws-sdk/client-sqs';
 import type Docker from 'dockerode';
 import { type BuildJob, Builds } from './builds.ts';
 import { Ec2 } from './ec2.ts';
+import { ElasticIps } from './elastic-ips.ts';
 import { GuestImages } from './guest-images.ts';
 import { DockerGuests } from './guests.ts';
-import { Instances, SERVER_ERROR } from './instances.ts';
+import { holdsItsAddress, Instances, SERVER_ERROR } from './instances.ts';
+import { type Internet, internetRanges, startInternet } from './internet.ts';
 import { LinkLocal } from './link-local.ts';
 import { Metadata } from './metadata.ts';
 import { Permissions } from './permissions.ts';
@@ -26,6 +29,7 @@ import { PrivateNames } from './private-names.ts';
 import { MiniStackProxy } from './proxy.ts';
 import { MiniStackRecords } from './records.ts';
 import { ScalingGroups } from './scaling-groups.ts';
+import { SecurityGroups } from './security-groups.ts';
 import { StateChanges } from './state-changes.ts';
 import { Volumes } from './volumes.ts';
 
@@ -42,6 +46,8 @@ export interface FrontOptions {
   readonly gateway: string;
   /** Docker label for the instances' containers. */
   readonly label: string;
+  /** The container image of the AMI. */
+  readonly image: string;
   /** Runs in place of each CodeBuild build. */
   readonly build: (job: BuildJob) => Promise<void>;
   /** Receives background errors. */
@@ -51,6 +57,8 @@ export interface FrontOptions {
 export interface Front {
   readonly instances: Instances;
   readonly volumes: Volumes;
+  readonly elasticIps: ElasticIps;
+  readonly internet: Internet;
   readonly permissions: Permissions;
   readonly builds: Builds;
   /** Terminates all instances and closes the servers. */
@@ -94,19 +102,25 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     },
   );
   const volumes = new Volumes({ instances }, { folder, region, account, onError });
+  const elasticIps = new ElasticIps({ instances });
+  const securityGroups = new SecurityGroups({ instances, records });
   const linkLocal = new LinkLocal({
     instances,
+    securityGroups,
     metadata: new Metadata({ region, account, nowMs: () => Date.now() }),
     names: new PrivateNames({ route53: new Route53Client(client) }),
   });
   const autoScaling = new AutoScalingClient(client);
   const groups = new ScalingGroups({ autoScaling, instances, records });
   const iam = new IAMClient(client);
-  const permissions = new Permissions({ iam, instances, volumes, records, autoScaling }, { region, account });
+  const permissions = new Permissions(
+    { iam, instances, volumes, elasticIps, records, autoScaling },
+    { region, account },
+  );
   const builds = new Builds({ work: options.build, logs: new CloudWatchLogsClient(client) });
   const proxy = new MiniStackProxy(
     {
-      ec2: new Ec2({ instances, volumes }, { account, region }),
+      ec2: new Ec2({ instances, volumes, elasticIps }, { account, region }),
       builds,
       groups,
       permissions,
@@ -114,6 +128,14 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     },
     { upstream },
   );
+  // AWS reserves this address, so no instance gets it.
+  const internetAddress = gateway.replace(/1$/, '2');
+  const internet = await startInternet(docker, {
+    network,
+    address: internetAddress,
+    label,
+    image: options.image,
+  });
   const { metadataPort, resolverPort } = await linkLocal.listen(gateway);
   // Filling this in late is safe: no guest starts before the proxy listens.
   Object.assign(guestEnvironment, {
@@ -121,22 +143,32 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     AWS_REGION: region,
     EMULATED_METADATA: `${gateway}:${metadataPort}`,
     EMULATED_RESOLVER: `${gateway}:${resolverPort}`,
+    EMULATED_INTERNET_GATEWAY: internetAddress,
+    EMULATED_INTERNET_RANGES: internetRanges.join(),
   });
   for (const host of [gateway, LOOPBACK]) await proxy.listen(host, port);
 
   const stopping = new AbortController();
-  const reconciling = reconcileLoop(groups, stopping.signal, onError);
+  const loop = (subject: string, work: () => Promise<void>) =>
+    repeat(work, stopping.signal, (error) => onError(`could not reconcile ${subject}: ${error.message}`));
+  const reconciling = Promise.all([
+    loop('scaling groups', () => groups.reconcile()),
+    loop('security groups', () => securityGroups.refresh()),
+    loop('public addresses', () => internet.translate(instances.all().filter(holdsItsAddress))),
+  ]);
 
   return {
     instances,
     volumes,
+    elasticIps,
+    internet,
     permissions,
     builds,
     stop: async () => {
       stopping.abort();
       await reconciling;
       await builds.stop();
-      await instances.stop();
+      await Promise.all([instances.stop(), internet.stop()]);
       rmSync(folder, { recursive: true });
       await changes.idle();
       await Promise.all([proxy.close(), linkLocal.close()]);
@@ -144,15 +176,13 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   };
 }
 
-async function reconcileLoop(
-  groups: ScalingGroups,
+async function repeat(
+  work: () => Promise<void>,
   signal: AbortSignal,
-  onError: FrontOptions['onError'],
+  onError: (error: Error) => void,
 ): Promise<void> {
   while (!signal.aborted) {
-    await groups
-      .reconcile()
-      .catch((error: Error) => onError(`could not reconcile scaling groups: ${error.message}`));
+    await work().catch(onError);
     await sleep(RECONCILE_INTERVAL_MS, undefined, { signal }).catch(() => {});
   }
 }

@@ -47,6 +47,13 @@ const TAIL_LINES = 2_000;
 const NOT_FOUND = 404;
 const REMOVAL_IN_PROGRESS = 409;
 
+/** Runs a command in a container. Rejects with its output if it fails. */
+export async function runIn(container: Docker.Container, command: string[]): Promise<void> {
+  const exec = await container.exec({ Cmd: command, AttachStdout: true, AttachStderr: true });
+  const output = await text(await exec.start({}));
+  if ((await exec.inspect()).ExitCode !== 0) throw new Error(output);
+}
+
 export class DockerGuests implements Guests {
   readonly #docker: Docker;
   readonly #images: GuestImages;
@@ -102,12 +109,7 @@ export class DockerGuests implements Guests {
       latest = result.catch(() => {});
       return result;
     };
-    const run = (...command: string[]) =>
-      enqueue(async () => {
-        const exec = await container.exec({ Cmd: command, AttachStdout: true, AttachStderr: true });
-        const output = await text(await exec.start({}));
-        if ((await exec.inspect()).ExitCode !== 0) throw new Error(output);
-      });
+    const run = (...command: string[]) => enqueue(() => runIn(container, command));
     const runVolumeScript = (...args: string[]) => run('python3', '/opt/instance/volume.py', ...args);
     const unlessEnded = async (error: Error) => {
       const inspected = await container.inspect().catch(() => undefined);

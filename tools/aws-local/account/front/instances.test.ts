@@ -9,6 +9,7 @@ import { CreateVolume, RunInstances } from './requests.ts';
 import { Volumes } from './volumes.ts';
 
 const records: Records = {
+  securityGroups: async () => [],
   template: async () => ({ ImageId: 'ami-1', InstanceInitiatedShutdownBehavior: 'terminate' }),
   subnet: async (subnetId) => ({
     subnetId,

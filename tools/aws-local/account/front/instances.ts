@@ -4,7 +4,7 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
  */
 import { randomBytes } from 'node:crypto';
-import { takeAddress } from './addresses.ts';
+import { publicAddress, takeAddress } from './addresses.ts';
 import { ClientTokens } from './client-tokens.ts';
 import type { Guest, Guests } from './guests.ts';
 import { type Launch, launchOf } from './launch.ts';
@@ -25,6 +25,7 @@ export interface Instance {
   readonly launch: Launch;
   readonly subnet: Subnet;
   readonly address: string;
+  readonly publicAddress?: string | undefined;
   readonly networkInterfaceId: string;
   readonly launchedAt: Date;
   readonly state: InstanceState;
@@ -36,6 +37,7 @@ export interface Instance {
 
 interface InstanceRecord extends Instance {
   state: InstanceState;
+  publicAddress?: string | undefined;
   reason?: StateReason;
   skippedShutdown?: boolean;
   guest?: Guest;
@@ -115,6 +117,10 @@ export class Instances {
       instance.skippedShutdown ??= skipShutdown;
       this.#end(instance, userInitiated);
     }
+  }
+
+  setPublicAddress(instanceId: string, address: string | undefined): void {
+    this.#get(instanceId).publicAddress = address;
   }
 
   /** Lets the volume's device appear in the guest, unless the instance has begun to end. */
@@ -204,6 +210,9 @@ export class Instances {
       launch,
       subnet,
       address: takeAddress(subnet, taken, launch.address),
+      publicAddress: this.limits.assignsPublicAddresses
+        ? publicAddress('temporary', this.#kept.size)
+        : undefined,
       networkInterfaceId: `eni-${randomBytes(9).toString('hex').slice(0, 17)}`,
       launchedAt: new Date(),
       state: 'pending',

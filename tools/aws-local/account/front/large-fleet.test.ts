@@ -2,6 +2,7 @@
  * Runs the control API, the launcher and the `deploy` and `teardown` functions against the front's EC2, on a
  * virtual clock and with AWS's request rates. No instance boots.
  */
+
 import { DescribeInstancesCommand } from '@aws-sdk/client-ec2';
 import type { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
@@ -14,6 +15,7 @@ import { testFleet, testSubnets } from '@skep/lambdas/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { deploy } from '../../../../lambdas/src/deploy/deploy.ts';
 import { Launches } from '../../../../lambdas/src/deploy/launch.ts';
+import { Ec2GroupNetworks } from '../../../../lambdas/src/ec2/ec2-group-networks.ts';
 import { Ec2Instances } from '../../../../lambdas/src/ec2/ec2-instances.ts';
 import { Ec2NetworkInterfaces } from '../../../../lambdas/src/ec2/ec2-network-interfaces.ts';
 import { Ec2Runs } from '../../../../lambdas/src/ec2/ec2-runs.ts';
@@ -49,6 +51,7 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
   const instances: Instances = new Instances({
     guests: { start: async () => ({ exited: never, output: async () => '', end: async () => {} }) },
     records: {
+      securityGroups: async () => [],
       async template() {
         if (instances.all().length >= maxInstances)
           throw new Ec2Error('VcpuLimitExceeded', 'Too many vCPUs.');
@@ -96,7 +99,12 @@ async function startAccount(maxInstances = Number.POSITIVE_INFINITY) {
     volumes: new Ec2Volumes({ ec2, clock }, own),
   };
   const launches = new Launches(
-    { ...components, runs: new Ec2Runs({ ec2, clock }, own), renderUserData: ({ config }) => config.slot },
+    {
+      ...components,
+      runs: new Ec2Runs({ ec2, clock }, own),
+      networks: new Ec2GroupNetworks({ ec2 }, { ...own, stack: undefined }),
+      renderUserData: ({ config }) => config.slot,
+    },
     {
       subnets: testSubnets,
       fleet: testFleet,

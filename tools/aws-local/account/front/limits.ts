@@ -3,6 +3,9 @@
 export interface Limits {
   /** The on-demand vCPUs of all standard instances. */
   vcpus: number;
+  elasticIps: number;
+  /** The subnets of an imported VPC may not. */
+  assignsPublicAddresses: boolean;
   /** The number of concurrent builds that Service Quotas shows. */
   shownBuilds: number;
   /** CodeBuild can refuse every build although it shows a quota. */
@@ -24,6 +27,8 @@ export interface Limits {
 
 export const establishedAccount: Readonly<Limits> = {
   vcpus: 10_000,
+  elasticIps: 5,
+  assignsPublicAddresses: true,
   shownBuilds: 15,
   refusesBuilds: false,
   isProject: false,
@@ -53,18 +58,22 @@ export function vcpusOf(instanceType: string): number {
   return family === 't' ? Math.max(2, count) : count;
 }
 
+const ec2Quota = (code: string) => (code === 'L-0263D0A3' ? 'elasticIps' : 'vcpus');
+
 /** The answer to a call of a JSON API that only the limits decide. Undefined for any other call. */
 export function answerByLimits(limits: Limits, operation: string | undefined, body: string) {
   if (operation === 'GetAccountPlanState')
     return { status: 200, answer: { accountPlanType: limits.isOnFreePlan ? 'FREE' : 'PAID' } };
   if (operation === 'GetServiceQuota') {
-    const Value = JSON.parse(body).ServiceCode === 'codebuild' ? limits.shownBuilds : limits.vcpus;
+    const { ServiceCode, QuotaCode } = JSON.parse(body);
+    const Value = ServiceCode === 'codebuild' ? limits.shownBuilds : limits[ec2Quota(QuotaCode)];
     return { status: 200, answer: { Quota: { Value } } };
   }
-  // AWS needs hours or days for such a request. The emulator grants more vCPUs at once, and never more builds.
+  // AWS needs hours or days for such a request. The emulator grants more vCPUs and addresses at once, and never more builds.
   if (operation === 'RequestServiceQuotaIncrease') {
-    const { ServiceCode, DesiredValue } = JSON.parse(body);
-    if (ServiceCode === 'ec2') limits.vcpus = Math.max(limits.vcpus, DesiredValue);
+    const { ServiceCode, QuotaCode, DesiredValue } = JSON.parse(body);
+    const quota = ec2Quota(QuotaCode);
+    if (ServiceCode === 'ec2') limits[quota] = Math.max(limits[quota], DesiredValue);
     return {
       status: 200,
       answer: { RequestedQuota: { Status: ServiceCode === 'ec2' ? 'APPROVED' : 'PENDING' } },

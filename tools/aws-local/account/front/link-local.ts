@@ -1,6 +1,6 @@
 /**
  * Serves the metadata (HTTP) and DNS (UDP) requests that guests forward from their link-local addresses. The
- * source address identifies the instance.
+ * source address identifies the instance. Each guest also fetches its firewall here, from the path `/firewall`.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
@@ -9,6 +9,7 @@ import { isLocalCaller, refuseRemoteCallers } from '../gateway.ts';
 import type { Instances } from './instances.ts';
 import type { Metadata } from './metadata.ts';
 import type { PrivateNames } from './private-names.ts';
+import type { SecurityGroups } from './security-groups.ts';
 
 export interface LinkLocalPorts {
   readonly metadataPort: number;
@@ -19,10 +20,17 @@ export class LinkLocal {
   readonly #instances: Instances;
   readonly #metadata: Metadata;
   readonly #names: PrivateNames;
+  readonly #securityGroups: SecurityGroups;
   readonly #server: Server = createServer((incoming, outgoing) => this.#serveMetadata(incoming, outgoing));
   readonly #socket: Socket = createSocket('udp4');
 
-  constructor(components: { instances: Instances; metadata: Metadata; names: PrivateNames }) {
+  constructor(components: {
+    instances: Instances;
+    metadata: Metadata;
+    names: PrivateNames;
+    securityGroups: SecurityGroups;
+  }) {
+    this.#securityGroups = components.securityGroups;
     this.#instances = components.instances;
     this.#metadata = components.metadata;
     this.#names = components.names;
@@ -60,6 +68,10 @@ export class LinkLocal {
     outgoing: ServerResponse,
   ): void {
     const instance = this.#instances.at(socket.remoteAddress ?? '');
+    if (instance !== undefined && url === '/firewall') {
+      outgoing.end(this.#securityGroups.firewallOf(instance, socket.localAddress!));
+      return;
+    }
     const answer =
       instance === undefined
         ? { status: 404, body: '' }

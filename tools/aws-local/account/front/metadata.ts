@@ -75,6 +75,7 @@ export class Metadata {
     launch,
     subnet,
     address,
+    publicAddress,
   }: Instance): Readonly<Record<string, string | undefined>> {
     const { region, account } = this.#options;
     const { instanceProfile, userData } = launch;
@@ -85,6 +86,7 @@ export class Metadata {
       '/latest/meta-data/ami-id': launch.imageId,
       '/latest/meta-data/instance-type': launch.instanceType,
       '/latest/meta-data/local-ipv4': address,
+      '/latest/meta-data/public-ipv4': publicAddress,
       '/latest/meta-data/placement/availability-zone': subnet.zone,
       '/latest/meta-data/placement/region': region,
       '/latest/dynamic/instance-identity/document': JSON.stringify({

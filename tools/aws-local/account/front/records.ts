@@ -1,10 +1,12 @@
-/** Reads launch templates, subnets and AMIs from MiniStack. */
+/** Reads launch templates, subnets, security groups and AMIs from MiniStack. */
 import {
   DescribeImagesCommand,
   DescribeLaunchTemplateVersionsCommand,
+  DescribeSecurityGroupsCommand,
   DescribeSubnetsCommand,
   type EC2Client,
   type ResponseLaunchTemplateData,
+  type SecurityGroup,
 } from '@aws-sdk/client-ec2';
 import { Ec2Error } from './query-protocol.ts';
 import type { RunInstances } from './requests.ts';
@@ -26,6 +28,7 @@ export interface Records {
    * AMI's location. Throws `InvalidAMIID.NotFound`.
    */
   containerImage(imageId: string): Promise<string>;
+  securityGroups(): Promise<readonly SecurityGroup[]>;
 }
 
 export class MiniStackRecords implements Records {
@@ -59,6 +62,10 @@ export class MiniStackRecords implements Records {
       throw new Ec2Error('InvalidSubnetID.NotFound', `The subnet ID '${subnetId}' does not exist`);
     }
     return { subnetId, vpcId: found.VpcId!, zone: found.AvailabilityZone!, cidr: found.CidrBlock! };
+  }
+
+  async securityGroups(): Promise<SecurityGroup[]> {
+    return (await this.#ec2.send(new DescribeSecurityGroupsCommand({}))).SecurityGroups ?? [];
   }
 
   async containerImage(imageId: string): Promise<string> {

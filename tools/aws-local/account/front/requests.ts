@@ -147,3 +147,14 @@ export const DescribeSnapshots = z.object({
   Filter: Filters,
 });
 export const DeleteSnapshot = z.object({ SnapshotId: z.string() });
+
+export const AllocateAddress = RunInstances.pick({ TagSpecification: true });
+export const ReleaseAddress = z.object({ AllocationId: z.string() });
+export const DescribeAddresses = z.object({ Filter: Filters });
+
+/** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_AssociateAddress.html */
+export const AssociateAddress = z.object({
+  AllocationId: z.string(),
+  InstanceId: z.string(),
+  AllowReassociation: z.stringbool().default(true),
+});

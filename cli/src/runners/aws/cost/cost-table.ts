@@ -1,4 +1,5 @@
 /** Formats a cost estimate for the terminal. */
+import { countOf } from '@skep/contract/words';
 import { CliError } from '../../../basics/failure.ts';
 import { formatTable } from '../../../basics/terminal/format.ts';
 import type { Output } from '../../../basics/terminal/output.ts';
@@ -35,6 +36,7 @@ export function costLines(cost: Cost, table: PriceTable): string[] {
       : [
           `The disks of programs outlast the expiry, and by default the stack. They cost ${formatDollars(cost.perMonthAfterEnd)} per month until you delete them.`,
         ]),
+    ...accessLines(cost),
     ...(cost.creditsPerHour === 0
       ? []
       : [
@@ -42,6 +44,17 @@ export function costLines(cost: Cost, table: PriceTable): string[] {
         ]),
     `${table.source} (${table.compiled})`,
   ];
+}
+
+function accessLines({ access }: Cost): string[] {
+  if (access === undefined) return [];
+  const { elasticIps, elasticIpsPerMonth, perGB, worstPerDay, hasUnlimitedNodes } = access;
+  const traffic = [`Traffic to outsiders costs ${formatDollars(perGB)} per GB on top.`];
+  if (worstPerDay > 0)
+    traffic.push(`At the limits of Skep's nodes, that is about ${formatDollars(worstPerDay)} per day.`);
+  if (hasUnlimitedNodes) traffic.push('Open programs, and peers without `upload`, have no such limit.');
+  const lasting = `The stack keeps ${countOf(elasticIps, 'Elastic IP')} after the expiry, for ${formatDollars(elasticIpsPerMonth)} per month until you destroy it.`;
+  return [...(elasticIps > 0 ? [lasting] : []), traffic.join(' ')];
 }
 
 /** Prints and returns the estimate. If a price is unknown, prints a warning and returns undefined. */

@@ -21,6 +21,7 @@ const plain: PriceTable = {
       gp3PerGiBMonth: 0.1,
       dynamodbPerMillion: { writes: 10, reads: 1 },
       loadBalancerPerHour: 0.5,
+      toInternetPerGB: 0.1,
     },
   },
   everywhere: {
@@ -62,6 +63,23 @@ describe('costOf', () => {
     // and each bootstrap node by 2 × 70 %.
     expect(costOf(plain, size).creditsPerHour).toBeCloseTo(0.04 * (1.6 + 3 * 1.4), 6);
     expect(perHourOf({ loadBalancer: true })['public IPv4 addresses']).toBeCloseTo(0.13, 6);
+  });
+
+  it('prices the spare Elastic IPs of an open swarm, and its traffic at all limits', () => {
+    const fields = { peers: 2, uploadBytesPerSecond: 1e6, public: { from: ['anywhere'], elasticIps: 4 } };
+    const { access } = deploymentSize(ClusterSpec.parse({ name: 'open', ...fields }), {
+      region: 'xx-test-1',
+    });
+    expect(perHourOf({ access })['public IPv4 addresses']).toBeCloseTo(0.11, 6);
+    // Each peer sends 1 MB/s of content and as much metadata. The DHT of each of the five nodes sends 256 KiB/s.
+    const gigabytesPerDay = ((4e6 + 5 * 262_144) * 86_400) / 1e9;
+    expect(costOf(plain, { ...size, access }).access).toEqual({
+      elasticIps: 4,
+      elasticIpsPerMonth: 4,
+      perGB: 0.1,
+      worstPerDay: expect.closeTo(gigabytesPerDay * 0.1, 5),
+      hasUnlimitedNodes: false,
+    });
   });
 
   it('prices each item by the hour', () => {

@@ -13,6 +13,17 @@ export interface DeploymentSize {
   readonly nodes: readonly NodeGroup[];
   /** The disks of each group of programs. A run has none. */
   readonly disks: readonly { readonly name: string; readonly count: number; readonly diskGiB: number }[];
+  /** Set for an open cluster. */
+  readonly access?:
+    | {
+        readonly elasticIps: number;
+        /** The Elastic IPs that no node has. */
+        readonly spareElasticIps: number;
+        /** The most that outsiders can get from the nodes that have a limit. */
+        readonly swarmBytesPerSecond: number;
+        readonly hasUnlimitedNodes: boolean;
+      }
+    | undefined;
   /** Size of each node's root volume. */
   readonly volumeGiB: number;
   /** Throughput of each volume of a node, in MiB/s. */
@@ -60,6 +71,17 @@ export interface Cost {
   readonly perMonthAfterEnd: number;
   /** Maximum extra cost of CPU credits, with all burstable instances at full load. */
   readonly creditsPerHour: number;
+  /** Set for an open cluster. None of this is part of the sums, except for the Elastic IPs until the end. */
+  readonly access?: {
+    readonly elasticIps: number;
+    /** They cost this until the destroy. */
+    readonly elasticIpsPerMonth: number;
+    /** The price of the traffic to outsiders. */
+    readonly perGB: number;
+    /** The most that outsiders can cause at the nodes that have a limit. */
+    readonly worstPerDay: number;
+    readonly hasUnlimitedNodes: boolean;
+  };
 }
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/burstable-credits-baseline-concepts.html */
@@ -92,6 +114,7 @@ const SECONDS_PER_CALL = 0.5;
 const MEMORY_GB = 0.5;
 const BUILD_MINUTES = 5;
 const BYTES_PER_GB = 1e9;
+const SECONDS_PER_DAY = 86_400;
 
 /** Throws CliError for a region or instance type that the table does not have. */
 export function costOf(table: PriceTable, size: DeploymentSize): Cost {
@@ -100,7 +123,7 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
   const groups = size.nodes.filter(({ count }) => count > 0);
   const instances = 1 + groups.reduce((sum, { count }) => sum + count, 0);
   // A load balancer has one address in each zone.
-  const addresses = instances + (size.loadBalancer ? size.zones : 0);
+  const addresses = instances + (size.loadBalancer ? size.zones : 0) + (size.access?.spareElasticIps ?? 0);
   const item = (what: string, count: number, unit: string, unitPerHour: number): CostItem => ({
     what,
     quantity: `${count} × ${unit}`,
@@ -152,6 +175,18 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
     untilEnd: rounded(perHour * size.hours + sum(once.map(({ amount }) => amount))),
     perMonthAfterEnd: rounded(sum(disks.map((each) => each.perHour)) * monthHours),
     creditsPerHour: rounded(sum(credits)),
+    ...(size.access && { access: accessCost(size.access, table, prices.toInternetPerGB) }),
+  };
+}
+
+function accessCost(access: NonNullable<DeploymentSize['access']>, table: PriceTable, perGB: number) {
+  const { elasticIps, swarmBytesPerSecond, hasUnlimitedNodes } = access;
+  return {
+    elasticIps,
+    elasticIpsPerMonth: rounded(elasticIps * table.everywhere.publicIpv4PerHour * table.monthHours),
+    perGB,
+    worstPerDay: rounded(((swarmBytesPerSecond * SECONDS_PER_DAY) / BYTES_PER_GB) * perGB),
+    hasUnlimitedNodes,
   };
 }
 

@@ -1,5 +1,12 @@
 /** Derives the inputs of a cost estimate from a cluster spec and flags. */
-import { type GroupsSpec, groupsWithDisks, resolveGroups } from '@skep/contract';
+import {
+  type GroupsSpec,
+  groupsWithDisks,
+  isOpen,
+  OUTSIDE_DHT_BYTES_PER_SECOND,
+  openGroups,
+  resolveGroups,
+} from '@skep/contract';
 import { type DeploymentSize, defaultVolume } from './cost.ts';
 
 /** These must match the defaults in infra/. */
@@ -48,6 +55,7 @@ export function deploymentSize(spec: GroupsSpec, options: SizeOptions): Deployme
     controlInstanceType: options.controlInstanceType ?? usualType,
     nodes,
     disks: options.isRun ? [] : groupsWithDisks(spec),
+    access: options.isRun ? undefined : accessSize(spec),
     volumeGiB: options.volumeGiB ?? defaultVolume.gib,
     volumeThroughput: options.volumeThroughput,
     isPrebuilt: options.isPrebuilt,
@@ -56,4 +64,26 @@ export function deploymentSize(spec: GroupsSpec, options: SizeOptions): Deployme
     contentBytes: options.contentBytes ?? 0,
     loadBalancer: options.loadBalancer === true,
   };
+}
+
+/** The same deployment with `cluster=false`. */
+export function withoutCluster(size: DeploymentSize): DeploymentSize {
+  return { ...size, nodes: [], disks: [], access: undefined };
+}
+
+function accessSize(spec: GroupsSpec): DeploymentSize['access'] {
+  if (!isOpen(spec)) return undefined;
+  const groups = resolveGroups(spec);
+  const size = { elasticIps: 0, spareElasticIps: 0, swarmBytesPerSecond: 0, hasUnlimitedNodes: false };
+  for (const { name, count, sources, elasticIps } of openGroups(spec)) {
+    size.elasticIps += elasticIps;
+    size.spareElasticIps += Math.max(0, elasticIps - count);
+    if (count === 0 || sources.length === 0) continue;
+    const { role, template } = groups.get(name)!;
+    const { uploadBytesPerSecond } = template.machine;
+    if (role === 'program' || (role === 'peer' && uploadBytesPerSecond === 0)) size.hasUnlimitedNodes = true;
+    // The upload limit applies once to the content, and once to the metadata of torrents.
+    else size.swarmBytesPerSecond += count * (2 * uploadBytesPerSecond + OUTSIDE_DHT_BYTES_PER_SECOND);
+  }
+  return size;
 }

@@ -24,6 +24,8 @@ const PriceTable = z.strictObject({
       gp3PerGiBMonth: price,
       dynamodbPerMillion: z.strictObject({ writes: price, reads: price }),
       loadBalancerPerHour: price,
+      /** The first tier, without the free 100 GB of each month. */
+      toInternetPerGB: price,
     }),
   ),
   everywhere: z.strictObject({
