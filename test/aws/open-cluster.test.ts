@@ -265,7 +265,9 @@ describe('an open cluster', { timeout: STEP_MS }, () => {
   });
 
   it('leaves no address after a destroy', async () => {
-    await skep('aws', 'destroy', '--stack', STACK, '--yes', '--discard-results');
+    const warning = `This releases the Elastic IPs bootstrap=${elasticIps()}.`;
+    const result = await start('aws', 'destroy', '--stack', STACK, '--yes', '--discard-results').finished;
+    expect(result).toMatchObject({ code: 0, stderr: expect.stringContaining(warning) });
     expect([elasticIps(), await cluster.resources()]).toEqual([[], []]);
   });
 });

@@ -17,7 +17,7 @@ import { CliError, usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
 import { readSpec } from '../../operations/scenario/spec-file.ts';
-import type { Stack } from '../../runners/aws/account.ts';
+import { describeReleasedAddresses, type Stack } from '../../runners/aws/account.ts';
 import { adviseDeployment, requireAccount } from '../../runners/aws/account-advice.ts';
 import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
 import { findCdk, STACK_ID } from '../../runners/aws/cdk.ts';
@@ -142,7 +142,10 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     plan = withDisks(plan, { ...situation, spec: { ...spec, name: declared } });
   }
   for (const line of describeDeployment(plan)) output.note(line);
-  if (replace !== undefined) output.note(describeReplacement(replace, declared, existing!, disks));
+  if (replace !== undefined) {
+    output.note(describeReplacement(replace, declared, existing!, disks));
+    for (const line of describeReleasedAddresses(existing!)) output.note(line);
+  }
   for (const warning of checked.warnings) output.note(`Warning: ${warning}`);
   const action = replace === undefined ? 'Deploy' : `Delete the cluster ${replace}, and deploy`;
   await confirm(context, {

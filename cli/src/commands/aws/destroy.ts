@@ -8,6 +8,7 @@ import { stateDirectory } from '../../basics/state-directory.ts';
 import { confirm, confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatDuration } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
+import { describeReleasedAddresses } from '../../runners/aws/account.ts';
 import { saveResults } from '../../runners/aws/bucket-results.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { forgetDeployment } from '../../runners/aws/deployments.ts';
@@ -80,6 +81,7 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
       deletesDisks ? `This deletes the disks of ${names}${reason}.` : `The disks of ${names} stay.`,
     );
   }
+  for (const line of describeReleasedAddresses(found)) output.note(line);
   await confirm(context, {
     text: `Destroy the stack ${stack} in ${region} (account ${identity.account}), including all machines and ${deletesDisks ? 'all data' : 'results'}?`,
     yes: flags.yes === true,

@@ -33,6 +33,13 @@ export interface Stack {
   readonly deployment: string | undefined;
   /** The removal policy of its disks. */
   readonly diskPolicy: string | undefined;
+  /** The output `ElasticIps`. */
+  readonly elasticIps: string | undefined;
+}
+
+/** Warns that the end of a stack's cluster releases its addresses. Empty if it has none. */
+export function describeReleasedAddresses({ elasticIps }: Stack): string[] {
+  return elasticIps ? [`This releases the Elastic IPs ${elasticIps}. You cannot get them back.`] : [];
 }
 
 export interface InvokeOptions<T> {
@@ -90,6 +97,7 @@ export class AwsAccount {
       cluster: output('ClusterName'),
       deployment: output('Deployment'),
       diskPolicy: output('DiskPolicy'),
+      elasticIps: output('ElasticIps'),
     };
   }
 
