@@ -558,3 +558,24 @@ describe('the volume of a program', () => {
     expect(roles).toEqual(['FunctionsTeardownRole', 'FunctionsReapRole']);
   });
 });
+
+describe('the resources of an open group', () => {
+  const ofGroup = tags({ 'skep:deployment': DEPLOYMENT, 'skep:group': 'boot' });
+
+  it.each([
+    ['ec2:AssociateAddress', ec2('elastic-ip', 'eipalloc-0123456789abcdef0')],
+    ['ec2:RunInstances', ec2('security-group', 'sg-0123456789abcdef0')],
+  ])('allow %s only to the deploy function, and no others do', async (action, resource) => {
+    expect(await allowedRoles({ action, resource, context: ofGroup })).toEqual(['FunctionsDeployRole']);
+    for (const context of [
+      tags({ 'skep:deployment': DEPLOYMENT }),
+      { ...ofGroup, ...tags({ 'skep:deployment': 'Wasps' }) },
+    ])
+      expect(await allowedRoles({ action, resource, context })).toEqual([]);
+  });
+
+  it('cannot be released by any role', async () => {
+    const resource = ec2('elastic-ip', 'eipalloc-0123456789abcdef0');
+    expect(await allowedRoles({ action: 'ec2:ReleaseAddress', resource, context: ofGroup })).toEqual([]);
+  });
+});
