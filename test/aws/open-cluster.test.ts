@@ -202,6 +202,26 @@ describe('an open cluster', { timeout: STEP_MS }, () => {
     },
   );
 
+  it('warns in a run that outsiders can relay across its partition', async () => {
+    const file = join(newFolder(), 'cut.yaml');
+    const timeline = [{ at: '1s', fault: { kind: 'partition', nodes: 'gate-1', for: '3s' } }];
+    writeFileSync(file, JSON.stringify({ name: 'cut', timeline }));
+    const flags = [
+      '--cluster',
+      'hive',
+      '--runner',
+      'aws',
+      '--stack',
+      STACK,
+      '--yes',
+      '--out',
+      newFolder(),
+      '--json',
+    ];
+    const { warnings } = JSON.parse(await skep('run', file, ...flags));
+    expect(warnings).toContainEqual(expect.stringContaining('an outsider can still relay'));
+  });
+
   it('counts the traffic of a public address for its node, and none of outsiders', async () => {
     const inner = await node('inner-1');
     const senders = async () => {

@@ -170,6 +170,7 @@ class Experiment {
   #failedStart: RunRecord['failedStart'];
   /** The fields of the record that the timeline has produced. */
   #measured: Partial<RunRecord> = {};
+  #accessWarnings: string[] = [];
 
   constructor(plan: ScenarioPlan, components: ExperimentComponents, options: ExperimentOptions) {
     const { clock } = components;
@@ -199,7 +200,7 @@ class Experiment {
   async run(): Promise<RunRecord> {
     try {
       const view = await (this.#plan.target ? this.#requireFit() : this.#start());
-      this.#measured = joined(this.#measured, { warnings: accessWarnings(this.#plan, view) });
+      this.#accessWarnings = accessWarnings(this.#plan, view);
       if (runnerAbilities[this.#options.runner]?.runsImages) this.#images = await this.#subject.images();
       await this.#workload?.prepare(view, () => this.#viewAtStart());
       await this.#proceed(await this.#prepareContent(view));
@@ -526,7 +527,9 @@ class Experiment {
     const { seed, runner, version } = this.#options;
     const judged = this.#judge();
     const ofStages = this.#rehearsal ? judgeStages(this.#plan, this.#rehearsal, judged) : {};
-    const { warnings = [], ...measured } = joined(ofStages, this.#measured);
+    const { warnings = [], ...measured } = joined(ofStages, this.#measured, {
+      warnings: this.#accessWarnings,
+    });
     const { target } = this.#plan;
     const builds = this.#specs
       .flatMap(({ builds = {} }) => Object.entries(builds))

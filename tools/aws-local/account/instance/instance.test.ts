@@ -104,9 +104,8 @@ describe('an emulated instance (needs a Docker engine and tools/aws-local/instal
     'runs another image with its own files and processes',
     () => {
       expect(run('docker', 'pull', other)).toMatchObject({ status: 0 });
-      expect(run('docker', 'image', 'inspect', '--format', 'ignored', other).stdout).toBe(
-        '/bin/sh\0-c\0node\0\n',
-      );
+      const { Cmd } = JSON.parse(run('docker', 'image', 'inspect', '--format', 'ignored', other).stdout);
+      expect(Cmd).toEqual(['/bin/sh', '-c', 'node']);
       const script = 'echo $$ $(id -u); ls -d /skep /.skep/busybox; grep CapEff /proc/self/status';
       const { stdout, stderr } = run(
         ...['docker', 'run', '--user', '10001:10001', '--mount', 'type=volume,source=tools,target=/.skep'],
