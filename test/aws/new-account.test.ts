@@ -1,4 +1,4 @@
-/** Follows the README on an emulated new account (see README.md), and then only the commands that Skep prints. */
+/** Follows docs/how-to/run-a-program-on-aws.md with Redis on an emulated new account (see README.md), and then only the commands that Skep prints. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -37,7 +37,7 @@ afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual
 afterAll(async () => expect((await user?.stop()) ?? []).toEqual([]), STEP_MS);
 
 describe('a new account', { timeout: STEP_MS }, () => {
-  const ofReadme = ['aws', 'deploy', '--set', 'cluster=false', '--ttl', '4h'];
+  const ofGuide = ['aws', 'deploy', '--set', 'cluster=false', '--ttl', '4h'];
 
   it('has a doctor that names its policies and quotas', async () => {
     const { stdout } = await skep('doctor', 'aws');
@@ -46,13 +46,13 @@ describe('a new account', { timeout: STEP_MS }, () => {
   });
 
   it('is offered a local build if its quota is 0', async () => {
-    const { code, stderr } = await deploy(ofReadme);
+    const { code, stderr } = await deploy(ofGuide);
     expect([code === 0, commandIn(stderr)]).toEqual([false, expect.arrayContaining(['--local-build', '4h'])]);
   });
 
   it('is offered the same if only the first build shows the limit', async () => {
     limits().shownBuilds = 15;
-    const { stderr } = await deploy(ofReadme);
+    const { stderr } = await deploy(ofGuide);
     expect(stderr).toContain('CodeBuild has refused the build');
     advised = commandIn(stderr);
   });

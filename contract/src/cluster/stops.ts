@@ -1,4 +1,4 @@
-/** An operator can stop a program until they start it again. See docs/how-to/operate-a-node.md. */
+/** An operator can stop a program until they start it again. See docs/how-to/operate-a-cluster.md. */
 import * as z from 'zod';
 
 /**

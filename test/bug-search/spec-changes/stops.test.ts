@@ -1,4 +1,4 @@
-/** The rules of docs/how-to/operate-a-node.md: stopped nodes, missing nodes and the alarm. */
+/** The rules of docs/how-to/operate-a-cluster.md: stopped nodes, missing nodes and the alarm. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Lab, params } from './lab.ts';
 
