@@ -34,7 +34,7 @@ describe('the groups of a cluster', { tags: ['slow'] }, () => {
   });
 
   it('open each port once to each source, and to the Elastic IPs of programs', () => {
-    const access = { ports: [4001, '4001/tcp', '9000-9009/udp'], from: ['203.0.113.7/24'], elasticIps: 1 };
+    const access = { ports: [4001, '4001/tcp', '9000-9009/udp'], from: ['203.0.113.0/24'], elasticIps: 1 };
     const ofNode = { 'Fn::Join': ['', [{ 'Fn::GetAtt': [expect.any(String), 'PublicIp'] }, '/32']] };
     expect(rulesOf(templateOf(clusterWith({ public: access })))).toEqual({
       boot: ['203.0.113.0/24', ofNode].flatMap((CidrIp) => [

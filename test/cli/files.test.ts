@@ -140,6 +140,7 @@ it('skep share puts a folder, an uploaded file and a magnet link on every peer',
   expect(again.stderr).toContain('Empty folders were left out: album/drafts.');
   expect(again.stdout).toContain('3 copies of album are verified');
   expect(again.stdout).toContain(shared.copies[2].path);
+  expect(again.stdout).toContain(shared.magnet);
 
   // A command with another state folder cannot know that the control API is on this computer, so it uploads.
   writeFileSync(at('up.bin'), bytes);

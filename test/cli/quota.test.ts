@@ -34,6 +34,7 @@ it('fails with the reason at a full quota, and succeeds once there is room', asy
 
   expect(await skep('nodes', 'add')).toMatchObject(refusal);
   expect(await skep('nodes', 'add', '--group', 'bootstrap')).toMatchObject(refusal);
+  expect((await skep('nodes', 'add', 'bootstrap')).stderr).toContain('--group bootstrap');
   await world.advance(1_000);
   expect(await world.nodes('bees')).toHaveLength(2);
   world.launcher.quota = 3;

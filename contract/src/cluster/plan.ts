@@ -13,7 +13,7 @@ import { GroupName, SlotName } from './identity.ts';
 import { hasPrograms, membersOf, Numbering, programGroups } from './members.ts';
 import { Owner, type Ownership, rulesOf } from './owner.ts';
 import { canRepeat } from './programs.ts';
-import { isOpen, OPENS_NOTHING, openGroups, publicAccessOf } from './public-access.ts';
+import { isNarrower, isOpen, OPENS_NOTHING, openGroups, publicAccessOf } from './public-access.ts';
 import { formatPortRange } from './public-fields.ts';
 import { UpdateView } from './redeployment.ts';
 import { launchedRevision, outdatedParts, Revision } from './revision.ts';
@@ -179,7 +179,14 @@ function notesOnAccess(spec: ClusterSpec, owner: Owner | undefined, before?: Clu
       ? `The stack releases ${countOf(count, 'Elastic IP')} of ${name}. You cannot get a released address back.`
       : [];
   });
-  return [...opened, ...released];
+  // A security group tracks connections, and a new rule does not affect those.
+  const narrowed = openGroups(before ?? {}).flatMap((previous) => {
+    const next = publicAccessOf(spec, previous.name);
+    return next && isNarrower(next, previous)
+      ? `Some outsiders lose their access to ${previous.name}, but their open connections can go on. To end those, run \`skep nodes redeploy ${previous.name}\` afterwards.`
+      : [];
+  });
+  return [...opened, ...narrowed, ...released];
 }
 
 const elasticIpsOf = (spec: ClusterSpec, group: string) => publicAccessOf(spec, group)?.elasticIps ?? 0;

@@ -4,7 +4,7 @@
  */
 
 import type * as z from 'zod';
-import { ipv4Range, ipv4Text } from '../aws/ipv4.ts';
+import { ipv4Range } from '../aws/ipv4.ts';
 import type { GroupSpec } from './group-spec.ts';
 import {
   countNodes,
@@ -69,12 +69,24 @@ export function publicAccessOf(spec: PublicSpec, group: string): PublicAccess | 
   };
 }
 
-/** EC2 stores each range by its first address, and refuses a rule that it already has. */
+/** EC2 takes only ranges, and refuses a rule that it already has. */
 function sourcesOf(from: readonly string[]): string[] {
   const ranges = from.map((source) => (source === 'anywhere' ? '0.0.0.0/0' : source));
-  return [
-    ...new Set(ranges.map((range) => `${ipv4Text(ipv4Range(range).first)}/${range.split('/')[1] ?? 32}`)),
-  ];
+  return [...new Set(ranges.map((range) => (range.includes('/') ? range : `${range}/32`)))];
+}
+
+/** Whether `next` lacks a source or a port of `previous`. It may also say so if only two ranges together cover an earlier one. */
+export function isNarrower(next: PublicAccess, previous: PublicAccess): boolean {
+  type Range = { readonly first: number; readonly last: number; readonly protocol?: string };
+  const lacksOne = (now: readonly Range[], before: readonly Range[]) =>
+    before.some(
+      ({ first, last, protocol }) =>
+        !now.some((each) => each.protocol === protocol && each.first <= first && last <= each.last),
+    );
+  return (
+    lacksOne(next.ports, previous.ports) ||
+    lacksOne(next.sources.map(ipv4Range), previous.sources.map(ipv4Range))
+  );
 }
 
 /** The open groups of a spec, also those that have no nodes. */

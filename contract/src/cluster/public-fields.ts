@@ -1,6 +1,7 @@
 /** The field `public`, which opens nodes to computers outside the cluster. public-access.ts resolves and checks it. */
 import * as z from 'zod';
 import { FREEZER_PORT } from '../aws/instance.ts';
+import { ipv4Range, ipv4Text } from '../aws/ipv4.ts';
 
 /** The ports of one protocol from `first` to `last`, both included. */
 export const PortRange = z.object({ protocol: z.enum(['tcp', 'udp']), first: z.int(), last: z.int() });
@@ -33,12 +34,21 @@ const Port = z.union([z.int(), z.string()], { error: PORT_HINT }).superRefine((p
     });
 });
 
-const Source = z
-  .string({ error: SOURCE_HINT })
-  .refine(
-    (text) => text === 'anywhere' || z.union([z.ipv4(), z.cidrv4()]).safeParse(text).success,
-    SOURCE_HINT,
-  );
+const Source = z.string({ error: SOURCE_HINT }).superRefine((text, context) => {
+  if (text === 'anywhere' || z.ipv4().safeParse(text).success) return;
+  if (!z.cidrv4().safeParse(text).success) {
+    context.addIssue({ code: 'custom', message: SOURCE_HINT });
+    return;
+  }
+  // EC2 would accept the range, so /2 as a slip for /32 would admit a quarter of the internet.
+  const [address, prefixLength] = text.split('/');
+  const first = ipv4Text(ipv4Range(text).first);
+  if (first !== address)
+    context.addIssue({
+      code: 'custom',
+      message: `The range ${text} does not start at ${address}. For one computer, write ${address}. For the whole range, write ${first}/${prefixLength}.`,
+    });
+});
 
 const from = z
   .array(Source, { error: 'Write a list of sources, such as [203.0.113.7] or [anywhere].' })

@@ -1,5 +1,6 @@
 /** Open clusters: their plans, their refusals and their commands. test/aws/open-cluster.test.ts tries the packets. */
 import {
+  type ClusterPlan,
   ClusterSpec,
   clusterRefusal,
   planChange,
@@ -48,6 +49,7 @@ describe('a spec', () => {
     [{ ports: ['9009-9000'] }, 'range of ports'],
     [{ ports: ['4001/quic'] }, 'range of ports'],
     [{ from: ['example.org'] }, 'anywhere'],
+    [{ from: ['203.0.113.7/2'] }, 'write 192.0.0.0/2'],
     [{ from: undefined }, 'list of sources'],
   ])('cannot have %j', (access, message) => {
     expect(() => specOf(programs(access))).toThrow(message);
@@ -97,6 +99,15 @@ describe('an update', () => {
     ['changes its rules', {}, { ports: ['4001/udp'], from: [] }, []],
   ])('that %s', (_change, before, after, replace) => {
     expect(plan(serving(programs(before), 'stack'), programs(after))).toMatchObject({ replace, restart: [] });
+  });
+
+  it.each([
+    [{ from: ['198.51.100.9'] }, true],
+    [{ ports: [4002] }, true],
+    [{ ports: ['4000-4002'], from: ['203.0.113.0/24'] }, false],
+  ])('to %j says whether open connections outlast their rule', (after, warns) => {
+    const { notes } = plan(serving(programs({}), 'stack'), programs(after)) as ClusterPlan;
+    expect(notes.join().includes('run `skep nodes redeploy boot`')).toBe(warns);
   });
 
   it('leaves no node with a deleted security group or address', () => {

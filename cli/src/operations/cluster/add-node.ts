@@ -1,5 +1,5 @@
 /** The work of `skep nodes add`. */
-import { prefixOf } from '@skep/contract';
+import { prefixOf, SlotName } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
@@ -21,6 +21,8 @@ export async function addNode(
   const { output } = context;
   if (name !== undefined && flags.group !== undefined)
     throw usageError('Either name a missing node, or use --group.');
+  if (name !== undefined && !SlotName.safeParse(name).success)
+    throw usageError(`${name} is not the name of a node, such as db-2. For a group, use --group ${name}.`);
   const { api, cluster } = await connectToCluster(context, flags);
   const params = { cluster };
   const { missing = [] } = await api.getCluster({ params });

@@ -66,6 +66,7 @@ export async function share(context: Context, content: string, flags: ShareFlags
     path: holdingOf(peer, infoHash)!.path,
   }));
   output.result({ ok: true, cluster, name, infoHash, magnet, lengthBytes, sha256, copies, warnings });
+  output.line(printable(magnet));
   const [count, size] = [copies.length, formatBytes(lengthBytes)];
   output.line(
     printable(

@@ -70,8 +70,9 @@ export async function planUpdate(
 
   if (cluster === undefined || ClusterName?.Value !== outputs.ClusterName) {
     const remove = cluster?.nodes.map(({ slot }) => slot) ?? [];
-    const notes = cluster ? [`Cluster ${cluster.spec.name} is deleted.`] : [];
-    return { ...firstPlan(spec), controlApi, remove, notes };
+    const deleted = cluster ? [`Cluster ${cluster.spec.name} is deleted.`] : [];
+    const first = firstPlan(spec);
+    return { ...first, controlApi, remove, notes: [...deleted, ...first.notes] };
   }
   const declared = declaredIn(template, { image, ami }, change);
   const plan = planStackUpdate(cluster, declared, declared.BaseRevision);

@@ -107,7 +107,7 @@ export function decideAddNode(
   if (node.slot !== undefined && !isMissing)
     return refuse(
       'bad-request',
-      `${slot} is not a missing node of ${group}. To add a new node, name only its group.`,
+      `${slot} is not a missing node of ${group}. To add a new node, run \`skep nodes add --group ${group}\`.`,
     );
   if (state.slots.has(slot))
     return refuse('held', `${slot} is still being removed. Try again when it has left.`);
