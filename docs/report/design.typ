@@ -104,16 +104,17 @@ batches. The update never takes the last copy of a torrent. If a new machine fai
 simulated update at the estimated speeds of EC2 replaced #rolled.replaced machines in #marked("update")[#calc.round(rolled.minutes)~minutes].
 #claim(rolled.state == "complete" and rolled.failedLookups == 0)[All #rolled.lookups lookups during that time found the file.]
 
-*Nodes with data.* A user's program keeps its disk, its address and its secrets when Skep replaces its machine. A scenario can also run
-on a deployed cluster, and wait for a rolling update. Its workload then shows whether that update loses acknowledged writes.
+*Nodes with data.* A user's program keeps its disk, its address and its secrets when Skep replaces its machine. The disks outlast
+the stack, and snapshots can take their place. A _rehearsal_ performs an update and its rollback on a cluster of its own. Its workload
+shows whether either loses acknowledged writes. A group can also open ports to outsiders, at addresses that outlive their machines.
 
 *Tests on the nodes.* Every node can test its ring, its DHT, a transfer, its disk and its clock. A user can also send a script
 in shell, Python or TypeScript. The control API gives it to all nodes as a command, and collects one verdict. On AWS, the
 function `run-tests` starts both kinds of test.
 
 *Only emulators have tested AWS,* because we had no account. The tests run the real CDK command, functions and image, with
-containers in place of instances. They deploy a cluster, replace its nodes and its control API, update it, and destroy it. They do not
-cover AWS's enforcement of permissions and security groups, its quotas, or its boot times. Docker, Compose and Kubernetes ran
+containers in place of instances. They deploy a cluster, replace its nodes and its control API, update it, and destroy it. The emulator applies
+permissions and security groups as AWS's documents describe them. It cannot show real quotas or boot times. Docker, Compose and Kubernetes ran
 for real.
 
 = Method
