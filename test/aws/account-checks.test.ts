@@ -108,6 +108,7 @@ it('a quota that the user may not read is unknown, so the account is not called 
     code: 1,
     stdout: expect.stringMatching(/^aws: not fully checked.*unknown +on-demand vCPUs\n +AWS denied/s),
   });
+  expect(doctor.stdout).toMatch(/Elastic IPs \(needed only for an open swarm\)\n +AWS denied/);
   expect(deploy).toMatchObject({ code: 2, stderr: expect.stringContaining('Use --yes') });
 });
 

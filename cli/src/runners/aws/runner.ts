@@ -57,22 +57,30 @@ const credentials: AccountCheck = {
     ),
 };
 
-/** Asks AWS whether the default cluster fits into the account. */
+/** Asks AWS whether the default cluster fits into the account, and whether it would also fit with Spot or with open ports. */
 function accountRequirements({ region, profile }: AwsFlags): Requirement[] {
-  const size = deploymentSize(ClusterSpec.parse({ name: 'skep' }), { region: region ?? '' });
-  const usual = { stack: DEFAULT_STACK, size, context: {}, options: {} };
-  return [credentials, ...accountChecks].map((each) => {
-    const isUsual = each.applies?.(usual) ?? true;
+  const needsOf = (fields: object, context = {}) => {
+    const size = deploymentSize(ClusterSpec.parse({ name: 'skep', ...fields }), { region: region ?? '' });
+    return { stack: DEFAULT_STACK, size, context, options: {} };
+  };
+  const deployments = [
+    { needs: needsOf({}), onlyFor: undefined },
+    { needs: needsOf({}, { spot: 'true' }), onlyFor: 'spot=true' },
+    { needs: needsOf({ public: { from: [] } }), onlyFor: 'an open swarm' },
+  ];
+  return [credentials, ...accountChecks].flatMap((each) => {
+    const deployment = deployments.find(({ needs }) => each.applies?.(needs) ?? true);
+    if (deployment === undefined) return [];
     return {
       name: each.name,
-      onlyFor: isUsual ? undefined : 'spot=true',
+      onlyFor: deployment.onlyFor,
       mayBeUnknown: each !== credentials,
       async check(env, signal) {
         const { isOffline } = await import('@skep/host/node');
         if (isOffline(env) && !env.AWS_ENDPOINT_URL?.startsWith('http://127.0.0.1:'))
           return { state: 'unknown', note: 'Skipped, because SKEP_OFFLINE is set.' };
         const account = new AwsAccount({ region, profile, signal });
-        return each.check(account, isUsual ? usual : { ...usual, context: { spot: 'true' } });
+        return each.check(account, deployment.needs);
       },
     };
   });
