@@ -73,9 +73,10 @@ it('gives each node its identity, and selects, restarts and judges nodes by thei
 it('gives tags, regions and the start to all nodes, also after a restart or a join', async () => {
   writeFileSync(
     at('tags.mjs'),
-    `import { existsSync, readFileSync } from 'node:fs';
+    `import { existsSync, readFileSync, writeFileSync } from 'node:fs';
     import { setTimeout } from 'node:timers/promises';
-    const { SKEP_INCARNATION, SKEP_NODES, SKEP_REGION, SKEP_SLOT, SKEP_START } = process.env;
+    const { SKEP_DATA, SKEP_INCARNATION, SKEP_NODES, SKEP_REGION, SKEP_SLOT, SKEP_START } = process.env;
+    writeFileSync(SKEP_DATA + '/state', 'The loss of an empty disk would make the run inconclusive.');
     const ids = () => JSON.parse(readFileSync(SKEP_NODES, 'utf8')).flatMap(({ tags }) => tags.id ?? []).join();
     console.log('first', SKEP_REGION, existsSync(SKEP_START), ids());
     console.log(JSON.stringify({ tags: SKEP_INCARNATION === '1' ? { id: SKEP_SLOT } : { again: 'yes' } }));
