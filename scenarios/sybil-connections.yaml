@@ -11,7 +11,8 @@ vary:
   - { name: undefended, set: { cluster.reputation: none } }
   - { name: defended, set: { cluster.reputation: shares } }
   - { name: many-networks, set: { cluster.reputation: shares, cluster.groups.hogs.subnets: 128 } }
-repeats: 5
+# In some runs, a leech happens to get a connection. Five runs would not give an interval that excludes this.
+repeats: 20
 measure: [finalProgress]
 
 cluster:

@@ -72,7 +72,7 @@ const tryConnection = (host: string) =>
 describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
   const loopDevices = () =>
     globSync('/sys/devices/virtual/block/loop*/loop/backing_file').filter((path) =>
-      /server-1\/(data\/)?disk\.img/.test(readFileSync(path, 'utf8')),
+      /server-1(-\w+\/data)?\/disk\.img/.test(readFileSync(path, 'utf8')),
     );
 
   it('loses only unsynced writes, tells no peer, and leaves no loop device', async () => {
@@ -159,7 +159,7 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
     await expect.poll(() => save('store-1'), PATIENCE).toBe('ERR');
     await expectLog('store-1', 'No space left on device');
     expect(await save('store-2')).toBe('OK');
-    const [image] = globSync(at('state/**/store-1/data/disk.img'));
+    const [image] = globSync(at('state/**/*-store-1-*/data/disk.img'));
     expect(statSync(image!).blocks * 512).toBeLessThan(50e6);
 
     await inject({ kind: 'restart', nodes: 'store-1', disk: 'keep', power: true });

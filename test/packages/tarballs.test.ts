@@ -65,7 +65,7 @@ const projectFiles = {
     console.log(cluster.imageBuilder?.sourceHash);`,
 };
 
-/** Acts as the registry for @skep packages, and as an AWS account that only answers GetCallerIdentity. */
+/** Acts as the registry for @skep packages, and as an AWS account without stacks and disks that denies all else. */
 const requests: string[] = [];
 const server = createServer(async (request, response) => {
   const body = await text(request);
@@ -78,6 +78,8 @@ const server = createServer(async (request, response) => {
     response.writeHead(400).end(`<ErrorResponse><Error>
       <Code>ValidationError</Code><Message>Stack with id Skep does not exist</Message>
       </Error></ErrorResponse>`);
+  } else if (body.includes('Action=DescribeVolumes')) {
+    response.end('<DescribeVolumesResponse><volumeSet/></DescribeVolumesResponse>');
   } else response.writeHead(403).end();
 });
 const serverUrl = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
