@@ -4,6 +4,7 @@ question: Can one machine lock everyone out of a seeder?
 description: >
   A seeder accepts 80 connections. An attacker takes them all with 200 identities. Three honest leeches
   arrive 15 s later. A defended seeder makes room by dropping a peer of the most crowded /24 network.
+  Any seeder also drops an idle peer for one of higher canonical priority (BEP 40), so some leeches get in late.
   In the last variant, the attacker has 128 networks instead of four.
 runners: [sim, process]
 
@@ -11,7 +12,6 @@ vary:
   - { name: undefended, set: { cluster.reputation: none } }
   - { name: defended, set: { cluster.reputation: shares } }
   - { name: many-networks, set: { cluster.reputation: shares, cluster.groups.hogs.subnets: 128 } }
-# In some runs, a leech happens to get a connection. Five runs would not give an interval that excludes this.
 repeats: 20
 measure: [finalProgress]
 
@@ -30,8 +30,9 @@ timeline:
 expect:
   metrics: [{ metric: honestBanned, atMost: 0 }]
   variants:
-    - { metric: finalProgress, of: undefended, atMost: 0% }
+    - { metric: downloadMedian, of: undefended, atLeast: 45s }
     - { metric: finalProgress, of: defended, atLeast: 100% }
-    - { metric: finalProgress, of: many-networks, atMost: 0% }
+    - { metric: downloadMedian, of: defended, atMost: 15s }
+    - { metric: downloadMedian, of: many-networks, atLeast: 45s }
 
 limit: 80s

@@ -324,7 +324,7 @@ own experience, they get #value(..share("own")), so
 Two other Sybil attacks succeed. An attacker can occupy all connections of a seeder. Displacing the largest group
 #claim(median("sybil-connections", "defended", "finalProgress") == 1)[stops an attacker with four networks]. Against
 #given("scenarios/sybil-connections.yaml", "128 networks"), honest leeches get
-#value("sybil-connections", "many-networks", "finalProgress") of the file. An attacker can also surround a torrent's hash
+#interval("sybil-connections", "many-networks", "finalProgress") of the file. An attacker can also surround a torrent's hash
 in the DHT, and hide its seeder from the only leech. With a head start, eight identities succeed in
 #marked("dht-eclipse", runs-with("dht-eclipse", "8-identities", "shareCutOff")) runs, and four in
 #runs-with("dht-eclipse", "4-identities", "shareCutOff"). If the eight arrive after the leech's lookup, they succeed in
