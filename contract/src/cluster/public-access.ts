@@ -75,7 +75,7 @@ function sourcesOf(from: readonly string[]): string[] {
   return [...new Set(ranges.map((range) => (range.includes('/') ? range : `${range}/32`)))];
 }
 
-/** Whether `next` lacks a source or a port of `previous`. It may also say so if only two ranges together cover an earlier one. */
+/** Whether `next` lacks a source or a port of `previous`. It is also true if an earlier range has only been split in two. */
 export function isNarrower(next: PublicAccess, previous: PublicAccess): boolean {
   type Range = { readonly first: number; readonly last: number; readonly protocol?: string };
   const lacksOne = (now: readonly Range[], before: readonly Range[]) =>

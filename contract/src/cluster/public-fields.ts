@@ -40,7 +40,7 @@ const Source = z.string({ error: SOURCE_HINT }).superRefine((text, context) => {
     context.addIssue({ code: 'custom', message: SOURCE_HINT });
     return;
   }
-  // EC2 would accept the range, so /2 as a slip for /32 would admit a quarter of the internet.
+  // EC2 would accept the range, so typing /2 instead of /32 would admit a quarter of the internet.
   const [address, prefixLength] = text.split('/');
   const first = ipv4Text(ipv4Range(text).first);
   if (first !== address)

@@ -29,7 +29,7 @@ export const FrozenParameters = z.object({
   isSpot: z.boolean().optional(),
   /** Set if RunInstances launches a machine without a given address, because it has `securityGroupIds` or the account denies EC2 Fleet. */
   withoutFleet: z.literal(true).optional(),
-  /** They replace the template's security group. */
+  /** These security groups replace that of the launch template. */
   securityGroupIds: z.array(z.string()).optional(),
   expiresAt: z.string().optional(),
   stack: z.string().optional(),

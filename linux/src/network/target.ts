@@ -25,7 +25,7 @@ export interface KernelFacts {
   readonly delay: 'netem' | 'nfqueue';
 }
 
-/** How a node of an open cluster meets the internet. */
+/** The public addresses and the open ports that the rules of a node must cover. */
 export interface PublicNetwork {
   /** The public address of each node, by its private one. */
   readonly publicHosts: Readonly<Record<string, string>>;

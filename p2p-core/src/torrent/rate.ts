@@ -63,7 +63,7 @@ export function byteRate(bytesPerSecond: number): Rate {
   return { perSecond: bytesPerSecond, burst: Math.max(1, (bytesPerSecond * BURST_MS) / 1000) };
 }
 
-/** Holds the metadata of a very large torrent. */
+/** Large enough to send the metadata of a very large torrent at once. */
 const METADATA_BURST_BYTES = 32 * 2 ** 20;
 
 /**

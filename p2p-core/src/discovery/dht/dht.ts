@@ -185,7 +185,7 @@ class SocketDht implements Dht {
     if (guests === undefined)
       throw new RangeError('This DHT node has no guests. Create it with the option `guests`.');
     guests.publicHosts = hosts;
-    // The node asks no guest, so nobody votes on its address.
+    // Other nodes normally report our public address in their answers. This node asks no guest, so it gets no such report.
     const own = hosts.get(this.local.host);
     if (own !== undefined && !this.#isClosed) this.#networks.nodeFor(own).bindId(own, this.#host.clock.now());
   }

@@ -65,7 +65,7 @@ it('lets guests find each other', async () => {
   expect((await sender('198.51.100.9')).lookUp().peers).toEqual(['203.0.113.7']);
 });
 
-it('asks no guest, whoever names it', async () => {
+it('sends no query to a guest, even if another node names it', async () => {
   const { world, members, sender } = await openDht();
   const guest = await sender('203.0.113.7');
   const address = { host: '203.0.113.7', port: 6881 };

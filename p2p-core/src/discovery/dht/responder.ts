@@ -48,7 +48,7 @@ export class Responder {
     this.#family = family;
   }
 
-  /** The datagram to send back, valid until the next message is encoded. `guests` is set if the sender is one. */
+  /** The datagram to send back, valid until the next message is encoded. `guests` is set if the sender is a guest. */
   answer(query: KrpcQuery | RejectedQuery, from: Address, nowMs: number, guests?: Guests): Uint8Array {
     const { transactionId } = query;
     const response: Draft = {

@@ -19,7 +19,7 @@ export interface DeploymentSize {
         readonly elasticIps: number;
         /** The Elastic IPs that no node has. */
         readonly spareElasticIps: number;
-        /** The most that outsiders can get from the nodes that have a limit. */
+        /** The highest rate at which outsiders can download from the nodes that have a limit. */
         readonly swarmBytesPerSecond: number;
         readonly hasUnlimitedNodes: boolean;
       }
@@ -74,11 +74,11 @@ export interface Cost {
   /** Set for an open cluster. None of this is part of the sums, except for the Elastic IPs until the end. */
   readonly access?: {
     readonly elasticIps: number;
-    /** They cost this until the destroy. */
+    /** The Elastic IPs keep costing this until the stack is destroyed. */
     readonly elasticIpsPerMonth: number;
     /** The price of the traffic to outsiders. */
     readonly perGB: number;
-    /** The most that outsiders can cause at the nodes that have a limit. */
+    /** The highest cost that outsiders can cause at the nodes that have a limit. */
     readonly worstPerDay: number;
     readonly hasUnlimitedNodes: boolean;
   };

@@ -24,7 +24,7 @@ const PriceTable = z.strictObject({
       gp3PerGiBMonth: price,
       dynamodbPerMillion: z.strictObject({ writes: price, reads: price }),
       loadBalancerPerHour: price,
-      /** The first tier, without the free 100 GB of each month. */
+      /** The first price tier, without the free 100 GB of each month. We have not checked these prices against AWS's list. */
       toInternetPerGB: price,
     }),
   ),
