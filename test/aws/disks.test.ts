@@ -82,12 +82,13 @@ describe('on AWS', { timeout: STEP_MS }, () => {
   it('etcd keeps its keys in three zones, and `replace` keeps its volumes', async () => {
     const deploy = (...args: string[]) => deployStack(...args, '--set', 'cluster=true');
     const runner = { deploy, skep, spec: zones(), image: etcdImage(), pullsImages: true };
+    const { instances } = user.account.front;
+    const countLaunches = () =>
+      instances.all().filter(({ launch }) => launch.instanceTags.some(({ Key }) => Key === tagKeys.slot))
+        .length;
+    const earlierLaunches = countLaunches();
     await expectEtcdToKeepItsKeys(runner, (nodes) => {
-      const { instances } = user.account.front;
-      const ofNodes = instances
-        .all()
-        .filter(({ launch }) => launch.instanceTags.some(({ Key }) => Key === 'skep:slot'));
-      expect(ofNodes, 'the updates have launched no instance').toHaveLength(4);
+      expect(countLaunches() - earlierLaunches, 'the updates have launched no instance').toBe(4);
       return instances.terminate(
         nodes.map(({ machine }) => machine!),
         true,
