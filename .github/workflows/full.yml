@@ -30,7 +30,7 @@ jobs:
       matrix:
         folder: ${{ fromJSON(needs.folders.outputs.list) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     container:
       image: node:24-bookworm
       options: --privileged --init --volume /var/lib/docker --sysctl net.ipv6.conf.all.disable_ipv6=0
