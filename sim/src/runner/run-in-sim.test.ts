@@ -151,4 +151,24 @@ describe('a run in the simulator', () => {
       'enough',
     );
   });
+
+  it('notices an abort soon, also if it spends nearly all its time on samples', async () => {
+    const long = { for: '1h', limit: '2h', sampleInterval: '100ms' };
+    const plan = Scenario.parse({ name: 'test', cluster, content, expect: { downloads }, ...long });
+    const stop = new AbortController();
+    let samples = 0;
+    const running = runInSim(plan, {
+      seed: '1',
+      version: 'test',
+      signal: stop.signal,
+      onEvent() {},
+      onProgress() {},
+      onSample() {
+        samples += 1;
+        stop.abort(new Error('enough'));
+      },
+    });
+    await expect(running).rejects.toThrow('enough');
+    expect(samples).toBeLessThan(500);
+  });
 });

@@ -54,6 +54,8 @@ export interface SimProgress extends Partial<ExperimentProgress> {
 
 /** Number of simulated events between callbacks. A batch takes a few tens of real milliseconds. */
 const EVENTS_PER_BATCH = 20_000;
+/** A sample costs far more than other events, so this many end a batch too. Otherwise Ctrl-C would take seconds. */
+const SAMPLES_PER_BATCH = 200;
 const CONTENT_ROOT = '/content';
 const CLUSTER_NAME = 'run';
 /** Extra time for which a node counts as impaired, because a fault reaches it with a delay. */
@@ -98,7 +100,7 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
   while (!isSettled) {
     // The experiment is simulated code, so it can write its record only while the world runs.
     if (options.signal.aborted) world.at(world.nowMs, () => interruption.abort(options.signal.reason));
-    const batch = await world.run({ maxEvents: EVENTS_PER_BATCH, until: () => isSettled });
+    const batch = await world.run({ maxEvents: EVENTS_PER_BATCH, until: () => isSettled || outbox.isFull });
     events += batch.events;
     outbox.deliver(world.nowMs, events);
     if (batch.reason === 'idle' && !isSettled) {
@@ -173,10 +175,15 @@ class Outbox {
   failure: { readonly error: unknown } | undefined;
   readonly #options: SimRunOptions;
   #entries: (() => void)[] = [];
+  #samples = 0;
   #progress: ExperimentProgress | undefined;
 
   constructor(options: SimRunOptions) {
     this.#options = options;
+  }
+
+  get isFull(): boolean {
+    return this.#samples >= SAMPLES_PER_BATCH;
   }
 
   onEvent(event: RunEvent): void {
@@ -185,6 +192,7 @@ class Outbox {
 
   onSample(sample: RunSample): void {
     if (this.failure !== undefined) throw this.failure.error;
+    this.#samples += 1;
     this.#entries.push(() => this.#options.onSample(sample));
   }
 
@@ -203,6 +211,7 @@ class Outbox {
   deliver(virtualMs: number, events: number): void {
     const entries = this.#entries;
     this.#entries = [];
+    this.#samples = 0;
     try {
       for (const entry of entries) entry();
     } catch (error) {
