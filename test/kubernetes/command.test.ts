@@ -30,16 +30,23 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
   it('the doctor and the installation say why a pod cannot start', async () => {
     const lab = await openLab();
     const values = (name: string, text: string) => ['--values', lab.write(`${name}.yaml`, text)];
-    const [ready, missing, noClass, misspelt] = await Promise.all([
+    // The owner of one namespace cannot see the free volumes of other tests, which would satisfy the doctor.
+    await addUser(lab);
+    const owner = ['--clusterrole=cluster-admin', `--serviceaccount=${lab.name}:default`];
+    await lab.kubectl('create', 'rolebinding', 'owner', ...owner);
+    const wrongClass = values('class', 'storage: { className: fast }');
+    const [ready, missing, noClass, unknownClass, misspelt] = await Promise.all([
       doctor(lab, '--image', lab.image),
       doctor(lab, '--image', 'localhost:1/none'),
-      doctor(lab, '--namespace', 'default', '--image', lab.image),
+      doctor(lab, '--context', 'user', '--image', lab.image),
+      doctor(lab, '--namespace', 'default', '--image', lab.image, ...wrongClass),
       doctor(lab, '--context', 'test', ...values('misspelt', 'nodes: { lables: {} }')),
     ]);
     expect(ready.code, ready.stdout).toBe(0);
     expect(missing.stdout).toMatch(/missing +an image.*\n.*(ErrImagePull|ImagePullBackOff)/);
     expect(missing.stdout).toContain(`skep doctor kubernetes --registry REGISTRY --namespace ${lab.name}`);
     expect(noClass.stdout).toMatch(/missing +a volume.*\n.*no default storage class/);
+    expect(unknownClass.stdout).toMatch(/missing +a volume.*\n.*no storage class fast/);
     expect(misspelt.stdout).toMatch(/missing +valid values.*lables/s);
     const nowhere = values(
       'nowhere',
