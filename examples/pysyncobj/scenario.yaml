@@ -1,7 +1,8 @@
 name: pysyncobj
 question: Does PySyncObj keep every acknowledged write, when its leader is cut off?
 setup: test -d lib || python3 -m pip install --quiet --target lib pysyncobj==0.3.17
-network: { latency: 20ms }
+# On a faster link, a busy node may read all chunks of a snapshot at once, which hides the bug.
+network: { latency: 20ms, links: { default: { down: 1 MB/s } } }
 
 cluster:
   groups:
@@ -19,8 +20,8 @@ workload:
   read: curl -fsS $SKEP_ADDRESS:8000
 recovery: 10s
 
-# One of the three is the leader when its partition begins.
 timeline:
-  - { at: 4s, fault: { kind: partition, nodes: store-1, for: 6s } }
-  - { at: 14s, fault: { kind: partition, nodes: store-2, for: 6s } }
-  - { at: 24s, fault: { kind: partition, nodes: store-3, for: 6s } }
+  - at: 4s
+    every: 10s
+    until: 24s
+    fault: { kind: partition, nodes: { highest: store.isLeader }, for: 6s }

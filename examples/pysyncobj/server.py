@@ -1,6 +1,9 @@
 """A replicated set behind HTTP: POST /VALUE adds a value, and GET / lists all values."""
 
+import json
 import os
+import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from pysyncobj import SyncObj, SyncObjConf
@@ -42,4 +45,13 @@ class Handler(BaseHTTPRequestHandler):
         """Keeps the requests out of the node's log."""
 
 
+def report_role() -> None:
+    """Prints a metric, by which the scenario finds the leader."""
+    while True:
+        status = raft.getStatus()
+        print(json.dumps({"metrics": {"isLeader": int(status["leader"] == status["self"])}}), flush=True)
+        time.sleep(0.5)
+
+
+threading.Thread(target=report_role, daemon=True).start()
 ThreadingHTTPServer((address, HTTP_PORT), Handler).serve_forever()
