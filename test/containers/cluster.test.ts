@@ -93,6 +93,16 @@ describe('clusters in containers (need a Docker engine)', () => {
     TEST_MS,
   );
 
+  it('do not block other runners, if the first start has failed', async () => {
+    const skep = (...args: string[]) => runCli(args, state);
+    const up = ['up', '--bootstrap', '1', '--peers', '0'];
+    const failed = await skep(...up, '--runner', 'docker', '--image', 'skep-none:1');
+    expect(failed.stderr).toContain('docker build -t skep-none:1');
+    const second = await skep(...up, '--runner', 'process');
+    await skep('down');
+    expect(second.code, second.stderr).toBe(0);
+  });
+
   it('follow a rebuilt image in a rolling update, and stop at a bad one', { timeout: TEST_MS }, async () => {
     const tag = `skep-test-update:${randomBytes(4).toString('hex')}`;
     const skep = (...args: string[]) => runCli(args, state);

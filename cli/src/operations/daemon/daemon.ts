@@ -50,8 +50,7 @@ export async function ensureDaemon(
 ): Promise<DaemonRecord> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   return locked(directory, clock, signal, async () => {
-    // A seedbox that failed to start has no nodes that depend on its saved settings.
-    const saved = requested?.seedbox && !isWanted(directory) ? undefined : readRunner(directory);
+    const saved = readRunner(directory);
     if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, saved))
       throw otherRunner(saved);
     await prepare?.();
@@ -245,9 +244,9 @@ function forgetDaemon(directory: string): void {
   if (supervisor !== undefined && supervisor.pid !== process.pid) signalProcess(supervisor, 'SIGTERM');
 }
 
-/** Returns the saved runner settings. `stopDaemon` deletes them. */
+/** Returns the daemon's runner settings. There are none after `stopDaemon`, or if its first start has failed. */
 export function readRunner(directory: string): RunnerChoice | undefined {
-  return readRecord(runnerFile(directory), RunnerChoice);
+  return isWanted(directory) ? readRecord(runnerFile(directory), RunnerChoice) : undefined;
 }
 
 function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerChoice): CliError {
