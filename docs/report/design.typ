@@ -101,7 +101,7 @@ can have a time to live, which a scheduled function enforces even if all other p
 *Rolling updates.* Each machine has a _revision_: what it was launched with. After a second `cdk deploy`, the control API replaces
 the outdated machines through the same steps as dead ones. Bootstrap nodes go one at a time with the leader last, and peers go in
 batches. The update never takes the last copy of a torrent. If a new machine fails, it stops, and CloudFormation rolls back. One
-simulated update at the estimated speeds of EC2 replaced #rolled.replaced machines in #marked("update")[#calc.round(rolled.minutes)~minutes].
+simulated update at the estimated speeds of EC2 replaced #rolled.launched machines in #marked("update")[#calc.round(rolled.seconds / 60)~minutes].
 #claim(rolled.state == "complete" and rolled.failedLookups == 0)[All #rolled.lookups lookups during that time found the file.]
 
 *Nodes with data.* A user's program keeps its disk, its address and its secrets when Skep replaces its machine. The disks outlast
