@@ -54,7 +54,7 @@ export interface SimProgress extends Partial<ExperimentProgress> {
 
 /** Number of simulated events between callbacks. A batch takes a few tens of real milliseconds. */
 const EVENTS_PER_BATCH = 20_000;
-/** A sample costs far more than other events, so this many end a batch too. Otherwise Ctrl-C would take seconds. */
+/** A batch also ends after this many samples. They are slow to take, and Ctrl-C works only between batches. */
 const SAMPLES_PER_BATCH = 200;
 const CONTENT_ROOT = '/content';
 const CLUSTER_NAME = 'run';
