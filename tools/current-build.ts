@@ -2,7 +2,6 @@
  * Keeps the build of a clone up to date. Each build has its own folder in `cli/dist`, because running programs
  * may still load files of an older one.
  */
-import { randomBytes } from 'node:crypto';
 import {
   globSync,
   mkdirSync,
@@ -57,11 +56,12 @@ function currentFolder(): string | undefined {
 
 async function rebuild(): Promise<string> {
   const startedAt = new Date();
+  // Import on demand, because most starts need no build.
+  const { randomBytes } = await import('node:crypto');
+  const { buildCommand } = await import('./build.ts');
   const folder = randomBytes(8).toString('hex');
   const sources = globSync(sourcePatterns, { cwd: root }).filter((path) => !testCode.test(path));
   mkdirSync(join(dist, folder), { recursive: true });
-  // Import on demand, because most starts need no build.
-  const { buildCommand } = await import('./build.ts');
   await buildCommand(join(dist, folder));
   const draft = join(dist, `${folder}.json`);
   writeFileSync(draft, JSON.stringify({ folder, sources } satisfies BuildRecord));

@@ -50,6 +50,11 @@ it('names a cluster only with --cluster', { tags: ['slow'] }, () => {
   expect(others.map(({ description }) => description).filter((text) => namesCluster.test(text))).toEqual([]);
 });
 
+it('shows the same help without loading the commands', { tags: ['slow'] }, async () => {
+  const quick = await createProgram(async () => {}, ['--help']);
+  expect(quick.helpInformation()).toBe(commands[0]!.helpInformation());
+});
+
 /** The options that the command gets. */
 async function flagsOf(line: string): Promise<unknown> {
   const args = line.split(' ');
@@ -64,6 +69,7 @@ it.each([
   'nodes -c side --json remove db-1',
   'nodes -c side --json redeployments cancel db-1@2',
   'fault -c side --json list',
+  'nodes -c -c -c side --json remove db-1',
 ])('passes the options before a subcommand on to it: %s', { tags: ['slow'] }, async (line) => {
   expect(await flagsOf(line)).toMatchObject({ cluster: 'side', json: true });
 });

@@ -1,64 +1,11 @@
-/** The list of commands. To start quickly, `skep` loads only the module of the requested command. */
+/** Assembles the command line. To start quickly, `skep` loads only the module of the requested command. */
 
 import { version } from '@skep/host/version';
 import { Command } from 'commander';
 import type { Perform } from './basics/context.ts';
 import { EXIT_CODE_HELP } from './basics/exit-codes.ts';
 import { withNpx } from './basics/terminal/output.ts';
-
-type Loader = () => Promise<(perform: Perform) => Command>;
-
-/** In the order of the help text. */
-const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
-  'Clusters:': {
-    demo: async () => (await import('./commands/cluster/demo.ts')).demoCommand,
-    playground: async () => (await import('./commands/cluster/playground.ts')).playgroundCommand,
-    up: async () => (await import('./commands/cluster/up.ts')).upCommand,
-    down: async () => (await import('./commands/cluster/down.ts')).downCommand,
-    disks: async () => (await import('./commands/cluster/disks.ts')).disksCommand,
-    share: async () => (await import('./commands/cluster/share.ts')).shareCommand,
-    fetch: async () => (await import('./commands/cluster/fetch.ts')).fetchCommand,
-    status: async () => (await import('./commands/cluster/status.ts')).statusCommand,
-    nodes: async () => (await import('./commands/cluster/nodes.ts')).nodesCommand,
-    update: async () => (await import('./commands/cluster/update.ts')).updateCommand,
-    kill: async () => (await import('./commands/cluster/kill.ts')).killCommand,
-    fault: async () => (await import('./commands/cluster/fault.ts')).faultCommand,
-    logs: async () => (await import('./commands/cluster/logs.ts')).logsCommand,
-    exec: async () => (await import('./commands/cluster/exec.ts')).execCommand,
-    cp: async () => (await import('./commands/cluster/cp.ts')).cpCommand,
-    'port-forward': async () => (await import('./commands/cluster/port-forward.ts')).portForwardCommand,
-    events: async () => (await import('./commands/cluster/events.ts')).eventsCommand,
-    aws: async () => (await import('./commands/aws/aws.ts')).awsCommand,
-  },
-  'Experiments:': {
-    run: async () => (await import('./commands/study/run.ts')).runCommand,
-    hunt: async () => (await import('./commands/study/hunt.ts')).huntCommand,
-    new: async () => (await import('./commands/study/new.ts')).newCommand,
-    study: async () => (await import('./commands/study/study.ts')).studyCommand,
-  },
-  'BitTorrent, without a cluster:': {
-    async torrent() {
-      const { torrentCommand } = await import('./commands/torrent/torrent.ts');
-      // `skep get` imports that module too, and must not load the code of these subcommands.
-      const { checkCommand } = await import('./commands/torrent/check.ts');
-      const { blockCommand } = await import('./commands/cluster/block.ts');
-      const { searchCommand } = await import('./commands/cluster/search.ts');
-      return (perform) =>
-        torrentCommand(perform)
-          .addCommand(searchCommand(perform))
-          .addCommand(blockCommand(perform))
-          .addCommand(checkCommand(perform));
-    },
-    seed: async () => (await import('./commands/torrent/seed.ts')).seedCommand,
-    get: async () => (await import('./commands/torrent/get.ts')).getCommand,
-    ui: async () => (await import('./commands/torrent/ui.ts')).uiCommand,
-  },
-  'This computer:': {
-    doctor: async () => (await import('./commands/doctor.ts')).doctorCommand,
-    container: async () => (await import('./commands/container.ts')).containerCommand,
-    service: async () => (await import('./commands/service.ts')).serviceCommand,
-  },
-};
+import { type CommandEntry, commandGroups } from './command-list.ts';
 
 /**
  * Creates the program for `process.argv.slice(2)`. Its `parseAsync` throws `CommanderError` for usage errors
@@ -71,17 +18,48 @@ export async function createProgram(perform: Perform, args: readonly string[]): 
     // Without this, `skep nodes` would consume the --json of `skep nodes add --json`.
     .enablePositionalOptions()
     .addHelpText('after', EXIT_CODE_HELP);
-  const [first = ''] = args;
-  const isKnown = Object.values(groups).some((loaders) => Object.hasOwn(loaders, first));
-  const isWanted = (name: string) => (isKnown ? name === first : !['--version', '-V'].includes(first));
-  for (const [heading, loaders] of Object.entries(groups)) {
-    const wanted = Object.entries(loaders).filter(([name]) => isWanted(name));
-    const makers = await Promise.all(wanted.map(([, load]) => load()));
-    for (const make of makers) program.addCommand(make(perform).helpGroup(heading));
+  const [first = '', ...words] = args;
+  const entries = Object.entries(commandGroups).flatMap(([heading, group]) =>
+    Object.entries(group).map(([name, entry]) => ({ ...entry, name, heading })),
+  );
+  const named = entries.find(({ name }) => name === first);
+  const add = (command: Command, { description, heading }: (typeof entries)[number]) =>
+    program.addCommand(command.description(description).helpGroup(heading));
+  if (named !== undefined) {
+    add(await loadCommand(named, perform, words), named);
+  } else if (['--help', '-h', 'help'].includes(first) && words.length === 0) {
+    for (const entry of entries) add(placeholderOf(entry.name, entry.usage), entry);
+  } else if (!['--version', '-V'].includes(first)) {
+    for (const entry of entries) add(await loadCommand(entry, perform), entry);
   }
   prepare(program);
-  if (!isKnown) suggestSubcommands(program, first);
+  if (named === undefined) suggestSubcommands(program, first);
   return program;
+}
+
+/** Leaves out the subcommands if `words`, which follow the command's name, do not need them. */
+async function loadCommand(
+  entry: CommandEntry,
+  perform: Perform,
+  words?: readonly string[],
+): Promise<Command> {
+  const command = (await entry.load())(perform);
+  if (words !== undefined && areOwnOptions(words, command)) return command;
+  for (const make of (await entry.loadSubcommands?.()) ?? []) command.addCommand(make(perform));
+  return command;
+}
+
+/** Whether the words are only options of the command, and their values. `--help` does not count as one. */
+function areOwnOptions([word, ...rest]: readonly string[], command: Command): boolean {
+  if (word === undefined) return true;
+  const option = command.options.find(({ short, long }) => word === short || word === long);
+  return option !== undefined && areOwnOptions(option.required ? rest.slice(1) : rest, command);
+}
+
+/** A command that only has a line in the help. Commander prints `[options]` like an argument. */
+function placeholderOf(name: string, usage: string | undefined): Command {
+  const command = new Command(name);
+  return usage === undefined ? command : command.arguments(usage);
 }
 
 /** Makes the error for `skep deploy` point to `skep aws deploy`. Commander suggests only top-level commands. */

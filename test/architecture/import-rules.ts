@@ -116,7 +116,7 @@ const cliLayers = [
   ['operations/run', 'operations/cluster'],
   ['operations/assignment', 'operations/watch'],
   ['operations/scenario', 'operations/daemon', 'operations/torrent'],
-  ['runners/registry'],
+  ['runners/registry', 'runners/exec-lines'],
   ['sim', 'process', 'docker', 'kubernetes', 'aws'].map((name) => `runners/${name}`),
   ['runners/shared'],
   ['runners/interface'],

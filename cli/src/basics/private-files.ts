@@ -19,7 +19,8 @@ export function writePrivately(path: string, text: string): void {
 
 /** Returns undefined if the JSON file cannot be read or does not match the schema. */
 export function readRecord<T>(path: string, schema: z.ZodType<T>): T | undefined {
-  return schema.safeParse(jsonOf(readOrEmpty(path))).data;
+  // For one small record, zod would need longer to compile code for the schema than to interpret it.
+  return schema.safeParse(jsonOf(readOrEmpty(path)), { jitless: true }).data;
 }
 
 /** Returns an empty text if the file cannot be read. */

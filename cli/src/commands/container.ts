@@ -15,7 +15,6 @@ Exits with the exit code of the command.
 
 export function containerCommand(perform: Perform): Command {
   return new Command('container')
-    .description('Open a shell or run a skep command in a Linux container, in the current folder')
     .argument('[command...]', 'a skep command, such as: run replicas.yaml (default: a shell)')
     .option('--install <packages>', 'Debian packages to add, separated by commas; repeatable', parsePackages)
     .addOption(

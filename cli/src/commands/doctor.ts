@@ -31,7 +31,6 @@ const basicRunners = ['sim', 'process'];
 
 export function doctorCommand(perform: Perform): Command {
   return withAccountOptions(withKubernetesOptions(new Command('doctor')))
-    .description('Check what each runner needs, and print the commands that install the missing parts')
     .addArgument(
       new Argument('[name...]', 'check only these runners, or the other BitTorrent clients').choices(
         subjects.map(({ name }) => name),

@@ -34,9 +34,7 @@ interface InstallFlags extends ServiceFlags, UnitFlags {
 }
 
 export function serviceCommand(perform: Perform): Command {
-  const service = new Command('service').description(
-    'Run a bootstrap ring or a seedbox as a systemd service',
-  );
+  const service = new Command('service');
   const subcommand = (name: string, description: string) =>
     service
       .command(name)

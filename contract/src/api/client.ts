@@ -28,21 +28,26 @@ interface CallOptions {
 /** The arguments of a call: the endpoint's params, query and body, plus a timeout and an abort signal. */
 export type CallInput<E> = Part<E, 'params'> & Part<E, 'query'> & Part<E, 'body'> & CallOptions;
 
-type Answer<E> = E extends { readonly response: infer R }
+/** The parts of a `Response` that the client needs, and that a caller needs to read a whole body. */
+export type BasicResponse = Pick<Response, 'ok' | 'status' | 'text' | 'arrayBuffer'> & {
+  readonly body: Pick<ReadableStream, 'cancel'> | null;
+};
+
+type Answer<E, Raw> = E extends { readonly response: infer R }
   ? R extends z.ZodType
     ? z.output<R>
     : R extends 'none'
       ? undefined
-      : Response
+      : Raw
   : never;
 
 /** One method per endpoint. A method returns validated JSON, or the raw Response for other media types. */
-export type ClientOf<E extends Readonly<Record<string, Endpoint>>> = {
-  readonly [N in keyof E]: (input: CallInput<E[N]>) => Promise<Answer<E[N]>>;
+export type ClientOf<E extends Readonly<Record<string, Endpoint>>, Raw = Response> = {
+  readonly [N in keyof E]: (input: CallInput<E[N]>) => Promise<Answer<E[N], Raw>>;
 };
 
 /** The part of a Host's `Http` that the client needs. */
-export type Fetch = (
+export type Fetch<Raw = Response> = (
   url: string,
   init: CallOptions & {
     method: string;
@@ -50,18 +55,27 @@ export type Fetch = (
     body?: string | Uint8Array<ArrayBuffer>;
     bodyStream?: AsyncIterable<Uint8Array>;
   },
-) => Promise<Response>;
+) => Promise<Raw>;
 
-export interface ApiClientOptions {
+export interface ApiClientOptions<Raw = Response> {
   /** For instance http://127.0.0.1:7700 */
   readonly baseUrl: string;
   readonly token?: string;
-  readonly fetch: Fetch;
+  readonly fetch: Fetch<Raw>;
+  readonly parsing?: ParseOptions;
+}
+
+/** With `jitless`, zod compiles no code for a schema. That saves time if a process parses only a few answers. */
+interface ParseOptions {
+  readonly jitless?: boolean;
 }
 
 /** The part of a schema that the client needs. */
 export interface Parser<T = unknown> {
-  safeParse(json: unknown): { readonly success: true; readonly data: T } | { readonly success: false };
+  safeParse(
+    json: unknown,
+    options?: ParseOptions,
+  ): { readonly success: true; readonly data: T } | { readonly success: false };
 }
 
 /** The part of an `Endpoint` that the client needs. */
@@ -73,16 +87,19 @@ export interface Route extends Pick<Endpoint, 'method' | 'path' | 'body'> {
  * Creates a client for an endpoint table. `problem` parses the API's errors. A call rejects with ApiError if the
  * API returns an error. If the API is unreachable, it rejects with the error from `fetch` (a HostError).
  */
-export function createClient<E extends Readonly<Record<string, Endpoint>>>(
+export function createClient<
+  E extends Readonly<Record<string, Endpoint>>,
+  Raw extends BasicResponse = Response,
+>(
   endpoints: Readonly<Record<keyof E, Route>>,
   problem: Parser<Problem>,
-  options: ApiClientOptions,
-): ClientOf<E> {
+  options: ApiClientOptions<Raw>,
+): ClientOf<E, Raw> {
   const methods = Object.entries(endpoints).map(([name, endpoint]) => [
     name,
     (input: LooseInput) => call(options, endpoint, problem, input),
   ]);
-  return Object.fromEntries(methods) as ClientOf<E>;
+  return Object.fromEntries(methods) as ClientOf<E, Raw>;
 }
 
 interface LooseInput extends CallOptions {
@@ -92,7 +109,7 @@ interface LooseInput extends CallOptions {
 }
 
 async function call(
-  options: ApiClientOptions,
+  options: ApiClientOptions<BasicResponse>,
   endpoint: Route,
   problem: Parser<Problem>,
   input: LooseInput,
@@ -120,6 +137,7 @@ async function call(
     problem,
     response.status,
     await response.text(),
+    options.parsing,
   );
 }
 
@@ -143,9 +161,10 @@ export function parseAnswer<T>(
   problem: Parser<Problem>,
   status: number,
   text: string,
+  options?: ParseOptions,
 ): T {
   if (status >= 300) throw apiErrorOf(status, text, problem);
-  const parsed = endpoint.response.safeParse(jsonOf(text));
+  const parsed = endpoint.response.safeParse(jsonOf(text), options);
   if (parsed.success) return parsed.data;
   throw new ApiError(
     status,

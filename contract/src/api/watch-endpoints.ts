@@ -2,11 +2,13 @@
 import * as z from 'zod';
 import { Architecture } from '../cluster/builds.ts';
 import { ClusterView, LeaseView, NodeView } from '../cluster/cluster.ts';
-import { ClusterName, InfoHash, SlotName } from '../cluster/identity.ts';
+import { InfoHash, SlotName } from '../cluster/identity.ts';
 import { Sample } from '../cluster/samples.ts';
 import { Link, NodePieces } from '../cluster/swarm-detail.ts';
 import { RunnerName } from '../study/runner-name.ts';
 import { endpoint } from './endpoint.ts';
+import { inspectionEndpoints } from './inspection-endpoints.ts';
+import { cluster, Secret } from './params.ts';
 
 export const Session = z
   .object({
@@ -30,8 +32,6 @@ export const NodeChanges = z.object({
 });
 export type NodeChanges = z.infer<typeof NodeChanges>;
 
-const Secret = z.string().regex(/^[0-9a-f]{64}$/, 'use 64 hex digits');
-const cluster = z.object({ cluster: ClusterName });
 const clusterTorrent = cluster.extend({ infoHash: InfoHash });
 const read = { method: 'GET', access: 'viewer', status: 200 } as const;
 
@@ -42,14 +42,7 @@ export const watchEndpoints = {
     summary: 'Returns the role of the caller’s token, and the features of this server.',
     response: Session,
   }),
-  createSignInCode: endpoint({
-    method: 'POST',
-    path: '/v1/sign-in-codes',
-    access: 'admin',
-    summary: 'Creates a code for a sign-in link. It works once, within an hour.',
-    status: 201,
-    response: z.object({ code: Secret }),
-  }),
+  createSignInCode: inspectionEndpoints.createSignInCode,
   signIn: endpoint({
     method: 'POST',
     path: '/v1/sessions',

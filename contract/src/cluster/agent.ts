@@ -402,7 +402,3 @@ export const ReportAnswer = z
   })
   .meta({ id: 'ReportAnswer' });
 export type ReportAnswer = z.infer<typeof ReportAnswer>;
-
-/** Whether a machine on processes needs the real root, because it switches to another user or mounts a disk. */
-export const needsRoot = ({ user, powerCuts }: Pick<AgentConfig, 'user' | 'powerCuts'>): boolean =>
-  Boolean(user ?? powerCuts);

@@ -1,5 +1,5 @@
 /** Follows the logs of a cluster's nodes. Launchers return only the end of a log, so each read overlaps the last. */
-import { type ApiClient, MAX_LOG_BYTES, type MachineId } from '@skep/contract';
+import { type InspectionClient, MAX_LOG_BYTES, type MachineId } from '@skep/contract';
 import { agentLinesOf, type LogLine } from '@skep/contract/cluster/log-lines';
 import type { Clock } from '@skep/host';
 import { KeyedQueue, Semaphore } from '@skep/host/timing';
@@ -19,7 +19,7 @@ interface Position {
 }
 
 export class LogFollower {
-  readonly #api: ApiClient;
+  readonly #api: InspectionClient;
   readonly #clock: Clock;
   readonly #cluster: string;
   readonly #positions = new Map<string, Position>();
@@ -28,7 +28,7 @@ export class LogFollower {
   readonly #sinceMs: number | undefined;
 
   /** With the Unix time `sinceMs`, it leaves out older lines and older machines. */
-  constructor({ api, clock }: { api: ApiClient; clock: Clock }, cluster: string, sinceMs?: number) {
+  constructor({ api, clock }: { api: InspectionClient; clock: Clock }, cluster: string, sinceMs?: number) {
     this.#sinceMs = sinceMs;
     this.#api = api;
     this.#clock = clock;

@@ -9,7 +9,7 @@ import { flushCompileCache } from 'node:module';
 import { join } from 'node:path';
 import type { AgentConfig } from '@skep/contract';
 import { reportSocketOf } from '@skep/contract/api/shared-reports';
-import { needsRoot } from '@skep/contract/cluster/agent';
+import { needsRoot } from '@skep/contract/cluster/needs-root';
 import { MAX_CAPTURE_BYTES } from '@skep/contract/cluster/programs';
 import { messageOf } from '@skep/contract/unknown-values';
 import { createNodeHost, type NodeHost } from '@skep/host/node';

@@ -7,9 +7,9 @@ import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatBytes, formatDuration, printable } from '../../basics/terminal/format.ts';
+import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { awaitNode, copyFromNode, copyToNode } from '../../operations/cluster/copy.ts';
 import { disksOfNodes } from '../../operations/cluster/disks.ts';
-import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { instanceOf, notAProgram } from './program-node.ts';
@@ -39,7 +39,6 @@ interface CopyFlags extends ClusterFlags {
 
 export function cpCommand(perform: Perform): Command {
   return clusterCommand('cp', HELP)
-    .description('Copy a file or a folder from or to the node of a program')
     .argument('<source>', 'NODE:PATH, or a path on this computer')
     .argument('<dest>', 'a path on this computer, or NODE:PATH')
     .option('--replace', 'on the node, delete the files of a folder that the copy takes the place of')

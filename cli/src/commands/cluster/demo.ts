@@ -21,7 +21,6 @@ interface DemoFlags extends StageFlags {
 
 export function demoCommand(perform: Perform): Command {
   return withOptionalStack(withRunnerOptions(new Command('demo'), 'demo'))
-    .description('Start a cluster, share a file, kill the leader and watch the cluster heal')
     .option('--content <path>', 'file or folder to share (default: a sample of about 120 MiB)', absolutePath)
     .option(
       '--bootstrap <n>',

@@ -58,7 +58,6 @@ export function disksCommand(perform: Perform): Command {
     .option('-c, --cluster <name>', 'only the snapshots of this cluster')
     .action((flags: ClusterFlags) => perform(flags, (context) => listSnapshots(context, flags)));
   return withPlaceOptions(new Command('disks'))
-    .description('List or delete the disks of programs, also after their cluster is gone')
     .addHelpText('after', HELP)
     .enablePositionalOptions()
     .addCommand(deletion)

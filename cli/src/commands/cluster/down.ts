@@ -22,8 +22,8 @@ import { confirm, confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { describeKeptDisks } from '../../basics/terminal/kept-disks.ts';
 import { until } from '../../basics/timing.ts';
+import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { runnerOptions } from '../../operations/cluster/disks.ts';
-import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connect } from '../../operations/daemon/connect.ts';
 import { claimDaemon, readRunner, releaseDaemon } from '../../operations/daemon/daemon.ts';
 import { freeReserveIfFull } from '../../operations/daemon/reserve.ts';
@@ -51,7 +51,6 @@ interface Chosen {
 
 export function downCommand(perform: Perform): Command {
   return clusterCommand('down', HELP)
-    .description('Stop a cluster, and keep the disks of its programs')
     .option('--delete-disks', 'also delete the disks of its programs, with their data')
     .addOption(
       timeOption(

@@ -26,7 +26,6 @@ const MAX_DRAWN = 2_000;
 
 export function eventsCommand(perform: Perform): Command {
   return clusterCommand('events')
-    .description("Show a cluster's events (with --json, one object per line)")
     .option('-f, --follow', 'keep printing new events until Ctrl-C')
     .option(
       '--after <sequence>',

@@ -6,9 +6,8 @@ import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { runThroughApi } from '../../operations/cluster/remote-command.ts';
-import { findCluster, hasRunEnded } from '../../operations/daemon/find-cluster.ts';
-import { chosenRunner } from '../../runners/registry.ts';
+import { hasRunEnded, inspectCluster } from '../../operations/daemon/find-cluster.ts';
+import { execLines } from '../../runners/exec-lines.ts';
 import { programTarget, refuseGroup } from './program-node.ts';
 
 const HELP = `
@@ -22,7 +21,6 @@ On AWS, keep \`skep aws connect\` running. The command passes through the contro
 
 export function execCommand(perform: Perform): Command {
   return new Command('exec')
-    .description('Run a command or a shell where the program of a node runs')
     .argument('<node>', 'node name, such as redis-1')
     .argument('[command...]', 'a program and its arguments, or one shell command (default: a shell)')
     .option('-c, --cluster <name>', 'cluster or run; optional if there is only one')
@@ -36,15 +34,23 @@ export function execCommand(perform: Perform): Command {
 }
 
 async function exec(context: Context, slot: string, words: string[], name: string | undefined) {
-  const found = await findCluster(context, { cluster: name });
+  const found = await inspectCluster(context, { cluster: name });
   const { api, cluster, runner } = found;
   refuseGroup(cluster, slot);
   const target = programTarget(cluster, slot);
   const command = words.length === 1 && /\s/.test(words[0]!) ? ['sh', '-c', words[0]!] : words;
   const params = { cluster: cluster.name, slot };
-  if (runner === undefined)
-    return runThroughApi(context, { api, params, command, isTerminal: target.isTerminal });
-  const { line, env } = await chosenRunner('up', { runner: runner.name }).clusters.exec(target, runner);
+  if (runner === undefined) {
+    const { runThroughApi } = await import('../../operations/cluster/remote-command.ts');
+    return runThroughApi(context, {
+      api: await found.wholeApi(),
+      params,
+      command,
+      isTerminal: target.isTerminal,
+    });
+  }
+  const execLine = await execLines[runner.name]!();
+  const { line, env } = execLine(target, runner);
   await api.recordExec({ params, body: { program: programNameOf(command) } });
   const child = spawn(line[0]!, [...line.slice(1), ...command], { env, stdio: 'inherit' });
   const { signal: interrupt } = context.interrupts;

@@ -8,12 +8,14 @@ import { usageError } from '../../basics/failure.ts';
 import { readInputFile } from '../../basics/input-file.ts';
 import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatDuration, formatTable } from '../../basics/terminal/format.ts';
+import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { awaitStop } from '../../operations/cluster/await-node.ts';
 import { disksOfNodes } from '../../operations/cluster/disks.ts';
 import { describeFault, timeLeft } from '../../operations/cluster/live-state.ts';
-import { advisedCommand, type UpdateTarget } from '../../operations/cluster/update.ts';
+import type { UpdateTarget } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { awaitingElection, parseInFileForm, selectNodes } from './selection.ts';
+import { parseInFileForm } from './file-form.ts';
+import { awaitingElection, selectNodes } from './selection.ts';
 
 const MAX_FAULT_BYTES = 1_000_000;
 
@@ -40,7 +42,6 @@ It does not replace a program after a fault. A \`stop\` without \`for\` is the s
 
 export function faultCommand(perform: Perform): Command {
   return clusterCommand('fault', FAULT_HELP)
-    .description('Inject a fault, such as a crash or a network partition, or list or cancel faults')
     .argument('<fault>', "for example '{kind: partition, nodes: leader, for: 3s}'")
     .option('-y, --yes', 'do not ask before `disk: lose` empties the disk of a program')
     .enablePositionalOptions()

@@ -6,7 +6,6 @@ import { clusterCommand } from '../../operations/daemon/connect.ts';
 
 export function fetchCommand(perform: Perform): Command {
   return clusterCommand('fetch')
-    .description("Copy a cluster's torrent to this computer, through the control API")
     .argument('<torrent>', 'name of the torrent, its infohash, or a magnet link in quotes')
     .option('-o, --output <dir>', 'folder for the copy (default: the current folder)', absolutePath)
     .addOption(

@@ -3,9 +3,10 @@ import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
-import { advisedCommand } from '../../operations/cluster/update.ts';
+import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { nodeNamed, parseInFileForm, selectNodes } from './selection.ts';
+import { parseInFileForm } from './file-form.ts';
+import { nodeNamed, selectNodes } from './selection.ts';
 
 const KILL_HELP = `
 <nodes> is a selector, as in a scenario. Examples:
@@ -17,7 +18,6 @@ It kills a program's whole machine, which the cluster replaces. To kill only the
 
 export function killCommand(perform: Perform): Command {
   return clusterCommand('kill', KILL_HELP)
-    .description('Kill nodes without warning, so that the cluster must detect the failure')
     .argument('<nodes>', 'a slot such as bootstrap-2, a role, a group, leader, seeder or leech')
     .action((text: string, flags: ClusterFlags) =>
       perform(flags, async (context) => {

@@ -7,7 +7,7 @@ import { parseInteger, parseSize } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
-import { findCluster, stillExists } from '../../operations/daemon/find-cluster.ts';
+import { inspectCluster, stillExists } from '../../operations/daemon/find-cluster.ts';
 import { nodeNamed, selectNodes } from './selection.ts';
 
 interface LogsFlags extends ClusterFlags {
@@ -21,7 +21,6 @@ const FOLLOW_MS = 500;
 
 export function logsCommand(perform: Perform): Command {
   return clusterCommand('logs')
-    .description('Show the logs of nodes, merged by time')
     .argument('[nodes]', 'a node such as peer-1, a group or a role (default: all nodes)')
     .option('-f, --follow', 'keep printing new lines until Ctrl-C')
     .option('-t, --timestamps', 'show when the agent read each line')
@@ -38,7 +37,7 @@ export function logsCommand(perform: Perform): Command {
     .action((name: string | undefined, flags: LogsFlags) =>
       perform(flags, async (context) => {
         const { output, host, interrupts } = context;
-        const found = await findCluster(context, flags);
+        const found = await inspectCluster(context, flags);
         const { api } = found;
         const cluster = found.cluster.name;
         const { swarm, slots } = await selectNodes(context, { api, cluster }, name || []);

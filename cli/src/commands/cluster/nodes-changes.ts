@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
+import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
-import { advisedCommand } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { type StopFlags, startNode, stopNode } from './nodes-stop.ts';
 

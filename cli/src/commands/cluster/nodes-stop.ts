@@ -11,8 +11,8 @@ import {
 } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
 import { notFoundError } from '../../basics/failure.ts';
+import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { awaitStart, awaitStop } from '../../operations/cluster/await-node.ts';
-import { advisedCommand } from '../../operations/cluster/update.ts';
 import type { ClusterFlags } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { refuseGroup } from './program-node.ts';

@@ -18,35 +18,16 @@ import {
   timeLeft,
 } from '../../operations/cluster/live-state.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
-import { findCluster } from '../../operations/daemon/find-cluster.ts';
-import { addNodeCommand, removeNodeCommand, startNodeCommand, stopNodeCommand } from './nodes-changes.ts';
-import { redeployCommand } from './redeploy.ts';
-import { redeploymentsCommand } from './redeployments.ts';
-import { reputationCommand } from './reputation.ts';
-import { moveCommand, restoreCommand } from './restore.ts';
-import { testCommand } from './test.ts';
+import { inspectCluster } from '../../operations/daemon/find-cluster.ts';
 
 export function nodesCommand(perform: Perform): Command {
   return (
     clusterCommand('nodes')
-      .description(
-        'List, inspect, test, stop, start, add, remove, redeploy or restore the nodes of a cluster',
-      )
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
-      .addCommand(stopNodeCommand(perform))
-      .addCommand(startNodeCommand(perform))
-      .addCommand(addNodeCommand(perform))
-      .addCommand(removeNodeCommand(perform))
-      .addCommand(redeployCommand(perform))
-      .addCommand(restoreCommand(perform))
-      .addCommand(moveCommand(perform))
-      .addCommand(redeploymentsCommand(perform))
-      .addCommand(reputationCommand(perform))
-      .addCommand(testCommand(perform))
       .action((flags: ClusterFlags) =>
         perform(flags, async (context) => {
-          const { api, cluster } = await findCluster(context, flags);
+          const { api, cluster } = await inspectCluster(context, flags);
           context.output.result(cluster.nodes);
           const faults = await activeFaults(api, cluster.name);
           const faultsOf = ({ slot }: NodeView) =>

@@ -10,7 +10,6 @@ import { playgroundFiles, servePlayground } from '../../operations/playground/pl
 
 export function playgroundCommand(perform: Perform): Command {
   return new Command('playground')
-    .description('Run a simulated cluster in a browser tab, with eight lessons')
     .option('--build <dir>', 'write the static site to this folder instead of serving it', absolutePath)
     .option('--port <port>', 'local port to serve it on; 0 picks a free one', parsePort, 0)
     .option('--json', 'print the result as JSON')

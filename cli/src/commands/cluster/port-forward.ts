@@ -59,7 +59,6 @@ tryNextHost();`;
 
 export function portForwardCommand(perform: Perform): Command {
   return new Command('port-forward')
-    .description("Open a TCP port of a node's program on this computer")
     .argument('<node>', 'node name, such as web-1')
     .argument('<[local:]port>', "the port on this computer, and the node's port", parsePorts)
     .option('-c, --cluster <name>', 'cluster or run; optional if there is only one')

@@ -14,7 +14,8 @@ import {
   type UpdateTarget,
 } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
-import { awaitingElection, parseInFileForm, selectNodes } from './selection.ts';
+import { parseInFileForm } from './file-form.ts';
+import { awaitingElection, selectNodes } from './selection.ts';
 
 interface RedeployFlags extends ClusterFlags {
   readonly outdated?: true;

@@ -6,7 +6,6 @@ import { clusterCommand } from '../../operations/daemon/connect.ts';
 
 export function shareCommand(perform: Perform): Command {
   return clusterCommand('share')
-    .description('Send a file, a folder or a torrent to every peer, and verify the copies')
     .argument('<content>', 'file, folder, magnet link, or .torrent file or URL')
     .addOption(timeOption('--timeout', 'fail if no peer makes progress for this long', { byDefault: '2m' }))
     .action((content: string, flags: ShareFlags) =>

@@ -34,7 +34,7 @@ import {
 } from '../../operations/cluster/live-state.ts';
 import {
   type ClusterFlags,
-  connect,
+  connectToInspect,
   pageAddress,
   readOnlyAddress,
   withApiOptions,
@@ -45,12 +45,11 @@ const MAX_NODES_WITH_METRICS = 12;
 
 export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
-    .description('Say whether each cluster is well, and show its nodes, leader, faults and metrics')
     .option('-c, --cluster <name>', 'show only this cluster')
     .action((flags: ClusterFlags) =>
       perform(flags, async (context) => {
         if (flags.api === undefined) warnIfDiskIsFull(context);
-        const connection = await connect(context, flags);
+        const connection = await connectToInspect(context, flags);
         const { api, url } = connection;
         const { cluster: name } = flags;
         const read = async () =>

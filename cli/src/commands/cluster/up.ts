@@ -15,7 +15,6 @@ While \`skep aws connect\` is running, choose the place with --api or --runner.
 
 export function upCommand(perform: Perform): Command {
   return withRunnerOptions(withApiOptions(new Command('up')), 'up')
-    .description('Create, start or update a cluster, with a local control API if needed')
     .argument(
       '[spec]',
       'cluster spec, or a scenario whose cluster and network to use (YAML file)',

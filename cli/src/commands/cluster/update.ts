@@ -18,7 +18,6 @@ export function updateCommand(perform: Perform): Command {
     .description('Cancel the rolling update, and wait for its open replacements')
     .action((flags: ClusterFlags) => perform(flags, (context) => cancelUpdate(context, flags)));
   return new Command('update')
-    .description('Show or cancel a rolling update')
     .addHelpText('after', '\nTo start an update, use `skep up` or `skep nodes redeploy`.')
     .addCommand(status)
     .addCommand(cancel);

@@ -29,7 +29,6 @@ Exits with 0 if it finds nothing, 1 if it finds a failure, and 9 if the test is 
 
 export function huntCommand(perform: Perform): Command {
   return withOptionalStack(withRunnerOptions(new Command('hunt'), 'hunt'))
-    .description('Search for the faults that break a scenario, and shrink them to a short timeline')
     .argument('<scenario>', 'YAML file with workload, messages or hunt', absolutePath)
     .option(
       '--runs <n>',

@@ -119,11 +119,7 @@ export function newCommand(perform: Perform): Command {
     .action((file: string, flags: { json?: boolean }) =>
       perform(flags, (context) => writeRehearsal(context, file)),
     );
-  return new Command('new')
-    .description('Write files to start from')
-    .addCommand(strategy)
-    .addCommand(program)
-    .addCommand(rehearsal);
+  return new Command('new').addCommand(strategy).addCommand(program).addCommand(rehearsal);
 }
 
 /** Both new files lie beside the cluster file, so that its relative paths also work in the copy. */

@@ -10,7 +10,6 @@ import { reportCommand } from './report.ts';
 
 export function studyCommand(perform: Perform): Command {
   return new Command('study')
-    .description('Check scenario files, cancel runs, and report, compare and merge their results')
     .addCommand(checkCommand(perform))
     .addCommand(schemaCommand(perform))
     .addCommand(cancelCommand(perform))

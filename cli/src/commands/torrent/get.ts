@@ -7,7 +7,6 @@ import { withNodeOptions } from './torrent-options.ts';
 
 export function getCommand(perform: Perform): Command {
   return withNodeOptions(new Command('get'))
-    .description('Download and verify torrents, or resume an interrupted download')
     .argument('<torrent...>', '.torrent file, its URL, or a magnet link in quotes')
     .option('-o, --output <dir>', 'download folder (default: the current folder)', absolutePath)
     .option(

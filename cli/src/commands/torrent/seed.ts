@@ -24,7 +24,6 @@ interface SeedFlags extends NodeFlags {
 
 export function seedCommand(perform: Perform): Command {
   return withNodeOptions(new Command('seed'))
-    .description('Share a file or folder until you press Ctrl-C')
     .argument('<path>', 'file or folder', absolutePath)
     .option('--torrent <file>', 'use this .torrent file instead of creating a new torrent', absolutePath)
     .action((path: string, flags: SeedFlags) =>

@@ -89,7 +89,6 @@ export function torrentCommand(perform: Perform): Command {
       perform(flags, (context) => showTorrent(context, text)),
     );
   return new Command('torrent')
-    .description('Create, inspect and search for torrents, run a tracker, query the DHT, or test a client')
     .addCommand(create)
     .addCommand(show)
     .addCommand(scrapeCommand(perform))

@@ -39,7 +39,6 @@ const networkFlags = [
 
 export function uiCommand(perform: Perform): Command {
   const ui = new Command('ui')
-    .description('Run your downloads in the background, and open their web page')
     .option('--stop', 'stop the background process; the next start continues the downloads')
     .option('--no-open', 'only print the address of the page')
     .option('--json', 'print the result as JSON')

@@ -3,8 +3,8 @@ import { prefixOf, SlotName } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
+import { advisedCommand } from './advised-command.ts';
 import { awaitStart } from './await-node.ts';
-import { advisedCommand } from './update.ts';
 
 export interface AddNodeFlags extends ClusterFlags {
   readonly group?: string;

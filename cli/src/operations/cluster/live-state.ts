@@ -1,7 +1,6 @@
 /** Puts the faults and the metrics of a running cluster into words. */
 
 import {
-  type ApiClient,
   CHANGED_DATA_WARNING,
   type ClusterView,
   type Disk,
@@ -12,6 +11,7 @@ import {
   type FaultView,
   faultWords,
   formatMetric,
+  type InspectionClient,
   isNearlyFull,
   isOutage,
   type NodeView,
@@ -22,7 +22,7 @@ import {
 import { countOf, shortList } from '@skep/contract/words';
 import { formatBytes, formatDuration, formatPercent, printable } from '../../basics/terminal/format.ts';
 import type { ApiFlags } from '../daemon/connect.ts';
-import { advisedCommand } from './update.ts';
+import { advisedCommand } from './advised-command.ts';
 
 const MAX_SHOWN_NODES = 4;
 
@@ -34,7 +34,7 @@ export function describeFault({ fault }: FaultView): string {
 }
 
 /** Oldest first. */
-export async function activeFaults(api: ApiClient, cluster: string): Promise<FaultView[]> {
+export async function activeFaults(api: InspectionClient, cluster: string): Promise<FaultView[]> {
   return (await api.listFaults({ params: { cluster } })).filter(({ state }) => state === 'active').reverse();
 }
 

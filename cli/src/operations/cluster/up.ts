@@ -51,9 +51,10 @@ import { connectOrStart, type Target } from '../daemon/start.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
+import { advisedCommand } from './advised-command.ts';
 import { checkOtherRunners } from './disks.ts';
 import { describeAbsent, describeTroubles } from './live-state.ts';
-import { advisedCommand, failUpdate, followUpdate } from './update.ts';
+import { failUpdate, followUpdate } from './update.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;

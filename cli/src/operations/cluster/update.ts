@@ -9,7 +9,6 @@ import {
   type UpdateView,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { shellCommand } from '@skep/experiments/shell-command';
 import { sleep } from '@skep/host/timing';
 import { refusalCheck } from '../../api/refusals.ts';
 import type { Context } from '../../basics/context.ts';
@@ -19,6 +18,7 @@ import { createBoard } from '../../basics/terminal/board.ts';
 import { formatDuration, printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
 import type { ClusterFlags } from '../daemon/connect.ts';
+import { advisedCommand } from './advised-command.ts';
 
 export interface UpdateTarget {
   readonly api: ApiClient;
@@ -122,11 +122,4 @@ export function reportUpdate({ output }: Context, update: UpdateView): void {
   if (done.length > 0)
     output.line(`Updated ${countOf(done.length, 'machine')} in ${formatDuration(endedAtMs - startedAtMs)}.`);
   else if (state === 'complete') output.line('No machine needs a replacement.');
-}
-
-/** A command of `skep` that reaches the same cluster as the user's own command. */
-export function advisedCommand(words: readonly string[], { cluster, api, tokenFile }: ClusterFlags): string {
-  const options = Object.entries({ '--cluster': cluster, '--api': api, '--token-file': tokenFile });
-  const given = options.flatMap(([name, value]) => (value === undefined ? [] : [name, value]));
-  return shellCommand(['skep', ...words, ...given]);
 }

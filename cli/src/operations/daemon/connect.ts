@@ -1,8 +1,8 @@
 /** Selects the control API and the cluster that a command uses. */
 import { readFileSync } from 'node:fs';
-import { type ApiClient, ApiError, type ClusterView } from '@skep/contract';
+import { type ApiClient, ApiError, type ClusterView, type InspectionClient } from '@skep/contract';
 import { Command, Option } from 'commander';
-import { apiClient } from '../../api/client.ts';
+import { type Inspection, inspectionOf } from '../../api/inspection.ts';
 import { readLiveRuns } from '../../api/live-runs.ts';
 import { readDaemonRecord } from '../../api/records.ts';
 import { readSharedApis } from '../../api/shared-apis.ts';
@@ -57,6 +57,12 @@ export function clusterCommand(name: string, help = ''): Command {
 
 /** Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. */
 export async function connect(context: Context, flags: ApiFlags): Promise<Connection> {
+  const { url, token, wholeApi } = await connectToInspect(context, flags);
+  return { api: await wholeApi(), url, token };
+}
+
+/** Like `connect`, but quicker, because its client has only a few endpoints. */
+export async function connectToInspect(context: Context, flags: ApiFlags): Promise<Inspection> {
   const { host, env, interrupts, output } = context;
   const directory = stateDirectory(env);
   let own = await usableDaemon(directory, host.clock);
@@ -68,11 +74,13 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
     own = await restartDaemon(directory, host.clock, interrupts.signal);
   }
   const known = [...(own === undefined ? [] : [own]), ...readSharedApis(directory)];
-  const connectTo = (url: string, token: string | undefined): Connection => ({
-    api: apiClient(host, url, token, interrupts.signal, url === own?.url ? directory : undefined),
-    url,
-    token,
-  });
+  const connectTo = (url: string, token: string | undefined) =>
+    inspectionOf(host, {
+      url,
+      token,
+      signal: interrupts.signal,
+      directory: url === own?.url ? directory : undefined,
+    });
   if (flags.api !== undefined) {
     const kept = known.find(({ url }) => url === flags.api)?.token;
     const token = flags.tokenFile === undefined ? env.SKEP_TOKEN || kept : readToken(flags.tokenFile);
@@ -109,7 +117,7 @@ export function isOwnApi({ env }: Context, url: string): boolean {
  * in one browser as the admin.
  */
 export async function pageAddress(
-  { api, url, token: own }: Omit<Connection, 'token'> & Partial<Connection>,
+  { api, url, token: own }: { api: InspectionClient; url: string; token?: string | undefined },
   cluster: string | undefined,
 ): Promise<string> {
   const secrets = await Promise.all([api.getViewerToken({}), api.createSignInCode({})]).then(
@@ -128,7 +136,10 @@ export async function pageAddress(
 export const readOnlyAddress = (page: string): string => page.replace(/&?code=\w+/, '');
 
 /** Returns the named cluster, or the only cluster if `name` is undefined. */
-export async function chooseCluster({ api }: Connection, name: string | undefined): Promise<ClusterView> {
+export async function chooseCluster(
+  { api }: { api: InspectionClient },
+  name: string | undefined,
+): Promise<ClusterView> {
   if (name !== undefined) return api.getCluster({ params: { cluster: name } });
   const clusters = await api.listClusters({});
   const [only] = clusters;

@@ -22,7 +22,6 @@ import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
-import { listUnfinishedStudies } from '../../api/client.ts';
 import { startControlApi, stopControlApi } from '../../api/control-api-process.ts';
 import { recordDiskPlace } from '../../api/disk-places.ts';
 import { Address, addressFile, type DaemonRecord, readDaemonRecord, tokenFile } from '../../api/records.ts';
@@ -235,7 +234,10 @@ async function isIdle(api: ApiClient, directory: string): Promise<boolean> {
   if (runner !== undefined) recordDiskPlace(directory, runner, disks.length > 0);
   // Without the control API, an unknown machine would end itself, and `helm uninstall` would end it at once.
   if (disks.some(({ state }) => state === 'unknown-machine')) return false;
-  return runner?.kubernetes === undefined || (await listUnfinishedStudies(api)).length === 0;
+  if (runner?.kubernetes === undefined) return true;
+  // Every command loads this module, but not the schemas of studies.
+  const { listUnfinishedStudies } = await import('../../api/client.ts');
+  return (await listUnfinishedStudies(api)).length === 0;
 }
 
 function forgetDaemon(directory: string): void {

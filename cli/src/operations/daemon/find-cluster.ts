@@ -1,6 +1,6 @@
 /** Selects a cluster for the commands that look inside nodes. Unlike other commands, they also reach a run in progress. */
-import { ApiError, type ClusterView } from '@skep/contract';
-import { apiClient } from '../../api/client.ts';
+import { type ApiClient, ApiError, type ClusterView } from '@skep/contract';
+import { type Inspection, inspectionOf } from '../../api/inspection.ts';
 import { type LiveRun, readLiveRuns } from '../../api/live-runs.ts';
 import { readDaemonRecord } from '../../api/records.ts';
 import type { RunnerChoice } from '../../api/runner-choice.ts';
@@ -8,10 +8,10 @@ import type { Context } from '../../basics/context.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import { type ClusterFlags, type Connection, chooseCluster, connect } from './connect.ts';
+import { type ClusterFlags, chooseCluster, connectToInspect } from './connect.ts';
 import { readRunner } from './daemon.ts';
 
-export interface FoundCluster extends Connection {
+export interface FoundCluster extends Inspection {
   readonly cluster: ClusterView;
   /** The runner of its nodes, if this user has started its control API. */
   readonly runner: RunnerChoice | undefined;
@@ -20,7 +20,16 @@ export interface FoundCluster extends Connection {
 }
 
 /** Rejects with `CliError` if the flags select no cluster, or several. */
-export async function findCluster(context: Context, flags: ClusterFlags): Promise<FoundCluster> {
+export async function findCluster(
+  context: Context,
+  flags: ClusterFlags,
+): Promise<FoundCluster & { api: ApiClient }> {
+  const found = await inspectCluster(context, flags);
+  return { ...found, api: await found.wholeApi() };
+}
+
+/** Like `findCluster`, but quicker, because its client has only a few endpoints. */
+export async function inspectCluster(context: Context, flags: ClusterFlags): Promise<FoundCluster> {
   const directory = stateDirectory(context.env);
   const runs = (flags.api ?? flags.tokenFile) === undefined ? readLiveRuns(directory) : [];
   const named = runs.find(({ name }) => name === flags.cluster);
@@ -31,7 +40,7 @@ export async function findCluster(context: Context, flags: ClusterFlags): Promis
       return ofRun(context, runs[0]!);
     if (!others.includes(flags.cluster ?? '')) throw choiceError(runs, others, flags.cluster);
   }
-  const connection = await connect(context, flags);
+  const connection = await connectToInspect(context, flags);
   const cluster = await chooseCluster(connection, flags.cluster);
   const runner = readDaemonRecord(directory)?.url === connection.url ? readRunner(directory) : undefined;
   return { ...connection, cluster, runner, isRun: false };
@@ -39,17 +48,17 @@ export async function findCluster(context: Context, flags: ClusterFlags): Promis
 
 async function ofRun({ host, interrupts }: Context, run: LiveRun): Promise<FoundCluster> {
   const { url, token, runner } = run;
-  const api = apiClient(host, url, token, interrupts.signal);
-  const cluster = await api.getCluster({ params: { cluster: run.cluster } }).catch((error) => {
+  const connection = inspectionOf(host, { url, token, signal: interrupts.signal });
+  const cluster = await connection.api.getCluster({ params: { cluster: run.cluster } }).catch((error) => {
     if (!(error instanceof ApiError) || error.status !== 404) throw error;
     throw notFoundError(`The run ${printable(run.title)} has no nodes now. It is just starting or ending.`);
   });
-  return { api, url, token, cluster, runner, isRun: true };
+  return { ...connection, cluster, runner, isRun: true };
 }
 
 /** The names of the clusters that do not belong to a run in progress. */
 async function lastingClusters(context: Context): Promise<string[]> {
-  const connection = await connect(context, {}).catch((error) => {
+  const connection = await connectToInspect(context, {}).catch((error) => {
     if (error instanceof CliError && error.code === 'unreachable') return undefined;
     throw error;
   });

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { runnerAbilities } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { containerName } from '@skep/control-api/container-names';
-import { execInContainer } from '@skep/control-api/containers';
 import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { version } from '@skep/host/version';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -72,11 +71,6 @@ export const dockerRunner = localRunner({
       isMissing: (image) => /no such image/i.test(String(inspect(image).stderr)),
       idOf: (image = DEFAULT_IMAGE) => String(inspect(image).stdout ?? '').trim(),
     },
-  },
-  async exec(node, { dockerHost = usableEngine() }) {
-    const container = containerName(node) + (node.container ? `-${node.container}` : '');
-    const docker = ['docker', '--host', dockerHost, 'exec', node.isTerminal ? '-it' : '-i'];
-    return { line: [...docker, container, ...execInContainer(node.container !== undefined)] };
   },
   // The agent's container has Node, and shares its network with that of an image.
   forward: async (node, { dockerHost = usableEngine() }) => ({

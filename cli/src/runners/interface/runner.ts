@@ -65,11 +65,15 @@ export interface LastingClusters {
   settings(context: Context, flags: RunnerFlags, content: readonly string[]): Promise<RunnerChoice>;
   /** Installs the control API, if it runs on another computer. Does nothing if it is already there. */
   install?(context: Context, flags: RunnerFlags, choice: RunnerChoice): Promise<void>;
-  /** Returns the start of a command line that runs a command beside a node's program, for `skep exec`. */
-  exec(node: ExecTarget, choice: RunnerChoice): Promise<{ line: string[]; env?: NodeJS.ProcessEnv }>;
   /** Says how `skep port-forward` reaches a node's port. */
   forward(node: ExecTarget, choice: RunnerChoice, ports: ForwardedPorts): Promise<WayToPort>;
 }
+
+/** Returns the start of a command line that runs a command beside a node's program, for `skep exec`. */
+export type ExecLine = (
+  node: ExecTarget,
+  choice: RunnerChoice,
+) => { line: string[]; env?: NodeJS.ProcessEnv };
 
 /** A `local` port of 0 means any free one. */
 export interface ForwardedPorts {

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { launchLimits, runnerAbilities } from '@skep/contract';
 import { RELAY_PORT } from '@skep/contract/cluster/port-relay';
-import { execInContainer } from '@skep/control-api/containers';
 import { shellCommand } from '@skep/experiments/shell-command';
 import type { Context } from '../../basics/context.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
@@ -50,11 +49,6 @@ export const kubernetesRunner: Runner = {
     async install(context, flags, { kubernetes }) {
       const { ensureRelease } = await import('./release.ts');
       await ensureRelease(context, kubernetes!, flags, (text) => context.output.note(text));
-    },
-    async exec({ machine, container, isTerminal }, { kubernetes }) {
-      const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
-      const exec = ['exec', isTerminal ? '-it' : '-i', machine, '-c', container ?? 'agent', '--'];
-      return { line: ['kubectl', ...args, ...exec, ...execInContainer(container !== undefined)], env };
     },
     async forward({ machine }, { kubernetes }) {
       const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');

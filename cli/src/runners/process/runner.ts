@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { chooseShaping, deleteDisks, type NodeView, plannedCluster, runnerAbilities } from '@skep/contract';
-import { execInProcess, networkOfProcess } from '@skep/control-api/process-access';
+import { networkOfProcess } from '@skep/control-api/process-access';
 import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { sleep } from '@skep/host/timing';
@@ -65,10 +65,6 @@ export const processRunner = localRunner({
       advice: (packages) => `A client is not installed. ${describeRemedy(installing(packages))}`,
     }),
   },
-  exec: async ({ machine }) => ({
-    line: execInProcess(machine),
-    env: { PATH: process.env.PATH, TERM: process.env.TERM },
-  }),
   async forward({ machine }, _, { local, remote }) {
     const { enter, host } = networkOfProcess(machine);
     // Without its own network, a node shares 127.0.0.1 with the forwarded port, which must not lead to itself.

@@ -9,9 +9,7 @@ import type { OwnMachines } from './own-machines.ts';
 const localMs = { base: 3_000, perNode: 400 };
 const localMiB = { base: 200, perOwnAgent: 80, sharedProcesses: 100, perSharedAgent: 2 };
 
-interface LocalRunner
-  extends Omit<Runner, 'runs' | 'clusters' | 'demo'>,
-    Pick<LastingClusters, 'exec' | 'forward'> {
+interface LocalRunner extends Omit<Runner, 'runs' | 'clusters' | 'demo'>, Pick<LastingClusters, 'forward'> {
   choice(flags: RunnerFlags, content: readonly string[]): RunnerChoice;
   ownMachines(clock: Clock): OwnMachines;
   /** How many nodes have their agents in one shared process. By default, each has its own. */
@@ -22,7 +20,6 @@ interface LocalRunner
 export function localRunner({
   ownMachines,
   choice,
-  exec,
   forward,
   countSharedAgents,
   ...shared
@@ -35,7 +32,7 @@ export function localRunner({
   };
   return {
     ...shared,
-    clusters: { settings: async (_, flags, content) => choice(flags, content), exec, forward },
+    clusters: { settings: async (_, flags, content) => choice(flags, content), forward },
     runs: {
       estimate: (size) => estimate(size, countSharedAgents?.(size)),
       run,

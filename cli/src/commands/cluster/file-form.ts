@@ -1,0 +1,22 @@
+/** Reads faults and selectors as scenarios write them. */
+import { fileForm, scenarioIssues } from '@skep/contract';
+import { yamlOptions } from '@skep/contract/yaml-options';
+import * as yaml from 'yaml';
+import type * as z from 'zod';
+import { usageError } from '../../basics/failure.ts';
+
+/** Parses YAML or JSON in the file form of `schema`. `what` names it in errors. Throws `CliError`. */
+export function parseInFileForm<S extends z.ZodType>(schema: S, text: string, what: string): z.output<S> {
+  let value: unknown;
+  try {
+    value = yaml.parse(text, yamlOptions);
+  } catch (error) {
+    throw usageError(`The ${what} is neither YAML nor JSON: ${(error as Error).message.split('\n')[0]}`);
+  }
+  const parsed = fileForm(schema).safeParse(value);
+  if (parsed.success) return parsed.data;
+  const issues = scenarioIssues(parsed.error).map(({ path, message }) =>
+    path.length > 0 ? `${path.join('.')}: ${message}` : message,
+  );
+  throw usageError(`Invalid ${what}. ${issues.join(' ')} Add --help for examples.`);
+}

@@ -1,0 +1,123 @@
+/**
+ * The endpoints of `skep status`, `nodes`, `logs` and `exec`. They have their own table, because building the schemas of all
+ * endpoints takes longer than these commands' work. The other tables list each entry again, at its place in the docs.
+ */
+import * as z from 'zod';
+import { ClusterView, TorrentView } from '../cluster/cluster.ts';
+import { Disk } from '../cluster/disks.ts';
+import { ClusterName } from '../cluster/identity.ts';
+import { MAX_LOG_BYTES } from '../cluster/programs.ts';
+import { RedeploymentView } from '../cluster/redeployment.ts';
+import { FaultView } from '../faults/fault.ts';
+import { type ApiClientOptions, type BasicResponse, type ClientOf, createClient } from './client.ts';
+import { endpoint } from './endpoint.ts';
+import { cluster, clusterSlot, Secret } from './params.ts';
+import { Problem } from './problem.ts';
+
+export const inspectionEndpoints = {
+  createSignInCode: endpoint({
+    method: 'POST',
+    path: '/v1/sign-in-codes',
+    access: 'admin',
+    summary: 'Creates a code for a sign-in link. It works once, within an hour.',
+    status: 201,
+    response: z.object({ code: Secret }),
+  }),
+  getViewerToken: endpoint({
+    method: 'GET',
+    path: '/v1/viewer-token',
+    access: 'admin',
+    summary:
+      'Returns the viewer token (read-only), if there is one. You can share it or put it in the dashboard’s URL.',
+    status: 200,
+    response: z.object({ token: z.string().optional() }),
+  }),
+  listClusters: endpoint({
+    method: 'GET',
+    path: '/v1/clusters',
+    access: 'viewer',
+    summary: 'Lists all clusters.',
+    query: z.object({
+      nodes: z.enum(['all', 'none']).default('all').describe('With `none`, the lists of nodes are empty.'),
+    }),
+    status: 200,
+    response: z.array(ClusterView),
+  }),
+  getCluster: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}',
+    access: 'viewer',
+    summary: 'Returns a cluster with its lease and nodes.',
+    params: cluster,
+    status: 200,
+    response: ClusterView,
+  }),
+  listDisks: endpoint({
+    method: 'GET',
+    path: '/v1/disks',
+    access: 'viewer',
+    summary: 'Lists the disks of programs as the runner records them, also those of deleted clusters.',
+    query: z.object({ cluster: ClusterName.optional() }),
+    status: 200,
+    response: z.array(Disk),
+  }),
+  recordExec: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/execs',
+    access: 'admin',
+    summary: 'Adds to the events that someone runs a command on a node. `skep exec` calls this.',
+    params: clusterSlot,
+    body: z.strictObject({ program: z.string().min(1).max(100) }),
+    status: 204,
+    response: 'none',
+  }),
+  nodeLogs: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/logs',
+    access: 'viewer',
+    summary: 'Returns the end of the log of a slot’s current machine or of an earlier generation.',
+    params: clusterSlot,
+    query: z.object({
+      generation: z.coerce.number().int().min(1).optional(),
+      tailBytes: z.coerce.number().int().min(1).max(MAX_LOG_BYTES).default(65_536),
+    }),
+    status: 200,
+    response: 'text/plain',
+  }),
+  listRedeployments: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/redeployments',
+    access: 'viewer',
+    summary: 'Lists redeployments, newest first.',
+    params: cluster,
+    status: 200,
+    response: z.array(RedeploymentView),
+  }),
+  listTorrents: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/torrents',
+    access: 'viewer',
+    summary: 'Lists the cluster’s torrents.',
+    params: cluster,
+    status: 200,
+    response: z.array(TorrentView),
+  }),
+  listFaults: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/faults',
+    access: 'viewer',
+    summary: 'Lists injected faults, newest first.',
+    params: cluster,
+    status: 200,
+    response: z.array(FaultView),
+  }),
+} as const;
+
+/** A part of `ApiClient`, which can therefore take its place. */
+export type InspectionClient = ClientOf<typeof inspectionEndpoints, BasicResponse>;
+
+export const createInspectionClient = (options: ApiClientOptions<BasicResponse>): InspectionClient =>
+  createClient<typeof inspectionEndpoints, BasicResponse>(inspectionEndpoints, Problem, {
+    ...options,
+    parsing: { jitless: true },
+  });
