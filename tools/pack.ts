@@ -120,7 +120,7 @@ async function packConstructs(
     define: { 'import.meta.dirname': '__dirname', 'import.meta.filename': '__filename' },
     logOverride: { 'empty-import-meta': 'error' },
   });
-  const { bundleFunctions } = await import('@skep/infra/functions');
+  const { bundleFunctions } = await import('@skep/infra/function-code');
   mkdirSync(join(OUTPUT, 'functions'));
   bundleFunctions(resolve(OUTPUT, 'functions'));
   await addImageSource();
@@ -216,7 +216,7 @@ function compiledPaths(paths: Record<string, string>, prefix: string): Record<st
 
 /** Adds the Docker build context of Skep's image, for CodeBuild and for `--registry`. */
 async function addImageSource(): Promise<void> {
-  const { FileSystem } = await import('aws-cdk-lib');
+  const { FileSystem } = await import('aws-cdk-lib/core');
   const { sourceFilter } = await import('@skep/infra/image-builder');
   const source = resolve(OUTPUT, 'image-source');
   mkdirSync(source);

@@ -1,6 +1,6 @@
 /** The CDK app. It defines one stack from the context keys in ../lib/deployment-context.ts. */
 import { readFileSync } from 'node:fs';
-import { Annotations, App } from 'aws-cdk-lib';
+import { Annotations, App } from 'aws-cdk-lib/core';
 import { readDeployment } from '../lib/deployment-context.ts';
 import { SkepStack } from '../lib/skep-stack.ts';
 

@@ -1,6 +1,7 @@
 /** Records the reason for each wildcard in an IAM policy. cdk-nag reports wildcards that have none. */
-import { Stack, Validations } from 'aws-cdk-lib';
+
 import * as iam from 'aws-cdk-lib/aws-iam';
+import { Stack, Validations } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 
 /** Pass `resource` exactly as it appears in the policy, including CDK tokens. */

@@ -3,9 +3,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { tagKeys } from '@skep/contract';
 import { FREEZER_PORT } from '@skep/contract/aws/instance';
-import type { Stack } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import type { Stack } from 'aws-cdk-lib/core';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { newApp, type Resource, resourcesOf, skepStack } from '../testing/synthesis.ts';

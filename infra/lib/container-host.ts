@@ -2,9 +2,10 @@
  * The AMI, instance type and root volume of instances that run Skep's container. The default AMI already
  * contains Docker and the Session Manager agent, which keeps the boot short.
  */
-import { Token } from 'aws-cdk-lib';
+
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import type * as kms from 'aws-cdk-lib/aws-kms';
+import { Token } from 'aws-cdk-lib/core';
 
 /** The processor of the instances. Skep builds its image for it. */
 export type Architecture = 'arm64' | 'x86_64';

@@ -16,8 +16,8 @@ import {
 } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import { yamlOptions } from '@skep/contract/yaml-options';
-import { RemovalPolicy } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import { RemovalPolicy } from 'aws-cdk-lib/core';
 import { parse } from 'yaml';
 import * as z from 'zod';
 import { DeploymentName, type OptionNames } from './cluster.ts';

@@ -2,16 +2,17 @@
  * The deployment's one log group, for the functions, the build and the instances. The `lifecycle` function
  * creates and deletes it, because CloudFormation would also delete it when a failed deployment rolls back.
  */
+
+import * as iam from 'aws-cdk-lib/aws-iam';
+import type * as lambda from 'aws-cdk-lib/aws-lambda';
+import * as logs from 'aws-cdk-lib/aws-logs';
 import {
   Aws,
   type CfnResource,
   type CustomResource,
   type CustomResourceProviderBase,
   Stack,
-} from 'aws-cdk-lib';
-import * as iam from 'aws-cdk-lib/aws-iam';
-import type * as lambda from 'aws-cdk-lib/aws-lambda';
-import * as logs from 'aws-cdk-lib/aws-logs';
+} from 'aws-cdk-lib/core';
 import type { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import { lifecycleResource } from './invocation.ts';

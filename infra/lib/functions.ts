@@ -1,23 +1,16 @@
-import { writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { basename, dirname, join } from 'node:path';
-import { AssetHashType, Duration } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
 import type * as logs from 'aws-cdk-lib/aws-logs';
+import { Duration } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 import { grantLogs } from './deployment-logs.ts';
-import { isPackaged } from './packaged.ts';
-
-/** Each function's code is in lambdas/src/<name>/handler.ts. */
-export type FunctionName = 'build' | 'deploy' | 'run-tests' | 'teardown' | 'watchdog' | 'reap' | 'lifecycle';
+import { type FunctionName, functionCode, functionNames, runtime } from './function-code.ts';
 
 /** Properties of `Functions`. */
 export interface FunctionsProps {
   readonly logGroup: logs.ILogGroup;
 }
 
-const runtime = lambda.Runtime.NODEJS_24_X;
 /** Lambda's maximum, for functions that wait for slow operations. */
 const maxTimeout = Duration.minutes(15);
 
@@ -34,8 +27,6 @@ const descriptions: Record<FunctionName, { readonly description: string; readonl
   },
 };
 
-const names = Object.keys(descriptions) as FunctionName[];
-
 /**
  * The deployment's Lambda functions, each with its own role. At first a role may only write
  * logs. `Cluster` and the other constructs grant further permissions.
@@ -51,7 +42,7 @@ export class Functions extends Construct {
   constructor(scope: Construct, id: string, props: FunctionsProps) {
     super(scope, id);
     const code = functionCode();
-    this.#functions = new Map(names.map((name) => [name, this.#make(name, code, props.logGroup)]));
+    this.#functions = new Map(functionNames.map((name) => [name, this.#make(name, code, props.logGroup)]));
   }
 
   get(name: FunctionName): lambda.Function {
@@ -80,51 +71,6 @@ export class Functions extends Construct {
       environment: { NODE_OPTIONS: '--enable-source-maps' },
     });
   }
-}
-
-/** An installed package has the bundled code, so it needs neither esbuild nor the functions' dependencies. */
-function functionCode(): lambda.Code {
-  if (isPackaged) return lambda.Code.fromAsset(join(import.meta.dirname, '../functions'));
-  const tryBundle = (outdir: string) => {
-    bundleFunctions(outdir);
-    return true;
-  };
-  return lambda.Code.fromAsset(handlersFolder(), {
-    assetHashType: AssetHashType.OUTPUT,
-    // The CDK requires an image, but uses Docker only if `tryBundle` returns false.
-    bundling: { image: runtime.bundlingImage, local: { tryBundle } },
-  });
-}
-
-const load = createRequire(import.meta.filename);
-const handlersFolder = () => dirname(load.resolve('@skep/lambdas/instance-boot'));
-
-/** Bundles all functions into one existing folder, so that they share common modules. Works only in the repository. */
-export function bundleFunctions(outdir: string): void {
-  const { buildSync } = load('esbuild') as typeof import('esbuild');
-  const folder = handlersFolder();
-  const { outputFiles } = buildSync({
-    absWorkingDir: join(folder, '../..'),
-    entryPoints: names.map((name) => ({ in: join(folder, name, 'handler.ts'), out: name })),
-    // Source maps have paths relative to this folder. With the real one, the hash would depend on its place.
-    outdir: '.',
-    write: false,
-    outExtension: { '.js': '.mjs' },
-    bundle: true,
-    splitting: true,
-    platform: 'node',
-    target: 'node24',
-    format: 'esm',
-    mainFields: ['module', 'main'],
-    sourcemap: true,
-    sourcesContent: false,
-    logLevel: 'warning',
-    // CommonJS packages load Node's own modules with `require`.
-    banner: {
-      js: "import { createRequire } from 'node:module';const require = createRequire(import.meta.url);",
-    },
-  });
-  for (const { path, contents } of outputFiles) writeFileSync(join(outdir, basename(path)), contents);
 }
 
 function pascal(name: string): string {

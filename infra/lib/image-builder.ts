@@ -1,13 +1,13 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type CopyOptions, Duration, IgnoreMode } from 'aws-cdk-lib';
 import * as codebuild from 'aws-cdk-lib/aws-codebuild';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import { DockerImageAsset, Platform } from 'aws-cdk-lib/aws-ecr-assets';
 import type * as iam from 'aws-cdk-lib/aws-iam';
 import type * as logs from 'aws-cdk-lib/aws-logs';
 import { Asset } from 'aws-cdk-lib/aws-s3-assets';
+import { type CopyOptions, Duration, IgnoreMode } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 import { buildProject, grantBuild, imageRepository, readBuildSpec } from './build-project.ts';
 import { type Architecture, DEFAULT_ARCHITECTURE } from './container-host.ts';

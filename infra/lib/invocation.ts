@@ -1,7 +1,8 @@
 /** Invocations of the deployment's functions, by roles and by CloudFormation. */
-import { CustomResource, Duration } from 'aws-cdk-lib';
+
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
+import { CustomResource, Duration } from 'aws-cdk-lib/core';
 import type { Construct } from 'constructs';
 
 /** A resource that the `lifecycle` function handles. The contract's `LifecycleProperties` lists the kinds. */

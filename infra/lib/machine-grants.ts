@@ -2,9 +2,10 @@
  * EC2 permissions, limited to resources with the deployment's tag wherever IAM supports that. Launching and
  * terminating are separate grants, so that no role needs both.
  */
-import { Aws } from 'aws-cdk-lib';
+
 import type * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as iam from 'aws-cdk-lib/aws-iam';
+import { Aws } from 'aws-cdk-lib/core';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import { assignedTags, DEPLOYMENT_TAG, DISK_TAG, GROUP_TAG, MACHINE_TAG, USED_TAG } from './tags.ts';
 

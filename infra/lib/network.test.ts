@@ -1,5 +1,5 @@
 /** Checks new and imported networks, and the validation of their properties. */
-import { App, CfnResource, Fn, Stack } from 'aws-cdk-lib';
+import { App, CfnResource, Fn, Stack } from 'aws-cdk-lib/core';
 import { describe, expect, it } from 'vitest';
 import { newApp, templateOf } from '../testing/synthesis.ts';
 import { Network, type NetworkProps, selectNodeSubnets } from './network.ts';

@@ -1,5 +1,5 @@
-import { Annotations, Aws, CfnRule, Fn, Stack, Token, Validations } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import { Annotations, Aws, CfnRule, Fn, Stack, Token, Validations } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 
 /** A node subnet, in the format that the control API and the `deploy` function read. */

@@ -1,8 +1,8 @@
 import { ENGINE_PORT, type FleetSettings } from '@skep/contract';
-import { Aws, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as iam from 'aws-cdk-lib/aws-iam';
+import { Aws, Stack } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import { type ContainerHostProps, containerHost, rootVolume, type VolumeProps } from './container-host.ts';

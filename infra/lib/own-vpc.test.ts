@@ -1,7 +1,8 @@
 /** A cluster in the user's own VPC, configured with the CDK's types. */
-import { CfnParameter, Stack } from 'aws-cdk-lib';
+
 import { Match } from 'aws-cdk-lib/assertions';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import { CfnParameter, Stack } from 'aws-cdk-lib/core';
 import { describe, expect, it } from 'vitest';
 import { newApp, templateOf } from '../testing/synthesis.ts';
 import { Cluster } from './cluster.ts';

@@ -1,6 +1,6 @@
-import { RemovalPolicies, RemovalPolicy, Stack } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
 import * as kms from 'aws-cdk-lib/aws-kms';
+import { RemovalPolicies, RemovalPolicy, Stack } from 'aws-cdk-lib/core';
 import { describe, expect, it } from 'vitest';
 import { newApp } from '../testing/synthesis.ts';
 import { Cluster, type ClusterProps } from './cluster.ts';

@@ -1,7 +1,7 @@
 import type { DiskPolicy } from '@skep/contract';
-import { Annotations, CfnResource, type CustomResource, Lazy, RemovalPolicy } from 'aws-cdk-lib';
 import type * as kms from 'aws-cdk-lib/aws-kms';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
+import { Annotations, CfnResource, type CustomResource, Lazy, RemovalPolicy } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 import { lifecycleResource } from './invocation.ts';
 

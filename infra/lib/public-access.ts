@@ -1,7 +1,7 @@
 /** The security groups and the Elastic IPs of the declared cluster. The `deploy` function finds them by their tags. */
 import * as contract from '@skep/contract';
-import { Tags, Validations } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import { Tags, Validations } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 
 const { tagKeys } = contract;

@@ -1,8 +1,8 @@
 /** Lets the control API read the secrets of programs. The nodes get no right, because they share one role. */
 import { sourceFor } from '@skep/contract';
-import { ArnFormat, Aws, Stack, Token } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type { ISecret } from 'aws-cdk-lib/aws-secretsmanager';
+import { ArnFormat, Aws, Stack, Token } from 'aws-cdk-lib/core';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 
 /** A secret of your app, or the name or the complete ARN of one in Secrets Manager. */

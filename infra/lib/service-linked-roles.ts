@@ -6,9 +6,10 @@
  * `AWS::IAM::ServiceLinkedRole` does not fit. It fails if the role exists, and it deletes the role, which the
  * whole account shares, together with the stack.
  */
-import { Aws, type CustomResource } from 'aws-cdk-lib';
+
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
+import { Aws, type CustomResource } from 'aws-cdk-lib/core';
 import type { Construct } from 'constructs';
 import { lifecycleResource } from './invocation.ts';
 

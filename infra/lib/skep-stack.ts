@@ -1,7 +1,7 @@
 import { ClusterSpec, resolveGroups } from '@skep/contract';
 import { monthlyPrice } from '@skep/contract/aws/prices';
-import { Annotations, Stack, type StackProps } from 'aws-cdk-lib';
 import * as kms from 'aws-cdk-lib/aws-kms';
+import { Annotations, Stack, type StackProps } from 'aws-cdk-lib/core';
 import type { Construct } from 'constructs';
 import { Cluster, type ClusterProps } from './cluster.ts';
 import { DEFAULT_ARCHITECTURE, DEFAULT_VOLUME_GIB, defaultInstanceTypes } from './container-host.ts';

@@ -2,7 +2,7 @@
  * Tags on all resources of a deployment, including launched instances and volumes. IAM policies and the
  * `reap` function rely on them. A test compares the keys with the contract's `tagKeys`.
  */
-import { Aws, Stack, Tags } from 'aws-cdk-lib';
+import { Aws, Stack, Tags } from 'aws-cdk-lib/core';
 import type { Construct } from 'constructs';
 
 export const DEPLOYMENT_TAG = 'skep:deployment';

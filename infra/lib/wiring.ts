@@ -3,10 +3,11 @@
  * `teardown` and `reap` may terminate them. Only `teardown` may delete the disk of a lasting cluster. Like the control
  * API, the watchdog Lambda invokes `deploy` and `teardown`.
  */
-import { Aws } from 'aws-cdk-lib';
+
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import type * as logs from 'aws-cdk-lib/aws-logs';
+import { Aws } from 'aws-cdk-lib/core';
 import type { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import type { ControlPlane } from './control-plane.ts';

@@ -1,8 +1,8 @@
 /** Synthesises stacks for tests. Skips bundling the functions, which test/aws/cdk-app.test.ts covers. */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { App, Stack, type StackProps } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
+import { App, Stack, type StackProps } from 'aws-cdk-lib/core';
 import { vi } from 'vitest';
 import { SkepStack, type SkepStackProps } from '../lib/skep-stack.ts';
 

@@ -3,11 +3,13 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
+import { bundleFunctions } from '@skep/infra/function-code';
 import { stackOutputs } from 'skep/runners/aws/stack-outputs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { pathOf } from '../../tools/aws-local/account/emulator.ts';
+import { SourceCopy } from './source-copy.ts';
 
-const program = join(import.meta.dirname, '../../infra/bin/skep.ts');
+const repository = join(import.meta.dirname, '../..');
 const TIMEOUT_MS = 180_000;
 
 const scratch = mkdtempSync(join(tmpdir(), 'skep-synthesis-'));
@@ -15,15 +17,17 @@ afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
 interface Run {
   readonly context: Record<string, unknown>;
+  /** The clone whose app runs. */
+  readonly root?: string;
   readonly cwd?: string;
   /** A subfolder for the output. */
   readonly below?: string;
   readonly environment?: Record<string, string>;
 }
 
-function synthesise({ context, cwd = tmpdir(), below = '', environment = {} }: Run) {
+function synthesise({ context, root = repository, cwd = tmpdir(), below = '', environment = {} }: Run) {
   const directory = join(mkdtempSync(join(scratch, 'out-')), below);
-  const { status, stderr } = spawnSync(process.execPath, [program], {
+  const { status, stderr } = spawnSync(process.execPath, [join(root, 'infra/bin/skep.ts')], {
     cwd,
     encoding: 'utf8',
     env: {
@@ -48,6 +52,12 @@ function contents(directory: string): Record<string, string> {
   return Object.fromEntries(files.filter(([name]) => name !== 'performance-counters.json'));
 }
 
+/** The name of the asset with the code of the functions. */
+const functionsIn = (directory: string) =>
+  readdirSync(directory).find(
+    (name) => name.startsWith('asset.') && readdirSync(join(directory, name)).includes('reap.mjs'),
+  )!;
+
 /** These tests are slow. The quicker tests in ../../infra/lib cover the templates. */
 describe('the app', () => {
   const context = { stack: 'Bees', peers: '7', zones: 'eu-central-1a', expiresAt: '2027-01-31T18:00:00Z' };
@@ -70,6 +80,31 @@ describe('the app', () => {
     for (const [name, content] of Object.entries(one)) expect(other[name] === content, name).toBe(true);
   });
 
+  it('bundles the same functions into any folder', () => {
+    const folder = mkdtempSync(join(scratch, 'functions-'));
+    bundleFunctions(folder);
+    expect(contents(folder)).toEqual(contents(join(first.directory, functionsIn(first.directory))));
+  });
+
+  it('bundles the functions again after a change to a module that they import', {
+    timeout: TIMEOUT_MS,
+  }, () => {
+    const source = new SourceCopy({ environment: { HOME: scratch }, state: scratch });
+    const hasNewLine = () => {
+      const { directory } = synthesise({
+        context,
+        root: source.root,
+        environment: { CDK_VALIDATION: 'false' },
+      });
+      return Object.values(contents(join(directory, functionsIn(directory)))).some((text) =>
+        text.includes('new line 7'),
+      );
+    };
+    expect(hasNewLine()).toBe(false);
+    source.replace('contract/src/aws/lambdas.ts', /$/, "console.log('new line 7');");
+    expect(hasNewLine()).toBe(true);
+  });
+
   it('bundles every function with its dependencies', () => {
     const template = JSON.parse(readFileSync(join(first.directory, 'Skep.template.json'), 'utf8'));
     const handlers = Object.values<{ Type: string; Properties: { Handler: string } }>(template.Resources)
@@ -77,9 +112,7 @@ describe('the app', () => {
       .map(({ Properties }) => Properties.Handler)
       .filter((handler) => handler !== 'index.handler');
     expect(handlers).toHaveLength(7);
-    const asset = readdirSync(first.directory).find(
-      (name) => name.startsWith('asset.') && readdirSync(join(first.directory, name)).includes('reap.mjs'),
-    );
+    const asset = functionsIn(first.directory);
     for (const handler of handlers) {
       const program = `./${asset}/${handler.replace('.handler', '.mjs')}`;
       const loaded = spawnSync(

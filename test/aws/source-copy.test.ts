@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { FileSystem } from 'aws-cdk-lib';
+import { FileSystem } from 'aws-cdk-lib/core';
 import { expect, it, onTestFinished } from 'vitest';
 import { sourceFilter } from '../../infra/lib/image-builder.ts';
 import { imageName } from '../containers/image.ts';

@@ -13,8 +13,8 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { version } from '@skep/host/version';
 import { ImageBuilder } from '@skep/infra';
-import { App, Stack } from 'aws-cdk-lib';
 import { LogGroup } from 'aws-cdk-lib/aws-logs';
+import { App, Stack } from 'aws-cdk-lib/core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const root = join(import.meta.dirname, '../..');

@@ -117,15 +117,16 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const contexts = imageContexts(context, target, { ...own, ...appContext }, localBuild);
   const declaredSpec = hasCluster ? spec : undefined;
   const expiry = () => new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
-  const synthesize = (values: AppContext) => {
+  const synthesize = (values: AppContext, skipsValidation = false) => {
     const args = ['synth', STACK_ID, '--quiet'];
-    return changeStack(context, { ...target, args, context: { ...values, stack, expiresAt: expiry() } });
+    const appValues = { ...values, stack, expiresAt: expiry() };
+    return changeStack(context, { ...target, args, context: appValues, skipsValidation });
   };
   // A build takes minutes, so the CDK app checks the options first.
   const checked = await synthesize(contexts.forCheck);
   let plan = firstPlan(declaredSpec);
   if (existing?.bucket !== undefined) {
-    const { template } = localBuild ? await synthesize(await contexts.forPlan()) : checked;
+    const { template } = localBuild ? await synthesize(await contexts.forPlan(), true) : checked;
     plan = await planUpdate(template!, target, declaredSpec);
   }
   const store = await openDisks(account, stack);
@@ -158,7 +159,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const accepted = Object.fromEntries(plan.risks.map(({ parameter }) => [parameter, 'true']));
   const withImage = { ...(await contexts.forDeployment()), ...accepted };
   const expiresAt = expiry();
-  const change = { ...target, expiresAt, context: withImage, givenContext: flags.set };
+  const change = { ...target, expiresAt, context: withImage, givenContext: flags.set, isValidated: true };
   const outputs = await deployStack(context, change).catch(async (error) => {
     const isFirst = existing?.bucket === undefined && !context.interrupts.signal.aborted;
     for (const line of describeKept(isFirst ? await store.list().catch(() => []) : [], deployment))

@@ -25,6 +25,8 @@ import { cloneRoot, isInstalled } from '../../basics/programs.ts';
 export interface CdkOptions {
   /** Passed to the app with `--context`. */
   readonly context: Readonly<Record<string, string>>;
+  /** Skips the CDK's validation of the template, which takes longer than the rest of a synthesis. */
+  readonly skipsValidation?: boolean | undefined;
   readonly region: string;
   readonly profile?: string | undefined;
   /** Receives all output. An existing file is overwritten. */
@@ -117,13 +119,14 @@ function flagsOf({ context, profile }: CdkOptions): string[] {
 }
 
 /** Puts the current Node first on the PATH, because cdk.json starts the app with `node`. */
-function environment({ region }: CdkOptions): NodeJS.ProcessEnv {
+function environment({ region, skipsValidation }: CdkOptions): NodeJS.ProcessEnv {
   return {
     ...process.env,
     PATH: [dirname(process.execPath), process.env.PATH].join(delimiter),
     AWS_REGION: region,
     AWS_DEFAULT_REGION: region,
     CDK_DISABLE_CLI_TELEMETRY: 'true',
+    ...(skipsValidation && { CDK_VALIDATION: 'false' }),
   };
 }
 

@@ -3,14 +3,14 @@ import { join } from 'node:path';
 import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
-import { type CdkResult, runCdk } from './cdk.ts';
+import { type CdkOptions, type CdkResult, runCdk } from './cdk.ts';
 import { cdkError } from './cdk-failure.ts';
 import { advanceProgress, noProgress, progressRows } from './cdk-progress.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { watchVerification } from './region-verification.ts';
 import { watchUpdate } from './update-progress.ts';
 
-export interface StackChange {
+export interface StackChange extends Pick<CdkOptions, 'skipsValidation'> {
   readonly args: readonly string[];
   readonly deployment: TargetDeployment;
   readonly account: string;
@@ -37,6 +37,7 @@ export async function changeStack(
   const watching = isDeploying && watchUpdate(deployment, host.clock, ended.signal, printUpdate);
   const { exitCode, stderr, template, warnings } = await runCdk(change.args, {
     context: change.context,
+    skipsValidation: change.skipsValidation,
     region,
     profile,
     logFile,

@@ -24,6 +24,8 @@ export interface DeployOptions {
   readonly context: AppContext;
   /** The values that the user has given with `--set`. */
   readonly givenContext?: AppContext | undefined;
+  /** Whether an earlier synthesis has validated this stack. */
+  readonly isValidated?: boolean;
 }
 
 const POLL_MS = 5_000;
@@ -53,6 +55,7 @@ export async function deployStack(
       deployment,
       account,
       context: { ...more.context, stack, expiresAt },
+      skipsValidation: more.isValidated,
     });
     const written: unknown = JSON.parse(readFileSync(outputsFile, 'utf8'));
     return stackOutputs(stack, Object.values(written as Record<string, unknown>)[0]);
@@ -82,6 +85,7 @@ export async function destroyStack(
     deployment,
     account,
     context: { stack },
+    skipsValidation: true,
   });
   await deleteLogs(deployment, logGroup);
   await deletePushedImages(deployment);
