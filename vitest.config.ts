@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { needTags } from './test/setup/needs.ts';
-import { SlowFilesFirst } from './test/setup/sequencer.ts';
+import { ByRecordedTime } from './test/setup/sequencer.ts';
 
 const testsIn = (folders: string) => `{${folders}}/**/*.test.ts`;
 const notSources = ['**/node_modules/**', '**/dist/**'];
@@ -46,9 +46,9 @@ export default defineConfig({
         test: {
           name,
           include,
-          // Each project runs alone. System tests wait for about a third of their time, so three of them fill two
+          // Each project runs alone. System tests wait for most of their time, so five of them fill two
           // cores. More would be too many, because a real cluster that waits for a core replaces its own nodes.
-          maxWorkers: name === 'system' ? 3 : 2,
+          maxWorkers: name === 'system' ? 5 : 2,
           sequence: { groupOrder: index + 1 },
           ...(name === 'simulation' && { testTimeout: SIMULATION_MS, hookTimeout: SIMULATION_MS }),
         },
@@ -59,9 +59,9 @@ export default defineConfig({
       { name: 'slow', description: '`npm test` leaves out these unit tests. `.ci/run` runs them.' },
       ...needTags,
     ],
-    sequence: { sequencer: SlowFilesFirst },
+    sequence: { sequencer: ByRecordedTime },
     // Build once, before parallel tests start `skep`.
-    globalSetup: ['test/setup/build.ts', 'test/setup/cdk-output.ts'],
+    globalSetup: ['test/setup/build.ts', 'test/setup/shared-folders.ts'],
     setupFiles: ['test/setup/compare-bytes.ts', 'test/setup/seed.ts', 'test/setup/skip-unmet-needs.ts'],
     testTimeout: 60_000,
     hookTimeout: 60_000,

@@ -6,15 +6,15 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createNodeHost } from '@skep/host/node';
 import { runCli, startCli } from 'skep/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import * as z from 'zod';
-import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import type { EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { pathOf } from '../../tools/aws-local/account/emulator.ts';
 import { untilPrinted } from '../cli/lasting-runs.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
+import { endAtFirstFailure, STEP_MS, useAccount } from './open-account.ts';
 import { etcdImage } from './redis-image.ts';
 
-const STEP_MS = 1_200_000;
 const STACK_FILE = 'lib/store-stack.ts';
 const root = join(import.meta.dirname, '../..');
 const scratch = mkdtempSync(join(tmpdir(), 'skep-cdk-project-'));
@@ -62,7 +62,8 @@ async function expectOnEachNode(source: string): Promise<void> {
   });
 }
 
-beforeAll(async () => {
+useAccount(async (opened) => {
+  user = opened;
   mkdirSync(project);
   // `cdk init` pins its own command, but takes the newest library. That may be too new for the command.
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -72,22 +73,20 @@ beforeAll(async () => {
     "$REPOSITORY/node_modules/.bin/cdk" init app --language typescript --generate-only --no-notices
     npm install --prefer-offline --no-audit ../skep-infra-*.tgz node@22 aws-cdk-lib@${dependencies['aws-cdk-lib']}
     mkdir etcd`);
-  user = await emulatedUser();
-  await user.bootstrap();
   // Without a network, the image gets its packages from this computer.
   write('etcd/Dockerfile', blocks('dockerfile')[0]!.replace(/^FROM .*\nRUN .*/, `FROM ${etcdImage()}`));
   write('store.yaml', blocks('yaml')[0]!);
   write('update.yaml', blocks('yaml')[1]!);
   write(STACK_FILE, blocks('ts')[0]!);
-}, STEP_MS);
-afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
+});
 afterAll(async () => {
   await host.close();
   rmSync(scratch, { recursive: true, force: true });
-  expect((await user?.stop()) ?? []).toEqual([]);
-}, STEP_MS);
+});
 
 describe('a project from cdk init', { timeout: STEP_MS }, () => {
+  endAtFirstFailure();
+
   it('builds, and passes its Jest test and cfn-lint', async () => {
     expect(await shell('npx node --version')).toMatch(/^v22\./);
     const { dependencies } = JSON.parse(read('node_modules/@skep/infra/package.json'));

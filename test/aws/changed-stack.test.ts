@@ -6,12 +6,12 @@ import { promisify } from 'node:util';
 import { ENDLESS_ORPHAN_MS, StandUpAnswer, TeardownAnswer } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { runCli } from 'skep/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { afterAll, describe, expect, it, vi } from 'vitest';
+import type { EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { root } from '../../tools/current-build.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
+import { endAtFirstFailure, STEP_MS, useAccount } from './open-account.ts';
 
-const STEP_MS = 600_000;
 const oneNode = { bootstrap: 1, peers: 0 };
 const host = createNodeHost();
 let user: EmulatedUser;
@@ -27,7 +27,7 @@ function writeFile(content: object): string {
 /** Rejects with the CDK's output if it fails. */
 function cdk(...args: string[]) {
   const options = [...user.context, '--output', join(user.environment.HOME!, 'assembly')];
-  const env = { ...process.env, ...user.environment, CI: 'false' };
+  const env = { ...process.env, ...user.environment, CI: 'false', CDK_VALIDATION: 'false' };
   return promisify(execFile)(process.execPath, ['node_modules/aws-cdk/bin/cdk', ...args, ...options], {
     cwd: root,
     env,
@@ -63,22 +63,19 @@ async function expectClusters(...names: string[]): Promise<void> {
   });
 }
 
-beforeAll(async () => {
-  user = await emulatedUser();
-  await user.bootstrap();
+useAccount(async (opened) => {
+  user = opened;
   await deploy(spec('first'));
   stack = await DeployedCluster.of(user, host, 'Skep');
   await stack.api.createCluster({ body: { ...oneNode, name: 'rest' } });
   await expectClusters('first', 'rest');
   instanceFromRest = user.machines()[1]!;
-}, 2 * STEP_MS);
-afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
-afterAll(async () => {
-  await host.close();
-  expect((await user?.stop()) ?? []).toEqual([]);
-}, STEP_MS);
+});
+afterAll(() => host.close());
 
 describe('a deployed stack', { timeout: STEP_MS }, () => {
+  endAtFirstFailure();
+
   it('refuses a forgotten spec, and the name of a cluster from REST', async () => {
     const before = user.machines();
     const { stderr } = await deploy().catch((error) => error);

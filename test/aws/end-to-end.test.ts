@@ -16,6 +16,7 @@ import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/e
 import { runRumours } from '../cli/rumours.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
+import { endAtFirstFailure } from './open-account.ts';
 
 const STACK = 'Bees';
 const ACCEPTANCE = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
@@ -35,6 +36,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
   const running: Pick<Running, 'child' | 'finished'>[] = [];
   let acceptance: ReturnType<typeof startAcceptance>;
 
+  endAtFirstFailure();
   beforeAll(async () => {
     user = await emulatedUser();
   }, SET_UP_MS);

@@ -6,19 +6,25 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { DescribeRepositoriesCommand, ECRClient } from '@aws-sdk/client-ecr';
 import type { NodeView, RunRecord } from '@skep/contract';
-import { runCli, startCli } from 'skep/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { clientOf, type EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { newAccount, vcpusOf } from '../../tools/aws-local/account/front/limits.ts';
 import { runRedis } from '../cli/portable-examples.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
+import { endAtFirstFailure, STEP_MS, useAccount } from './open-account.ts';
 
-const STEP_MS = 900_000;
 const REDIS = join(import.meta.dirname, '../../examples/redis-sentinel/hunt.yaml');
 let user: EmulatedUser;
 let advised: string[];
 
-const skep = (...args: string[]) => runCli(args, user.state, user.environment);
+const {
+  skep,
+  connect: openTunnel,
+  disconnect,
+} = useAccount((opened) => {
+  user = opened;
+  Object.assign(limits(), newAccount, { missingTypes: ['c7a.medium'] });
+});
 const limits = () => user.account.front.instances.limits;
 const commandIn = (text: string) => /Run: npx skep (.*)/.exec(text)?.[1]?.split(' ') ?? [text];
 /** The emulator needs its own AMI and addresses, and this computer cannot pull a base image. */
@@ -28,15 +34,9 @@ function deploy(args: string[]) {
   return skep(...args, ...[...own, ...base].flatMap((each) => ['--set', each]), '--yes');
 }
 
-beforeAll(async () => {
-  user = await emulatedUser();
-  Object.assign(limits(), newAccount, { missingTypes: ['c7a.medium'] });
-  await user.bootstrap();
-}, STEP_MS);
-afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
-afterAll(async () => expect((await user?.stop()) ?? []).toEqual([]), STEP_MS);
-
 describe('a new account', { timeout: STEP_MS }, () => {
+  endAtFirstFailure();
+
   const ofGuide = ['aws', 'deploy', '--set', 'cluster=false', '--ttl', '4h'];
 
   it('has a doctor that names its policies and quotas', async () => {
@@ -88,12 +88,8 @@ describe('a new account', { timeout: STEP_MS }, () => {
     const [spec, file] = [join(user.state, 'lab.yaml'), join(user.state, 'honey.bin')];
     writeFileSync(spec, '{ name: lab, bootstrap: 1, index: 1, peers: 1 }');
     writeFileSync(file, randomBytes(2_000_000));
-    const tunnel = startCli(['aws', 'connect', '--json'], user.state, user.environment);
-    onTestFinished(async () => {
-      tunnel.child.kill('SIGINT');
-      await tunnel.finished;
-    });
-    const { api } = JSON.parse(await tunnel.line());
+    const api = await openTunnel();
+    onTestFinished(disconnect);
     expect(await skep('up', spec, '--api', api)).toMatchObject({ code: 0 });
     const { magnet } = JSON.parse((await skep('share', file, '--json')).stdout);
     const search = async () => (await skep('torrent', 'search', 'honey')).stderr;

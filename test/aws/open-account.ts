@@ -1,29 +1,57 @@
+/** One emulated account for all tests of a file (see README.md). */
 import { type Running, startCli } from 'skep/testing';
-import { expect, onTestFinished } from 'vitest';
-import { emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { afterAll, afterEach, beforeAll, beforeEach, expect } from 'vitest';
+import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 
-/** An emulated account for one test, with a tunnel to the latest deployment. */
-export async function openAccount() {
-  const user = await emulatedUser();
+/** This only ends a test or a hook that hangs. */
+export const STEP_MS = 1_800_000;
+
+/** Starts and bootstraps the account before the tests, and passes it to `prepare`. A denied call fails its test. */
+export function useAccount(prepare: (user: EmulatedUser) => unknown) {
+  let user: EmulatedUser;
   let tunnel: Running | undefined;
+  const start = (...args: string[]) => startCli(args, user.state, user.environment);
+  const skep = (...args: string[]) => start(...args).finished;
+
   async function disconnect(): Promise<void> {
     tunnel?.child.kill('SIGINT');
     await tunnel?.finished;
   }
-  onTestFinished(async () => {
+
+  /** Opens a new tunnel, which later commands use. Resolves with the local address of the control API. */
+  async function connect(...args: string[]): Promise<string> {
     await disconnect();
-    expect(await user.stop()).toEqual([]);
-  }, 300_000);
-  const start = (...args: string[]) => startCli(args, user.state, user.environment);
-  const skep = (...args: string[]) => start(...args).finished;
+    tunnel = start('aws', 'connect', '--json', ...args);
+    return JSON.parse(await tunnel.line()).api;
+  }
+
+  /** Runs `skep aws deploy`, and connects if it has succeeded. */
   async function deploy(...args: string[]) {
     const finished = await skep('aws', 'deploy', ...args, ...user.settings);
-    expect(finished.code, finished.stderr).toBe(0);
-    await disconnect();
-    tunnel = start('aws', 'connect', '--json');
-    await tunnel.line();
+    if (finished.code === 0) await connect();
     return finished;
   }
-  await user.bootstrap();
-  return { user, skep, deploy, disconnect };
+
+  beforeAll(async () => {
+    user = await emulatedUser();
+    await user.bootstrap();
+    await prepare(user);
+  }, STEP_MS);
+  afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
+  afterAll(async () => {
+    await disconnect();
+    expect((await user?.stop()) ?? []).toEqual([]);
+  }, STEP_MS);
+  return { start, skep, deploy, connect, disconnect };
+}
+
+/** For tests that are the steps of one journey. After a failure, the other steps would only fail for the same reason. */
+export function endAtFirstFailure(): void {
+  let hasFailed = false;
+  beforeEach(({ skip, onTestFailed }) => {
+    skip(hasFailed, 'An earlier step has failed.');
+    onTestFailed(() => {
+      hasFailed = true;
+    });
+  });
 }

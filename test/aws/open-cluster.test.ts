@@ -6,22 +6,25 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeView } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
-import { type Running, startCli } from 'skep/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { startCli } from 'skep/testing';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { type Home, homes } from '../../tools/aws-local/account/front/internet.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
+import { endAtFirstFailure, STEP_MS, useAccount } from './open-account.ts';
 import { redisImage } from './redis-image.ts';
 
-const STEP_MS = 1_800_000;
 /** In lower case, this is also the name of the cluster. */
 const STACK = 'Hive';
 const host = createNodeHost();
 let user: EmulatedUser;
 let cluster: DeployedCluster;
-let tunnel: Running | undefined;
 
-const start = (...args: string[]) => startCli(args, user.state, user.environment);
+const { start, connect } = useAccount((opened) => {
+  user = opened;
+});
+afterAll(() => host.close());
+
 const newFolder = () => mkdtempSync(join(user.environment.HOME!, 'folder-'));
 const elasticIps = () => user.account.front.elasticIps.all().map(({ address }) => address);
 const node = async (slot: string) => (await cluster.node(slot))!;
@@ -43,10 +46,7 @@ async function deploy(spec: object): Promise<string> {
   const { code, stdout, stderr } = await tryToDeploy(spec);
   expect(code, stdout + stderr).toBe(0);
   cluster = await DeployedCluster.of(user, host, STACK);
-  if (tunnel === undefined) {
-    tunnel = start('aws', 'connect', '--stack', STACK, '--json');
-    await tunnel.line();
-  }
+  await connect('--stack', STACK);
   return stdout + stderr;
 }
 
@@ -68,18 +68,6 @@ async function replace(nodes: readonly NodeView[]): Promise<void> {
   );
   for (const each of nodes) await cluster.replacement(each);
 }
-
-beforeAll(async () => {
-  user = await emulatedUser();
-  await user.bootstrap();
-}, STEP_MS);
-afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
-afterAll(async () => {
-  tunnel?.child.kill('SIGINT');
-  await tunnel?.finished;
-  await host.close();
-  expect((await user?.stop()) ?? []).toEqual([]);
-}, STEP_MS);
 
 const REDIS = 'redis-server --protected-mode no --save "" --repl-diskless-sync-delay 0 --dir $SKEP_DATA';
 const redis = { build: 'redis', disk: 'none', ready: { tcp: 6379 }, minReady: '1s' };
@@ -106,6 +94,8 @@ const askNode = async (slot: string, words: string) =>
 const eventually = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 120_000, interval: 500 });
 
 describe('an open cluster', { timeout: STEP_MS }, () => {
+  endAtFirstFailure();
+
   it('is not deployed beyond the quota of Elastic IPs, and shows their price', async () => {
     const folder = join(user.environment.HOME!, 'redis');
     mkdirSync(folder);

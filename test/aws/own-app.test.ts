@@ -11,15 +11,15 @@ import {
 } from '@aws-sdk/client-cloudwatch-logs';
 import { ReapAnswer } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { machineLogStream } from '../../lambdas/src/machine-log.ts';
-import { clientOf, type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { clientOf, type EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { root } from '../../tools/current-build.ts';
 import { COUNTER } from '../cli/kept-data.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
+import { endAtFirstFailure, STEP_MS, useAccount } from './open-account.ts';
 
-const STEP_MS = 900_000;
 const host = createNodeHost();
 let user: EmulatedUser;
 let stack: DeployedCluster;
@@ -38,10 +38,12 @@ function cdk(command: string, id: string, more: object = {}) {
   writeFileSync(
     join(cwd, 'app.mjs'),
     `import { Cluster } from '@skep/infra';
-    import { App, Stack, aws_ec2, aws_sqs } from 'aws-cdk-lib';
+    import * as ec2 from 'aws-cdk-lib/aws-ec2';
+    import * as sqs from 'aws-cdk-lib/aws-sqs';
+    import { App, Stack } from 'aws-cdk-lib/core';
     const stack = new Stack(new App(), 'Shop');
-    const machineImage = aws_ec2.MachineImage.fromSsmParameter(stack.node.getContext('amiParameter'));
-    new aws_sqs.Queue(stack, 'Orders');
+    const machineImage = ec2.MachineImage.fromSsmParameter(stack.node.getContext('amiParameter'));
+    new sqs.Queue(stack, 'Orders');
     if ('${id}') new Cluster(stack, '${id}', { machineImage, cidr: stack.node.getContext('cidr'), ...${JSON.stringify(props)} });`,
   );
   const args = [
@@ -53,25 +55,22 @@ function cdk(command: string, id: string, more: object = {}) {
   ];
   return promisify(execFile)(process.execPath, ['node_modules/aws-cdk/bin/cdk', ...args], {
     cwd,
-    env: { ...process.env, ...user.environment, CI: 'false' },
+    env: { ...process.env, ...user.environment, CI: 'false', CDK_VALIDATION: 'false' },
   });
 }
 const deploy = (id: string, more?: object) => cdk('deploy --require-approval never', id, more);
 
-beforeAll(async () => {
-  user = await emulatedUser();
+useAccount(async (opened) => {
+  user = opened;
   symlinkSync(join(root, 'node_modules'), join(user.environment.HOME!, 'node_modules'));
-  await user.bootstrap();
   await deploy('Nodes');
   stack = await DeployedCluster.of(user, host, 'Shop');
-}, STEP_MS);
-afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
-afterAll(async () => {
-  await host.close();
-  expect((await user?.stop()) ?? []).toEqual([]);
-}, STEP_MS);
+});
+afterAll(() => host.close());
 
 describe('an app with localBuild', { timeout: STEP_MS }, () => {
+  endAtFirstFailure();
+
   it.each([
     ['Database', {}, 'would replace the construct Nodes'],
     ['Database', { deploymentName: 'Other' }, 'would replace the construct Nodes'],

@@ -9,15 +9,20 @@ import {
 } from '@aws-sdk/client-ec2';
 import { InvokeCommand, LambdaClient, ListFunctionsCommand } from '@aws-sdk/client-lambda';
 import { Cluster } from '@skep/infra';
-import { App, Stack } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import * as backup from 'aws-cdk-lib/aws-backup';
+import { App, Stack } from 'aws-cdk-lib/core';
 import { expect, it } from 'vitest';
-import { clientOf } from '../../tools/aws-local/account/emulated-user.ts';
+import { clientOf, type EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { root } from '../../tools/current-build.ts';
 import { patiently, withEtcd } from '../cli/kept-data.ts';
-import { openAccount } from './open-account.ts';
+import { STEP_MS, useAccount } from './open-account.ts';
 import { etcdImage } from './redis-image.ts';
+
+let user: EmulatedUser;
+const { skep, deploy } = useAccount((opened) => {
+  user = opened;
+});
 
 /** Synthesizes the guide's backup plan, and returns whether it selects a resource with these tags. */
 function guideSelection(deploymentName: string) {
@@ -38,9 +43,8 @@ function guideSelection(deploymentName: string) {
 }
 
 it('etcd returns from snapshots after its data was ruined, and leaves a failed zone', {
-  timeout: 2_400_000,
+  timeout: STEP_MS,
 }, async () => {
-  const { user, skep, deploy } = await openAccount();
   const { instances, volumes, permissions } = user.account.front;
   const ec2 = new EC2Client(clientOf(user));
   const zones = ['a', 'b', 'c'].map((zone) => user.account.region + zone);
@@ -148,5 +152,4 @@ it('etcd returns from snapshots after its data was ruined, and leaves a failed z
     expect(await run('down', '--delete-disks', '--yes')).toMatch(/exit 0$/);
     expect(volumes.all().map(({ volumeId }) => volumeId)).toEqual([foreign.VolumeId]);
   });
-  expect(permissions.denials).toEqual([]);
 });

@@ -4,13 +4,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type NodeView, UpdateView } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
-import { type Running, startCli } from 'skep/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { afterAll, describe, expect, it, vi } from 'vitest';
+import type { EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
+import { endAtFirstFailure, STEP_MS, useAccount } from './open-account.ts';
 import { SourceCopy } from './source-copy.ts';
 
-const STEP_MS = 1_200_000;
 const STACK = 'Hive';
 const FILE = '/usr/bin/bash';
 const NEW_LINE = "console.log('This is the new line.');";
@@ -18,7 +17,6 @@ const host = createNodeHost();
 let user: EmulatedUser;
 let source: SourceCopy;
 let cluster: DeployedCluster;
-let tunnel: Running | undefined;
 
 function deploy() {
   const spec = join(user.environment.HOME!, 'cluster.yaml');
@@ -57,9 +55,8 @@ async function expectHealthy(): Promise<void> {
 
 const copiesOn = (nodes: NodeView[]) => nodes.flatMap(({ torrents }) => torrents.map(({ sha256 }) => sha256));
 
-beforeAll(async () => {
-  user = await emulatedUser();
-  await user.bootstrap();
+const { connect } = useAccount(async (opened) => {
+  user = opened;
   source = new SourceCopy(user);
   // The update must outlast several invocations, and a control API that never starts must not cost 14 minutes.
   source.replace('infra/lib/functions.ts', /^ {4}timeout: maxTimeout/m, '    timeout: Duration.minutes(4)');
@@ -67,20 +64,15 @@ beforeAll(async () => {
     /add +bootstrap-1, bootstrap-2, bootstrap-3, index-1, peer-1\n +control API +starts\n/,
   );
   cluster = await DeployedCluster.of(user, host, STACK);
-  tunnel = startCli(['aws', 'connect', '--stack', STACK, '--json'], user.state, user.environment);
-  await tunnel.line();
+  await connect('--stack', STACK);
   await succeeding(source.skep('share', FILE));
   await succeeding(source.skep('nodes', 'add'));
-}, STEP_MS);
-afterEach(() => expect(user.account.front.permissions.denials.splice(0)).toEqual([]));
-afterAll(async () => {
-  tunnel?.child.kill('SIGINT');
-  await tunnel?.finished;
-  await host.close();
-  expect((await user?.stop()) ?? []).toEqual([]);
-}, STEP_MS);
+});
+afterAll(() => host.close());
 
 describe('a second deployment', { timeout: STEP_MS }, () => {
+  endAtFirstFailure();
+
   it('replaces nothing for a new expiry', async () => {
     const before = [user.machines(), user.controlInstance()!.instanceId];
     expect(await succeeding(deploy())).toMatch(/keeps running\n +No node needs a change/);

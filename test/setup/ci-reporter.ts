@@ -1,9 +1,9 @@
 /**
  * Writes the results for `.ci/run` to the file that `--outputFile` names. It has a line `PASSED NAME` for each passed
- * test, a line `FAILED NAME` with the indented errors for each failure, and a line `TIME SECONDS PATH` for each file.
- * Unlike vitest's JSON, it has the errors outside of tests.
+ * test, a line `FAILED NAME` with the indented errors for each failure, and a line `TIME SECONDS PROJECT PATH` for each
+ * file. Unlike vitest's JSON, it has the errors outside of tests, and an interrupted run keeps its finished files.
  */
-import { writeFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import type { Reporter, SerializedError, TestModule, Vitest } from 'vitest/node';
 
 const MAX_ERROR_LENGTH = 1_500;
@@ -14,9 +14,9 @@ function failure(name: string, errors: readonly SerializedError[]): string[] {
 }
 
 /** The time for which a file occupied its worker, with imports and hooks. */
-function secondsOf(file: TestModule): number {
-  const { collectDuration, duration } = file.diagnostic();
-  return Math.round((collectDuration + duration) / 1000);
+function secondsOf(file: TestModule): string {
+  const { setupDuration, collectDuration, duration } = file.diagnostic();
+  return ((setupDuration + collectDuration + duration) / 1000).toFixed(2);
 }
 
 export default class CiReporter implements Reporter {
@@ -26,20 +26,25 @@ export default class CiReporter implements Reporter {
     this.#path = String(config.outputFile);
   }
 
-  onTestRunEnd(files: readonly TestModule[], unhandled: readonly SerializedError[]): void {
-    const lines = files.flatMap((file) => [
-      `TIME ${secondsOf(file)} ${file.relativeModuleId}`,
-      ...[file, ...file.children.allSuites()].flatMap((suite) =>
-        failure(file.relativeModuleId, suite.errors()),
-      ),
+  onTestModuleEnd(file: TestModule): void {
+    const path = file.relativeModuleId;
+    this.#write([
+      `TIME ${secondsOf(file)} ${file.project.name} ${path}`,
+      ...[file, ...file.children.allSuites()].flatMap((suite) => failure(path, suite.errors())),
       ...[...file.children.allTests('passed')].map(
-        (test) => `PASSED ${file.relativeModuleId} > ${test.fullName.replace(/[\s\p{C}]+/gu, ' ')}`,
+        (test) => `PASSED ${path} > ${test.fullName.replace(/[\s\p{C}]+/gu, ' ')}`,
       ),
       ...[...file.children.allTests('failed')].flatMap((test) =>
-        failure(`${file.relativeModuleId} > ${test.fullName}`, test.result().errors ?? []),
+        failure(`${path} > ${test.fullName}`, test.result().errors ?? []),
       ),
     ]);
-    lines.push(...failure('an error outside of the tests', unhandled));
-    writeFileSync(this.#path, lines.map((line) => `${line}\n`).join(''));
+  }
+
+  onTestRunEnd(_files: readonly TestModule[], unhandled: readonly SerializedError[]): void {
+    this.#write(failure('an error outside of the tests', unhandled));
+  }
+
+  #write(lines: readonly string[]): void {
+    appendFileSync(this.#path, lines.map((line) => `${line}\n`).join(''));
   }
 }

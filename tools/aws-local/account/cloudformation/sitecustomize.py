@@ -7,9 +7,11 @@ import http.client
 import os
 import re
 import string
+import tempfile
 import threading
 import urllib.parse
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 # The JSON of a resource. Each type of resource has other fields.
@@ -208,6 +210,32 @@ def _describe_images(ecr: Any) -> Callable[[Properties], Response]:
     return describe
 
 
+def _share_layers(ecr: Any, folder: Path) -> None:
+    """
+    Lets all repositories that use this folder have the same layers, also those of other accounts. Docker asks for a layer
+    before it pushes it. Otherwise it would compress the same base image for each repository.
+    """
+    head, upload = ecr._v2_head_blob, ecr._v2_complete_blob_upload
+
+    def head_blob(name: str, digest: str) -> Any:
+        shared = folder / Path(digest).name
+        if name in ecr._repositories and shared.is_file():
+            ecr._layer_blobs.setdefault(name, {})[digest] = shared.read_bytes()
+        return head(name, digest)
+
+    def complete_upload(name: str, *rest: object) -> Any:
+        response = upload(name, *rest)
+        for digest, content in ecr._layer_blobs.get(name, {}).items():
+            if not (folder / digest).exists():
+                with tempfile.NamedTemporaryFile(dir=folder, delete=False) as draft:
+                    draft.write(content)
+                Path(draft.name).rename(folder / digest)
+        return response
+
+    ecr._v2_head_blob = head_blob
+    ecr._v2_complete_blob_upload = complete_upload
+
+
 def _project_create(original: Create, projects: dict[str, Properties]) -> Create:
     """Keeps LogsConfig: https://docs.aws.amazon.com/codebuild/latest/APIReference/API_CloudWatchLogsConfig.html"""
 
@@ -306,6 +334,8 @@ def _patch() -> None:
     project["create"] = _project_create(project["create"], codebuild._projects)
     codebuild._make_build_record = _build_record(codebuild._make_build_record)
     ecr._describe_images = _describe_images(ecr)
+    if "SKEP_TEST_LAYERS" in os.environ:
+        _share_layers(ecr, Path(os.environ["SKEP_TEST_LAYERS"]))
     action = "CreateServiceLinkedRole"
     iam._IAM_HANDLERS[action] = _create_service_linked_role(iam._IAM_HANDLERS[action], iam._error)
 

@@ -66,7 +66,7 @@ export interface Front {
 }
 
 const LOOPBACK = '127.0.0.1';
-const RECONCILE_INTERVAL_MS = 250;
+const RECONCILE_INTERVAL_MS = 500;
 
 /** MiniStack must be running and the network must exist. */
 export async function startFront({ docker }: { docker: Docker }, options: FrontOptions): Promise<Front> {
@@ -84,12 +84,14 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   const records = new MiniStackRecords({ ec2: new EC2Client(client) });
   const images = new GuestImages({ upstream });
   const folder = mkdtempSync(join(tmpdir(), 'skep-volumes-'));
+  const imageVolume = `${label}-images`;
+  await docker.createVolume({ Name: imageVolume, Labels: { [label]: 'images' } });
   const instances = new Instances(
     {
       records,
       guests: new DockerGuests(
         { docker, images },
-        { network, label, volumes: folder, environment: guestEnvironment },
+        { network, label, volumes: folder, imageVolume, environment: guestEnvironment },
       ),
     },
     {
@@ -170,6 +172,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
       await builds.stop();
       await Promise.all([instances.stop(), internet.stop()]);
       rmSync(folder, { recursive: true });
+      await docker.getVolume(imageVolume).remove();
       await changes.idle();
       await Promise.all([proxy.close(), linkLocal.close()]);
     },

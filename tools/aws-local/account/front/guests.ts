@@ -34,6 +34,8 @@ export interface DockerGuestsOptions {
   readonly label: string;
   /** The folder with the file of each volume. */
   readonly volumes: string;
+  /** The Docker volume in which the guests share their unpacked images. */
+  readonly imageVolume: string;
   /** Variables that point each guest to the front proxy. */
   readonly environment: Readonly<Record<string, string>>;
 }
@@ -66,7 +68,7 @@ export class DockerGuests implements Guests {
   }
 
   async start({ name, image, address, userData = '' }: Parameters<Guests['start']>[0]): Promise<Guest> {
-    const { network, label, volumes, environment } = this.#options;
+    const { network, label, volumes, imageVolume, environment } = this.#options;
     const container = await this.#docker.createContainer({
       name: `${label}-${name}`,
       Hostname: `ip-${address.replaceAll('.', '-')}`,
@@ -83,7 +85,7 @@ export class DockerGuests implements Guests {
         CapAdd: ['NET_ADMIN', 'SYS_ADMIN'],
         SecurityOpt: ['apparmor=unconfined'],
         ReadonlyPaths: [],
-        Binds: [`${volumes}:/opt/volumes`],
+        Binds: [`${volumes}:/opt/volumes`, `${imageVolume}:/var/lib/emulated-docker`],
         // The guest sets up the loop device of its volume itself, so that this computer's user need not be root.
         DeviceCgroupRules: ['b 7:* rwm', 'c 10:237 rwm'],
       },

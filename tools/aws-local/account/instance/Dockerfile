@@ -12,6 +12,8 @@ RUN cd /opt/instance && chmod +x *.ts poweroff \
   && ln -s /opt/instance/curl.ts /usr/local/bin/curl \
   && ln -s /opt/instance/systemctl.ts /usr/local/bin/systemctl \
   && ln -s /opt/instance/poweroff /usr/local/bin/poweroff
+# Fill Node's compile cache, so that no guest has to strip the types again. Without their arguments, the programs fail at once.
+RUN for name in aws curl docker main systemctl; do node /opt/instance/$name.ts >/dev/null 2>&1 || true; done
 HEALTHCHECK NONE
 ENTRYPOINT ["tini", "--", "node", "/opt/instance/main.ts"]
 CMD []

@@ -26,7 +26,7 @@ import {
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { joinCgroup } from './cgroups.ts';
-import { applyLayer } from './layers.ts';
+import { mountCopy, unpack } from './layers.ts';
 
 interface ImageConfig {
   readonly Env: readonly string[] | null;
@@ -50,7 +50,6 @@ interface Manifest {
 
 const STATE = '/run/emulated-docker';
 const CONSOLE = '/proc/1/fd/1';
-const IMAGES = '/var/lib/emulated-docker';
 const DEFAULT_PATH = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 const MANIFEST_TYPE = 'application/vnd.docker.distribution.manifest.v2+json';
 
@@ -87,11 +86,9 @@ async function pull(reference: string): Promise<void> {
   };
   const ownLayers = readFileSync(join(import.meta.dirname, 'own-layers'), 'utf8');
   const isSkep = rootfs.diff_ids.join() === ownLayers && config.Cmd?.join() === 'agent';
-  const root = isSkep ? undefined : join(IMAGES, id.replace('sha256:', ''));
-  if (root !== undefined) {
-    for (const { digest } of manifest.layers)
-      await applyLayer((await fromRegistry('blobs', digest)).body!, root);
-  }
+  const digests = manifest.layers.map(({ digest }) => digest);
+  const download = async (digest: string) => (await fromRegistry('blobs', digest)).body!;
+  const root = isSkep ? undefined : await unpack(digests, download);
   mkdirSync(STATE, { recursive: true });
   writeFileSync(imageFile(reference), JSON.stringify({ ...config, root }));
   console.log(reference);
@@ -101,12 +98,8 @@ function readImage(reference: string): ImageConfig {
   return JSON.parse(readFileSync(imageFile(reference), 'utf8'));
 }
 
-/** Gives a container its own root folder. Hard links make that quick, so only new files are really its own. */
 function withOwnRoot(image: ImageConfig): ImageConfig {
-  if (image.root === undefined) return image;
-  const root = `${image.root}-${process.pid}`;
-  execFileSync('cp', ['--archive', '--link', image.root, root]);
-  return { ...image, root };
+  return image.root === undefined ? image : { ...image, root: mountCopy(image.root) };
 }
 
 async function run(args: string[]): Promise<void> {

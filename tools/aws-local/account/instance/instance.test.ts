@@ -32,6 +32,7 @@ describe('an emulated instance (needs a Docker engine and tools/aws-local/instal
     execFileSync('docker', [
       ...['run', '--detach', '--network', 'host', '--name', name],
       ...['--cap-add', 'SYS_ADMIN', '--security-opt', 'apparmor=unconfined'],
+      ...['--volume', '/var/lib/emulated-docker'],
       ...['--env', `AWS_ENDPOINT_URL=${ministack.url}`, '--env', 'AWS_REGION=eu-central-1'],
       ...['--entrypoint', 'tini', instanceImage, '--', 'sleep', 'infinity'],
     ]);
