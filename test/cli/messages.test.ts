@@ -68,24 +68,3 @@ it('counts a node behind a partition, and judges only the messages after the rec
     new Set(['4,4,', '4,3,node-3', '3,3,']),
   );
 }, 120_000);
-
-it('lets a hunt find a node that never dials again', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'skep-messages-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const command = ['/usr/bin/python3', '-IS', join(import.meta.dirname, 'relay.py')];
-  const scenario = {
-    name: 'relay',
-    cluster: { groups: { node: { count: 3, command, env: { BUG: 1 } } } },
-    messages: { nodes: 'node', within: '1s', reach: '100%', warmUp: '1s' },
-    recovery: '3s',
-    hunt: { longest: '3s', faults: ['partition'] },
-  };
-  writeFileSync(join(folder, 'relay.yaml'), JSON.stringify(scenario));
-  const { code, stdout, stderr } = await runCli(
-    ['hunt', join(folder, 'relay.yaml'), '--out', folder],
-    join(folder, 'state'),
-  );
-  expect(code, stdout + stderr).toBe(1);
-  expect(stdout).toMatch(/cut off.*node-2 (received nothing|did not get)/);
-  expect(readFileSync(globSync(join(folder, '**/finding.md'))[0]!, 'utf8')).toContain('should receive');
-}, 600_000);

@@ -1,4 +1,7 @@
-/** Resets, faults on some ports, custom faults, checks at the end and the quiet recovery, seen from inside programs. */
+/**
+ * Resets, faults on some ports, custom faults, checks at the end and the quiet recovery, seen from inside programs.
+ * test/verdicts/whole-runs has the rules that need no real process.
+ */
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +9,8 @@ import { runCli } from 'skep/testing';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { expectFaultsToReachPrograms, python } from './fault-table.ts';
 
-vi.setConfig({ testTimeout: 300_000 });
+// The runs mostly wait, so they overlap. The limit holds for each level of `describe`.
+vi.setConfig({ testTimeout: 300_000, maxConcurrency: 2 });
 const directory = mkdtempSync(join(tmpdir(), 'skep-own-faults-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string) => join(directory, name);
@@ -29,18 +33,13 @@ const custom = (fields: object) => ({
   fault: { kind: 'custom', name: 'mine', nodes: 'app-1', ...fields },
 });
 
-it('programs get resets, faults on ports and custom faults', () => expectFaultsToReachPrograms(skep));
-
-describe('a reset', () => {
-  const reset = { at: '100ms', fault: { kind: 'reset', nodes: 'app' } };
-
-  it('makes the run inconclusive if it finds no connection', async () => {
-    const { code, said } = await perform('run', idle, { timeline: [reset] });
-    expect([code, said]).toEqual([9, expect.stringContaining('It had no open TCP connection')]);
-  });
+it.concurrent('a reset makes the run inconclusive if it finds no connection', async () => {
+  const timeline = [{ at: '100ms', fault: { kind: 'reset', nodes: 'app' } }];
+  const { code, said } = await perform('run', idle, { timeline });
+  expect([code, said]).toEqual([9, expect.stringContaining('It had no open TCP connection')]);
 });
 
-it('a slow stop is over only when the program has been down for its time', async () => {
+it.concurrent('a slow stop is over only when the program has been down for its time', async () => {
   const app = { command: "trap 'sleep 3; exit' TERM; echo up; sleep 999 & wait", ready: { log: 'up' } };
   const timeline = [{ at: '0s', fault: { kind: 'stop', nodes: 'app', for: '1s' } }];
   const { read } = await perform('run', { app }, { timeline });
@@ -48,115 +47,51 @@ it('a slow stop is over only when the program has been down for its time', async
   expect(steps).toEqual(['program-stopped', 'fault-finished']);
 });
 
-it('a fault on a port that no packet uses prevents a pass', async () => {
+it.concurrent('a fault on a port that no packet uses prevents a pass', async () => {
   const fault = { kind: 'partition', nodes: 'app-1', ports: [7000], for: '1s' };
   const { code, said } = await perform('run', idle, { timeline: [{ at: '100ms', fault }] });
   expect([code, said]).toEqual([9, expect.stringContaining('no packet between nodes used port 7000')]);
 });
 
-describe('a custom fault', () => {
-  /** Exits when the file `armed` appears, as a failpoint would. */
-  const fragile = (afterwards = 'rm') => ({
-    app: {
-      command: `echo up; until test -e $SKEP_DATA/armed; do sleep 0.1; done; ${afterwards} $SKEP_DATA/armed; exit 2`,
-      ready: { log: 'up' },
-    },
-  });
-  const arm = 'touch $SKEP_DATA/armed';
-
-  it.each([
-    [
-      'its start fails',
-      { start: 'echo no quorum; exit 3' },
-      /did not happen on app-1.*exit code 3.*no quorum/,
-    ],
-    [
-      'its end keeps failing',
-      { start: 'true', end: 'false', for: '100ms', limit: '2s' },
-      /did not end on app-1/,
-    ],
-    [
-      'the declared exit does not come',
-      { start: 'true', exits: true, for: '1s' },
-      /The program did not exit/,
-    ],
-  ])('makes the run inconclusive if %s', async (_, fields, message) => {
-    const { code, said } = await perform('run', idle, { timeline: [custom(fields)] });
-    expect([code, said]).toEqual([9, expect.stringMatching(message)]);
-  });
-
-  it.each([
-    ['on no node', 'false', 9],
-    ['on one of its nodes', 'test $SKEP_SLOT = app-1', 0],
-  ])('with mayFail, it happens %s', async (_, start, expected) => {
-    const timeline = [custom({ nodes: 'app', start, mayFail: true })];
-    const { code, said } = await perform('run', idle, { timeline });
-    expect([code, said]).toEqual([
-      expected,
-      expect.stringContaining('The mine fault did not happen on app-'),
+describe.concurrent('a custom fault', () => {
+  it('with mayFail passes if it happens on one of its nodes, and quotes the output of the other', async () => {
+    const start = 'test $SKEP_SLOT = app-1 || { echo no quorum; exit 3; }';
+    const { code, said } = await perform('run', idle, {
+      timeline: [custom({ nodes: 'app', start, mayFail: true })],
+    });
+    expect([code, said.replace(/\s+/g, ' ')]).toEqual([
+      0,
+      expect.stringMatching(/The mine fault did not happen on app-2.*exit code 3.*no quorum/),
     ]);
   });
 
-  it('lasts until its commands have ended', async () => {
-    const { code, said, read } = await perform('run', idle, { timeline: [custom({ start: 'sleep 2' })] });
-    expect(code, said).toBe(0);
-    const [fault] = JSON.parse(read('runs/*/run.json')).faults;
-    expect(fault).toMatchObject({ name: 'mine', words: 'hit by mine', hasHappened: true });
-    expect(fault.forMs).toBeGreaterThanOrEqual(2_000);
-  });
-
-  it('keeps a process in the background until it ends', async () => {
-    const isFree = 'flock --nonblock $SKEP_DATA/lock true';
-    const fault = custom({
-      start: 'flock $SKEP_DATA/lock sleep 999 &',
-      end: `! ${isFree}`,
-      for: '1s',
-      limit: '5s',
-    });
-    const { code, said } = await perform('run', idle, {
-      timeline: [fault, { at: 'end', within: '5s', script: isFree }],
-    });
-    expect(code, said).toBe(0);
-  });
-
-  it('lets a process of its end command live on', async () => {
-    const fault = custom({ start: 'true', end: 'flock $SKEP_DATA/lock sleep 999 &', for: '1s' });
-    const script = { nodes: 'app-1', command: '! flock --nonblock $SKEP_DATA/lock true' };
-    const { code, said } = await perform('run', idle, { timeline: [fault, { at: 'end', script }] });
+  it('ends the processes of its start command with itself, but not those of its end command or of a script', async () => {
+    const hold = (name: string) => `flock $SKEP_DATA/${name} sleep 999 &`;
+    const isFree = (name: string) => `flock --nonblock $SKEP_DATA/${name} true`;
+    const timeline = [
+      { at: '0s', script: hold('script') },
+      custom({ start: hold('start'), end: `! ${isFree('start')}`, for: '1s', limit: '5s' }),
+      custom({ nodes: 'app-2', start: 'true', end: hold('end'), for: '1s' }),
+      { at: 'end', within: '5s', script: isFree('start') },
+      { at: 'end', script: { nodes: 'app-2', command: `! ${isFree('end')}` } },
+      { at: 'end', script: `! ${isFree('script')}` },
+    ];
+    const { code, said } = await perform('run', idle, { timeline });
     expect(code, said).toBe(0);
   });
 
   it('excuses one exit, and restarts the program only after its start command', async () => {
-    const start = `${arm}; sleep 2; touch $SKEP_DATA/prepared`;
-    const app = { ...fragile().app };
-    app.command = `test $SKEP_INCARNATION = 1 || test -e $SKEP_DATA/prepared || exit 7; ${app.command}`;
+    // The program exits when the file `armed` appears, as at a failpoint.
+    const command = `test $SKEP_INCARNATION = 1 || test -e $SKEP_DATA/prepared || exit 7
+      echo up; until test -e $SKEP_DATA/armed; do sleep 0.1; done; rm $SKEP_DATA/armed; exit 2`;
+    const start = 'touch $SKEP_DATA/armed; sleep 2; touch $SKEP_DATA/prepared';
     const timeline = [custom({ start, exits: true }), { at: 'end', script: 'test $SKEP_INCARNATION = 2' }];
-    const { code, said } = await perform('run', { app }, { timeline });
+    const { code, said } = await perform('run', { app: { command, ready: { log: 'up' } } }, { timeline });
     expect(code, said).toBe(0);
-  });
-
-  it.each([
-    ['a second exit', fragile('ls'), { start: arm, exits: true, for: '5s' }],
-    ['an exit that it has not declared', fragile(), { start: arm, for: '5s' }],
-  ])('does not excuse %s', async (_, groups, fields) => {
-    const { code, said } = await perform('run', groups, { timeline: [custom(fields)] });
-    expect([code, said]).toEqual([1, expect.stringContaining('ended with exit code 2')]);
-  });
-
-  it('works through REST, and ends when it is cancelled', async () => {
-    writeFileSync(at('up.yaml'), JSON.stringify({ name: 'lab', for: '1s', cluster: { groups: idle } }));
-    onTestFinished(async () => void (await skep(['down', '--delete-disks', '--yes'])));
-    expect(await skep(['up', at('up.yaml')])).toMatchObject({ code: 0 });
-    const log = async () => (await skep(['logs', 'app-1'])).stdout;
-    await skep(['fault', JSON.stringify(custom({ start: 'echo on', end: 'echo off', for: '1h' }).fault)]);
-    await expect.poll(log, { timeout: 30_000 }).toContain('fault start: on');
-    expect(await log()).not.toContain('off');
-    await skep(['fault', 'cancel', '1']);
-    await expect.poll(log, { timeout: 30_000 }).toContain('fault end: off');
   });
 });
 
-describe('a check at the end', () => {
+describe.concurrent('a check at the end', () => {
   it('waits for the faults and the recovery, and is repeated within its time', async () => {
     const fault = custom({ start: 'true', end: 'date +%s >$SKEP_DATA/ended', for: '2s' });
     const command = `test $(date +%s) -ge $(($(cat $SKEP_DATA/ended) + 2)) && touch $SKEP_DATA/in-time || exit 0
@@ -179,15 +114,6 @@ describe('a check at the end', () => {
     ]);
   });
 
-  it('finds the process that an earlier script has left behind', async () => {
-    const timeline = [
-      { at: '0s', script: 'flock $SKEP_DATA/lock sleep 999 &' },
-      { at: 'end', script: '! flock --nonblock $SKEP_DATA/lock true' },
-    ];
-    const { code, said } = await perform('run', idle, { timeline });
-    expect(code, said).toBe(0);
-  });
-
   it('does not blame the program for a missing tool in a pipe', async () => {
     const timeline = [{ at: 'end', script: 'no-such-tool | grep -q ok' }];
     const { code, said } = await perform('run', idle, { timeline });
@@ -201,7 +127,7 @@ describe('a check at the end', () => {
   });
 });
 
-describe('a hunt with a check and faults of its own', () => {
+describe.concurrent('a hunt with a check and faults of its own', () => {
   const hunt = (faults: unknown[], script: string, ...options: string[]) =>
     perform(
       'hunt',
@@ -213,7 +139,7 @@ describe('a hunt with a check and faults of its own', () => {
 
   it('shrinks the failure of the check to one custom fault', async () => {
     const faults = [{ name: 'spoil', start: 'touch $SKEP_DATA/spoiled' }, 'pause'];
-    const { code, said, read } = await hunt(faults, 'echo looking; ! ls $SKEP_DATA/spoiled');
+    const { code, said, read } = await hunt(faults, 'echo looking; ! ls $SKEP_DATA/spoiled', '--jobs', '3');
     expect([code, said]).toEqual([1, expect.stringMatching(/hit by spoil .*the check .* \(5 of 5 reruns\)/)]);
     expect(said).toMatch(/It also failed after app-\d was hit by spoil at \d+ s\./);
     expect(read('lab.found-1.yaml')).not.toMatch(/pause|always/);
@@ -225,69 +151,64 @@ describe('a hunt with a check and faults of its own', () => {
     expect((await hunt(['pause'], 'false')).said).toContain('The test is broken');
   });
 
-  it('counts how often each fault really happened', async () => {
-    const first = { name: 'first-only', start: 'test $SKEP_SLOT = app-1' };
-    const { code, said } = await hunt([first, never, 'reset'], 'true', '--runs', '5');
-    expect([code, said]).toEqual([
-      0,
-      expect.stringMatching(/faults +\d+ of \d+ first-only\n +not tried +reset and never\n/),
-    ]);
+  it('does not pass if no fault has happened, and says why', async () => {
+    const { code, said } = await hunt([never], 'true', '--runs', '2');
+    expect(code).toBe(9);
     expect(said).toMatch(/hit by never.*, but \d faults? did not happen/);
-    expect(said).toMatch(/The never fault did not happen on app-\d.*refused/);
-  });
-
-  it('does not pass if no fault has happened', async () => {
-    expect((await hunt([never], 'true', '--runs', '2')).code).toBe(9);
+    expect(said).toMatch(/not tried +never\n +The never fault did not happen on app-\d.*refused/);
   });
 });
 
-describe('a quiet recovery', () => {
-  /** Sends all its values to the other node at each write. With PERIODIC, it also does that twice a second. */
-  const store = python(`import http.server, os, socket, threading, time
+describe.concurrent('a quiet recovery', () => {
+  /** Sends all its values to the other node at each write. */
+  const store = python(`import http.server, os, socket, threading
 values = set()
 udp = socket.socket(type=socket.SOCK_DGRAM)
 udp.bind(('', 7000))
 def push(): udp.sendto(' '.join(values.copy()).encode(), (os.environ['SKEP_NEIGHBOURS'], 7000))
 def listen():
     while True: values.update(udp.recv(65000).decode().split())
-def repair():
-    while os.environ.get('PERIODIC'): time.sleep(0.5); push()
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         if self.path != '/': values.add(self.path[1:]); push()
         self.send_response(200); self.end_headers(); self.wfile.write(' '.join(values.copy()).encode())
     def log_message(*_): pass
-for work in (listen, repair): threading.Thread(target=work, daemon=True).start()
+threading.Thread(target=listen, daemon=True).start()
 http.server.ThreadingHTTPServer(('', 8000), Handler).serve_forever()`);
 
-  it.each([
-    { quietRecovery: false, env: {}, code: 0, message: /read the same/ },
-    {
-      quietRecovery: true,
-      env: {},
-      code: 1,
-      message: /still lacked \d+ values.*caught up only after new adds/,
-    },
-    { quietRecovery: true, env: { PERIODIC: 1 }, code: 0, message: /agreed before any new add/ },
-  ])(
-    'with $quietRecovery and $env, the run exits with $code',
-    async ({ quietRecovery, env, code, message }) => {
-      const commands = { add: 'curl -fs localhost:8000/$SKEP_VALUE', read: 'curl -fs localhost:8000' };
-      const result = await perform(
-        'run',
-        { store: { ...store, count: 2, env, ready: { tcp: 8000 } } },
-        {
-          workload: { nodes: 'store', ...commands, rate: 8, quietRecovery },
-          recovery: '3s',
-          timeline: [{ at: '500ms', fault: { kind: 'partition', nodes: 'store-1', for: '3s' } }],
-          // A run that waited for its next sample would stop the adds too late.
-          sampleInterval: '2s',
-        },
-      );
-      expect([result.code, result.said]).toEqual([code, expect.stringMatching(message)]);
-      // Skep's own pause is no outage of the store.
-      const { metrics, faults, durationMs } = JSON.parse(result.read('runs/*/run.json'));
-      expect(metrics.longestOutage).toBeLessThan(durationMs - faults[0].forMs - 3_000);
-    },
-  );
+  it('fails a store that catches up only at its next write', async () => {
+    const commands = { add: 'curl -fs localhost:8000/$SKEP_VALUE', read: 'curl -fs localhost:8000' };
+    const { code, said, read } = await perform(
+      'run',
+      { store: { ...store, count: 2, ready: { tcp: 8000 } } },
+      {
+        workload: { nodes: 'store', ...commands, rate: 8, quietRecovery: true },
+        recovery: '3s',
+        timeline: [{ at: '500ms', fault: { kind: 'partition', nodes: 'store-1', for: '3s' } }],
+        // A run that waited for its next sample would stop the adds too late.
+        sampleInterval: '2s',
+      },
+    );
+    expect([code, said]).toEqual([
+      1,
+      expect.stringMatching(/still lacked \d+ values.*caught up only after new adds/),
+    ]);
+    // Skep's own pause is no outage of the store.
+    const { metrics, faults, durationMs } = JSON.parse(read('runs/*/run.json'));
+    expect(metrics.longestOutage).toBeLessThan(durationMs - faults[0].forMs - 3_000);
+  });
+});
+
+it('programs get resets, faults on ports and custom faults', () => expectFaultsToReachPrograms(skep));
+
+it('a custom fault works through REST, and ends when it is cancelled', async () => {
+  writeFileSync(at('up.yaml'), JSON.stringify({ name: 'lab', for: '1s', cluster: { groups: idle } }));
+  onTestFinished(async () => void (await skep(['down', '--delete-disks', '--yes'])));
+  expect(await skep(['up', at('up.yaml')])).toMatchObject({ code: 0 });
+  const log = async () => (await skep(['logs', 'app-1'])).stdout;
+  await skep(['fault', JSON.stringify(custom({ start: 'echo on', end: 'echo off', for: '1h' }).fault)]);
+  await expect.poll(log, { timeout: 30_000, interval: 250 }).toContain('fault start: on');
+  expect(await log()).not.toContain('off');
+  await skep(['fault', 'cancel', '1']);
+  await expect.poll(log, { timeout: 30_000, interval: 250 }).toContain('fault end: off');
 });

@@ -1,20 +1,20 @@
-/** Each check of the workload must find its planted bug on real processes, and pass the correct store. */
+/** Workloads on real processes. test/verdicts/whole-runs/workloads.test.ts has more stores. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
-import { afterAll, describe, expect, it } from 'vitest';
-import { runStore, type StoreOptions } from './planted-store.ts';
+import { afterAll, describe, expect, it, vi } from 'vitest';
+import { expectSlowStoreNotToFail, runStore, type StoreOptions } from './planted-store.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-workload-'));
 afterAll(() => rmSync(directory, { recursive: true }));
-const test = (options: StoreOptions) =>
-  runStore(
-    (args) => runCli([...args, '--runner', 'process'], mkdtempSync(join(directory, 'state-'))),
-    options,
-  );
+const skep = (args: string[]) =>
+  runCli([...args, '--runner', 'process'], mkdtempSync(join(directory, 'state-')));
+const test = (options: StoreOptions) => runStore(skep, options);
 
-// The runs mostly wait, so the test of a broken command overlaps with the others.
+// The runs mostly wait, so they overlap.
+vi.setConfig({ maxConcurrency: 3 });
+
 describe.concurrent('a workload', { timeout: 300_000 }, () => {
   it('is a broken test if no add succeeds, and shows the command', async () => {
     const { code, said } = await test({ workload: { add: 'echo no such option >&2; exit 3', rate: 1 } });
@@ -24,76 +24,55 @@ describe.concurrent('a workload', { timeout: 300_000 }, () => {
     expect(code).toBe(9);
   });
 
-  describe('on a store', { concurrent: false }, () => {
-    it('passes the correct one, while nodes join and leave', async () => {
-      const timeline = [
-        { at: '1s', fault: { kind: 'pause', nodes: 'store-2', for: '3s' } },
-        { at: '1s', join: { group: 'store' } },
-        // The node must answer before it leaves, and a busy computer can begin the pause a second late.
-        { at: '9s', leave: 'store-2' },
-      ];
-      const { code, said, record, history } = await test({ timeline });
-      expect(code, said).toBe(0);
-      expect(said).toMatch(/converges +2 nodes read the same \d+ values \(skipped store-2, which has left\)/);
-      expect(record.metrics).toMatchObject({ lost: 0, stale: 0 });
-      // The pause has not touched the commands, and Skep has waited for their answers.
-      const slow = history.filter((each) => each.kind === 'add' && each.endedMs - each.beganMs > 1_000);
-      expect(slow).toContainEqual(expect.objectContaining({ slot: 'store-2', code: 0 }));
-    });
+  it('passes the correct store, while nodes join and leave', async () => {
+    const timeline = [
+      { at: '1s', fault: { kind: 'pause', nodes: 'store-2', for: '3s' } },
+      { at: '1s', join: { group: 'store' } },
+      // The node must answer before it leaves, and a busy computer can begin the pause a second late.
+      { at: '9s', leave: 'store-2' },
+    ];
+    const { code, said, record, history } = await test({ timeline });
+    expect(code, said).toBe(0);
+    expect(said).toMatch(/converges +2 nodes read the same \d+ values \(skipped store-2, which has left\)/);
+    expect(record.metrics).toMatchObject({ lost: 0, stale: 0 });
+    // The pause has not touched the commands, and Skep has waited for their answers.
+    const slow = history.filter((each) => each.kind === 'add' && each.endedMs - each.beganMs > 1_000);
+    expect(slow).toContainEqual(expect.objectContaining({ slot: 'store-2', code: 0 }));
+  });
 
-    it.each([
-      ['whose adds take 8 s', 'sleep 8', 'store-1, store-2'],
-      ['whose replica refuses adds', '[ $SKEP_SLOT = store-1 ]', 'store-1'],
-      ['whose shards accept one value in five', 'echo $SKEP_VALUE | grep -q [05]$', 'store-1, store-2'],
-    ])('passes one %s, without a warning', async (_, condition, writers) => {
-      const { code, said, record } = await test({
-        workload: { add: `${condition} && bash ask.sh 127.0.0.1 $SKEP_VALUE`, rate: 2 },
-      });
-      expect([code, record.warnings], said).toEqual([0, undefined]);
-      expect(said).toContain(` ${writers} acknowledged an add at the end`);
-    });
+  it('does not blame a slow store', () => expectSlowStoreNotToFail(skep));
 
-    it('finds a node that never adds again', async () => {
-      const add = '[ $SKEP_INCARNATION = 1 ] && bash ask.sh 127.0.0.1 $SKEP_VALUE';
-      const { failed, said } = await test({ workload: { add } });
-      expect(failed, said).toEqual(['recovers']);
-      expect(said).toMatch(/store-1 acknowledged no add .* but store-2 did/);
-    });
+  it('finds lost values through separate clients', async () => {
+    const groups = { client: { files: ['ask.sh'] } };
+    const workload = {
+      nodes: 'client',
+      add: 'bash ask.sh store-1 $SKEP_VALUE',
+      read: 'bash ask.sh store-1',
+    };
+    const { failed, said, record, history } = await test({ bug: 'amnesia', groups, workload });
+    expect(failed, said).toEqual(['durable', 'linearizable', 'ordered']);
+    expect(said).toMatch(
+      /client-1 acknowledged \d+ values between .* No node has them\.\n +\| add of v\w+ on client-1 .* printed "ok"/,
+    );
+    expect(said).toContain('this compares clients, and not replicas');
+    expect(history.filter(({ mark }) => mark === 'lost')).toHaveLength(record.metrics.lost!);
+  });
 
-    it('finds lost values through separate clients', async () => {
-      const groups = { client: { files: ['ask.sh'] } };
-      const workload = {
-        nodes: 'client',
-        add: 'bash ask.sh store-1 $SKEP_VALUE',
-        read: 'bash ask.sh store-1',
-      };
-      const { failed, said, record, history } = await test({ bug: 'amnesia', groups, workload });
-      expect(failed, said).toEqual(['durable', 'linearizable', 'ordered']);
-      expect(said).toMatch(
-        /client-1 acknowledged \d+ values between .* No node has them\.\n +\| add of v\w+ on client-1 .* printed "ok"/,
-      );
-      expect(said).toContain('this compares clients, and not replicas');
-      expect(history.filter(({ mark }) => mark === 'lost')).toHaveLength(record.metrics.lost!);
-    });
+  it.each([
+    ['deadlock', /No add was acknowledged after/],
+    ['refuses', /exited with 1, and printed "no answer"/],
+  ])('finds the bug %s', async (bug, message) => {
+    const { failed, said } = await test({ bug, workload: { promises: [] } });
+    expect(failed, said).toEqual(['recovers']);
+    expect(said).toMatch(message);
+  });
 
-    it.each([
-      ['frozen', [], ['converges'], /store-2 lacks \d+ values that other nodes have/],
-      ['twice', ['durable', 'ordered'], ['ordered'], /has v\w+ twice/],
-      ['deadlock', [], ['recovers'], /No add was acknowledged after/],
-      ['refuses', [], ['recovers'], /exited with 1, and printed "no answer"/],
-    ])('finds the bug %s', async (bug, promises, expected, message) => {
-      const { failed, said } = await test({ bug, workload: { promises } });
-      expect(failed, said).toEqual(expected);
-      expect(said).toMatch(message);
-    });
-
-    it('finds stale reads on a node that is cut off', async () => {
-      const timeline = [{ at: '1s', fault: { kind: 'partition', nodes: 'store-2', for: '5s' } }];
-      const { failed, said } = await test({ bug: 'stale', timeline });
-      expect(failed, said).toEqual(['linearizable']);
-      expect(said).toMatch(
-        /The read of store-2 at .*, while it was cut off, lacks v\w+, which store-\d had acknowledged/,
-      );
-    });
+  it('finds stale reads on a node that is cut off', async () => {
+    const timeline = [{ at: '1s', fault: { kind: 'partition', nodes: 'store-2', for: '5s' } }];
+    const { failed, said } = await test({ bug: 'stale', timeline });
+    expect(failed, said).toEqual(['linearizable']);
+    expect(said).toMatch(
+      /The read of store-2 at .*, while it was cut off, lacks v\w+, which store-\d had acknowledged/,
+    );
   });
 });

@@ -54,14 +54,10 @@ def own(value: str) -> str:
 
 def pass_on(value: str) -> str:
     global cache
-    if BUG == "frozen" and not value and os.path.exists(PATH):
-        return cache
     try:
         answer = ask("store-1", value)
     except OSError:
         answer = ""
-    if not answer and BUG == "frozen" and cache:
-        open(PATH, "w").close()
     if not value and answer:
         cache = answer
     if not answer and BUG == "stale" and not value:

@@ -1,27 +1,11 @@
 /** Whole runs in which the limit, the scenario or Skep is in the way. See docs/reference/verdicts.md. */
-import type { RunRecord } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
+import { expectResults, fault, textOf } from './results.ts';
 import { noErrors, servesAgain, workload } from './scenarios.ts';
-import type { Bug } from './scripted-store.ts';
 import { simulatedRun } from './simulated-run.ts';
 
-const fault = (kind: string, nodes: string, fields = {}, at = '2s') => ({
-  at,
-  fault: { kind, nodes, ...fields },
-});
 const expecting = (...metrics: object[]) => ({ expect: { metrics } });
 const partition = fault('partition', 'store-3', { for: '10s' });
-const textOf = ({ verdict, problem, expectations, warnings = [] }: RunRecord) =>
-  [`${verdict}: ${problem}`, ...expectations.map(({ detail }) => detail), ...warnings].join('\n');
-
-type Row = readonly [name: string, scenario: object, result: RegExp, bug?: Bug];
-
-function expectResults(...rows: Row[]): void {
-  for (const [name, scenario, result, bug] of rows)
-    it(name, { timeout: 60_000 }, async () =>
-      expect(textOf(await simulatedRun(scenario, bug))).toMatch(result),
-    );
-}
 
 describe('the limit', () => {
   const late = { when: { metric: 'store.ticks', atLeast: 20 }, fault: partition.fault };

@@ -2,6 +2,7 @@
 import { planStudy } from '@skep/experiments';
 import {
   findingInWords,
+  findingReport,
   Hunt,
   type HuntPort,
   scenarioWith,
@@ -43,16 +44,20 @@ async function hunted(fields: object, bug: Bug, seed = '1') {
   await hunt.run();
   const [finding] = hunt.findings;
   const words = timelineInWords(finding!.run.timeline, hunt.targets);
-  return { finding: finding!, words, sentence: findingInWords(finding!, hunt.targets), trials, shown };
+  const sentence = findingInWords(finding!, hunt.targets);
+  const facts = { targets: hunt.targets, command: 'skep run', unusualLines: [], scripts: new Map() };
+  return { finding: finding!, words, sentence, report: findingReport(finding!, facts), trials, shown };
 }
 
 it.each(['1', '2', '3'])(
   'saves the one fault that breaks a slow program, although a later one cures it (seed %s)',
   async (seed) => {
     const fields = { messages, recovery: '30s', hunt: { faults: ['power'] } };
-    const { finding, words } = await hunted(fields, 'stops relaying after a restart', seed);
+    const { finding, words, sentence, report } = await hunted(fields, 'stops relaying after a restart', seed);
     expect(words).toMatch(/^store-2 was killed by a power cut at \d+ s for \d+ s$/);
     expect(finding.reruns).toMatchObject({ failed: 5, of: 5 });
+    expect(sentence).toMatch(/power cut.*store-4 (received nothing|did not get)/);
+    expect(report).toContain('should receive');
   },
   600_000,
 );

@@ -40,7 +40,12 @@ export type Bug =
   | 'finishes early'
   | 'falls silent'
   | 'serves nothing after a restart'
+  | 'refuses adds'
+  | 'never adds after a restart'
+  | 'repeats a value after a restart'
   /** These hit every node. The new version is the one with the variable `VERSION`. */
+  | 'takes 8 s for an add'
+  | 'accepts one value in five'
   | 'cannot read the new data'
   | 'cannot read the data once all are new'
   | 'loses values in its migration'
@@ -211,7 +216,9 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     await sleep(this.#host.clock, 10);
     while (this.#has('keeps its clients waiting') && this.#program?.state === 'paused')
       await sleep(this.#host.clock, 100);
-    const cannotWrite = value !== undefined && this.#isDiskFull && !this.#has('ignores a full disk');
+    if (value !== undefined && this.#store.bug === 'takes 8 s for an add')
+      await sleep(this.#host.clock, 8_000);
+    const cannotWrite = value !== undefined && this.#refuses(value);
     const code = Number(!this.#serves || shell.state === 'ended' || cannotWrite);
     if (code === 0 && value) this.#add(value);
     else if (code === 0) shell.print(this.#read().join('\n'));
@@ -250,6 +257,16 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     return this.#peers.length > 0;
   }
 
+  get #hasRestarted(): boolean {
+    return this.#store.restartsMs.has(this.#slot);
+  }
+
+  #refuses(value: string): boolean {
+    if (this.#isDiskFull) return !this.#has('ignores a full disk');
+    if (this.#store.bug === 'accepts one value in five') return !/[05]$/.test(value);
+    return this.#has('refuses adds') || (this.#has('never adds after a restart') && this.#hasRestarted);
+  }
+
   #add(value: string): void {
     if (this.#showsEarly('loses values') || this.#isDiskFull || this.#isShuttingDown) return;
     this.#store.log.push(value);
@@ -264,6 +281,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     if (isSpoiled) return [];
     if (this.#has('invents a value'))
       return [...log, ...log.slice(pastValues, pastValues + 1).map((value) => `${value.slice(0, -4)}9999`)];
+    if (this.#has('repeats a value after a restart') && this.#hasRestarted) return [...log, log[0]!];
     const lacks = this.#has('never catches up') || this.#has('catches up at the next add');
     return lacks ? log.filter((value) => !this.#missed.has(value)) : log;
   }
@@ -327,11 +345,10 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     if (this.#has('falls silent') && ticks > 4) return;
     const hasFallenBehind =
       this.#has('falls behind') && this.#host.clock.now() >= this.#firstStartMs + EARLY.untilMs;
-    const hasRestarted = this.#store.restartsMs.has(this.#slot);
     const metrics = {
       errors: Number(isSpoiled || this.#showsEarly('counts an error')),
       lag: Number(isSpoiled || this.#has('lags behind') || hasFallenBehind),
-      serves: Number(this.#serves && !(hasRestarted && this.#has('serves nothing after a restart'))),
+      serves: Number(this.#serves && !(this.#hasRestarted && this.#has('serves nothing after a restart'))),
       ticks,
     };
     program.print({ metrics });

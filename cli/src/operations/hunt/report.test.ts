@@ -58,6 +58,25 @@ it('names the kinds that it has not tried, counts the adds, and advises power on
   expect(summaryOf(results).join()).toContain('add `power`');
 });
 
+it('counts how often a fault really happened, and says why one never did', () => {
+  const withFaults = (...faults: object[]) => {
+    const result = run('passed', { action: 0 });
+    return { ...result, record: { ...result.record, faults } };
+  };
+  const first = { kind: 'custom', name: 'first-only' };
+  const never = { kind: 'custom', name: 'never', problem: 'It was refused.' };
+  const results = [
+    withFaults({ ...first, hasHappened: true }, never),
+    withFaults(
+      { ...first, problem: 'It is the second.' },
+      { kind: 'reset', problem: 'It had no connection.' },
+    ),
+  ];
+  expect(summaryOf(results, { faults: [first, never, 'reset'] }).join('\n')).toMatch(
+    /faults +1 of 2 first-only\n +not tried +reset and never\n +It was refused\.\n +It had no connection\.\n/,
+  );
+});
+
 it('advises a crash if only full disks were tried', () => {
   const results = [run('passed', { atMs: 0, kind: 'disk', fault: { kind: 'disk' } })];
   expect(summaryOf(results, { faults: ['disk'] }).join()).toContain('Add `crash`');

@@ -1,0 +1,44 @@
+/** Each check of a workload finds its bug in a whole run, and passes the stores that are only unusual. */
+import { describe, expect, it } from 'vitest';
+import { expectResults, fault, textOf } from './results.ts';
+import { workload } from './scenarios.ts';
+import { simulatedRun } from './simulated-run.ts';
+
+const timeline = [fault('crash', 'store-2', { for: '3s' })];
+const all = 'store-1, store-2, store-3, store-4';
+
+it.each([
+  ['takes 8 s for an add', all],
+  ['refuses adds', 'store-1, store-3, store-4'],
+  ['accepts one value in five', all],
+] as const)('passes a store that %s, without a warning', async (bug, writers) => {
+  const promises = ['durable', 'linearizable', 'ordered'];
+  const record = await simulatedRun({ workload: { ...workload, promises }, timeline, recovery: '6s' }, bug);
+  expect([record.verdict, record.warnings], textOf(record)).toEqual(['passed', undefined]);
+  expect(textOf(record)).toContain(`\n${writers} acknowledged an add at the end`);
+});
+
+it.each([
+  ['never adds after a restart', ['durable'], 'recovers', /store-2 acknowledged no add .* but store-1.* did/],
+  ['never catches up', [], 'converges', /store-2 lacks \d+ values that other nodes have/],
+  ['repeats a value after a restart', ['durable', 'ordered'], 'ordered', /has v\w+ twice/],
+] as const)('fails a store that %s', async (bug, promises, check, message) => {
+  const record = await simulatedRun({ workload: { ...workload, promises }, timeline, recovery: '6s' }, bug);
+  expect(record.expectations.filter(({ outcome }) => outcome === 'failed')).toMatchObject([
+    { expectation: check, detail: expect.stringMatching(message) },
+  ]);
+});
+
+describe('a store that catches up only at the next add', () => {
+  const withRecovery = (quietRecovery: boolean) => ({
+    workload: { ...workload, quietRecovery },
+    timeline: [fault('partition', 'store-2', { for: '3s' })],
+    recovery: '3s',
+  });
+  const bug = 'catches up at the next add';
+  expectResults(
+    ['passes an ordinary recovery', withRecovery(false), /^passed.*read the same/s, bug],
+    ['fails a quiet recovery', withRecovery(true), /^failed.*caught up only after new adds/s, bug],
+    ['differs from one that catches up by itself', withRecovery(true), /^passed.*agreed before any new add/s],
+  );
+});
