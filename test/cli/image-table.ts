@@ -1,7 +1,8 @@
 /** An image is the same on every runner. These images come from a repository with the usual layout. */
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { RunRecord } from '@skep/contract';
 import { expect, onTestFinished } from 'vitest';
 import { BASE_IMAGE } from '../containers/image.ts';
 import type { RunSkep } from './portable-examples.ts';
@@ -9,7 +10,7 @@ import type { RunSkep } from './portable-examples.ts';
 /** The stages of images/docker/app.Dockerfile. images/src/report.pl has the checks. */
 const targets = ['noshell', 'ownuser', 'dropsrights'];
 
-/** Runs a node of each image, without a `command`, and crashes it once. `env` reaches all of them. */
+/** Runs a node of each image, without a `command`, and crashes it once. `env` reaches all of them. Returns the record. */
 export async function expectImagesToRunUnchanged(run: RunSkep, env: Record<string, string> = {}) {
   const repository = mkdtempSync(join(tmpdir(), 'skep-images-'));
   onTestFinished(() => rmSync(repository, { recursive: true }));
@@ -41,4 +42,6 @@ export async function expectImagesToRunUnchanged(run: RunSkep, env: Record<strin
   const { code, stdout, stderr } = await run(['run', file, '--out', join(repository, 'runs')]);
   expect(code, stdout + stderr).toBe(0);
   expect(stderr).toMatch(/The nodes get \.\.\/\.\.\/src as src \(1 file, .*The context of .* \(3 files, /s);
+  const record: RunRecord = JSON.parse(readFileSync(globSync(`${repository}/runs/*/run.json`)[0]!, 'utf8'));
+  return record;
 }

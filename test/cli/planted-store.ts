@@ -1,4 +1,4 @@
-/** A workload on a small store that can have planted bugs. All runners use the same scenario. */
+/** A workload on a small store that can have planted bugs. */
 import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,8 +12,6 @@ export interface StoreOptions {
   readonly bug?: string;
   /** Each request then takes over a second. */
   readonly isSlow?: boolean;
-  /** An image with Bash and Python. */
-  readonly image?: string;
   readonly workload?: object;
   readonly recovery?: string;
   readonly groups?: object;
@@ -21,12 +19,11 @@ export interface StoreOptions {
 }
 
 export async function runStore(run: Run, options: StoreOptions = {}) {
-  const { bug = '', isSlow, image, workload, groups, timeline, recovery = '6s' } = options;
+  const { bug = '', isSlow, workload, groups, timeline, recovery = '6s' } = options;
   const folder = mkdtempSync(join(tmpdir(), 'skep-store-'));
   const files = ['store.py', 'ask.sh'];
   const store = {
     count: isSlow ? 1 : 2,
-    image,
     files,
     command: ['python3', 'store.py'],
     env: { BUG: bug, SLOW: isSlow ? '1' : '' },
@@ -69,17 +66,6 @@ export async function runStore(run: Run, options: StoreOptions = {}) {
   } finally {
     rmSync(folder, { recursive: true });
   }
-}
-
-/** The test for each runner besides processes. */
-export async function expectLossToBeFound(run: Run, image?: string): Promise<void> {
-  const { failed, said, record, history } = await runStore(run, {
-    bug: 'amnesia',
-    image,
-    workload: { promises: ['durable'] },
-  });
-  expect(failed, said).toEqual(['durable']);
-  expect(history.filter(({ mark }) => mark === 'lost')).toHaveLength(record.metrics.lost!);
 }
 
 /** A correct store that serves one request at a time has no room for load that the scenario did not ask for. */

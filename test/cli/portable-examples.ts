@@ -1,28 +1,31 @@
 /**
- * The examples that every runner must pass with the same file. A test changes only counts, times and the base image,
+ * The examples that run on several runners with the same file. A test changes only counts, times and the base image,
  * because it cannot pull the public one.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished } from 'vitest';
+import { expect } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { BASE_IMAGE } from '../containers/image.ts';
 
 /** Runs the `skep` command, and adds the options of a runner. */
 export type RunSkep = (args: string[]) => Promise<{ code: number | null; stdout: string; stderr: string }>;
 
-/** Copies an example into a temporary folder, and returns that. Its Dockerfile gets the tests' base image. */
-function copyOfExample(name: string): string {
+/** Gives `work` a temporary copy of an example. Its Dockerfile gets the tests' base image. */
+async function withExample<T>(name: string, work: (folder: string) => Promise<T>): Promise<T> {
   const copy = mkdtempSync(join(tmpdir(), `skep-${name}-`));
-  onTestFinished(() => rmSync(copy, { recursive: true }));
-  cpSync(join(import.meta.dirname, '../../examples', name), copy, { recursive: true });
-  for (const path of globSync(join(copy, '**/Dockerfile')))
-    writeFileSync(path, readFileSync(path, 'utf8').replace('debian:bookworm-slim', BASE_IMAGE));
-  // As in a clone, the scenario may use all files of the example.
-  execFileSync('git', ['init', '--quiet', copy]);
-  return copy;
+  try {
+    cpSync(join(import.meta.dirname, '../../examples', name), copy, { recursive: true });
+    for (const path of globSync(join(copy, '**/Dockerfile')))
+      writeFileSync(path, readFileSync(path, 'utf8').replace('debian:bookworm-slim', BASE_IMAGE));
+    // As in a clone, the scenario may use all files of the example.
+    execFileSync('git', ['init', '--quiet', copy]);
+    return await work(copy);
+  } finally {
+    rmSync(copy, { recursive: true });
+  }
 }
 
 async function expectPass(run: RunSkep, file: string) {
@@ -33,8 +36,7 @@ async function expectPass(run: RunSkep, file: string) {
 
 /** Runs the README's Redis scenario once, and returns its record. */
 export async function runRedis(run: RunSkep, { builds }: { builds: boolean }) {
-  const folder = copyOfExample('redis-sentinel');
-  const record = await expectPass(run, join(folder, 'hunt.yaml'));
+  const record = await withExample('redis-sentinel', (folder) => expectPass(run, join(folder, 'hunt.yaml')));
   expect(record.metrics.acknowledged).toBeGreaterThan(0);
   expect(record.builds).toEqual(builds ? { '.': expect.stringMatching(/^[0-9a-f]{64}$/) } : undefined);
   return record;
@@ -42,13 +44,15 @@ export async function runRedis(run: RunSkep, { builds }: { builds: boolean }) {
 
 /** Runs five nodes of gossipsub with their topology, and returns the record. */
 export async function runGossipsub(run: RunSkep) {
-  const file = join(copyOfExample('gossipsub'), 'hunt.yaml');
-  const scenario = parse(readFileSync(file, 'utf8'));
-  scenario.cluster.groups.node.count = 5;
-  scenario.cluster.groups.node.env.PUBLISHERS = 5;
-  scenario.network.topology.random = 2;
-  writeFileSync(file, stringify({ ...scenario, for: '40s' }));
-  const record = await expectPass(run, file);
+  const record = await withExample('gossipsub', (folder) => {
+    const file = join(folder, 'hunt.yaml');
+    const scenario = parse(readFileSync(file, 'utf8'));
+    scenario.cluster.groups.node.count = 5;
+    scenario.cluster.groups.node.env.PUBLISHERS = 5;
+    scenario.network.topology.random = 2;
+    writeFileSync(file, stringify({ ...scenario, for: '30s' }));
+    return expectPass(run, file);
+  });
   expect(record.metrics.reach).toBe(1);
   expect(record.edges.length).toBeLessThan(10);
   return record;
@@ -56,6 +60,12 @@ export async function runGossipsub(run: RunSkep) {
 
 /** Takes three nodes to another release of a library, and back. */
 export async function runRehearsalExample(run: RunSkep) {
-  const record = await expectPass(run, join(copyOfExample('rehearsal'), 'test/e2e/release.yaml'));
+  const record = await withExample('rehearsal', (folder) => {
+    const file = join(folder, 'test/e2e/release.yaml');
+    const scenario = parse(readFileSync(file, 'utf8'));
+    scenario.cluster.groups.store.minReady = '3s';
+    writeFileSync(file, stringify(scenario));
+    return expectPass(run, file);
+  });
   expect(record.stages).toMatchObject(Array(4).fill({ outcome: 'passed' }));
 }

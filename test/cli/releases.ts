@@ -62,7 +62,7 @@ export function writeRelease(field: CodeField, { group = {}, scenario = {} } = {
   const [file, out] = [join(folder, 'release.yaml'), join(folder, 'out')];
   writeFileSync(
     file,
-    JSON.stringify({ name: 'release', ...versions, workload, recovery: '5s', ...scenario }),
+    JSON.stringify({ name: 'release', ...versions, workload, recovery: '3s', ...scenario }),
   );
   return { args: ['run', file, '--out', out], out };
 }

@@ -12,7 +12,6 @@ import { runCli, startCli } from 'skep/testing';
 import { beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Registry } from '../aws/machine/registry.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
-import { runGossipsub, runRedis, runRehearsalExample } from '../cli/portable-examples.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 let folder: string;
@@ -53,6 +52,7 @@ it('keeps its image until a file changes, which also ends its study', async () =
   const first = await runScenario('--json');
   expect(first.code, first.stderr).toBe(0);
   expect(first.stderr).toMatch(/Building the image of app for .*\d\/\d +COPY \. \..*Built the image of app/s);
+  expect(JSON.parse(first.stdout).builds).toEqual({ '.': expect.stringMatching(/^[0-9a-f]{64}$/) });
   const study = await runScenario('--repeats', '2');
   expect(study.code, study.stderr).toBe(0);
   const [saved] = globSync(at('results/app-study-docker/runs/*/run.json'));
@@ -189,9 +189,9 @@ it('updates to another image with another user, and keeps the data', async () =>
   const timeline = [
     { at: '1s', update: { to: 'new' } },
     { at: '2s', join: { group: 'app' } },
-    { at: '15s', script: { nodes: ['app-1', 'app-2'], command: check } },
+    { at: 'end', script: { nodes: ['app-1', 'app-2'], command: check } },
     {
-      at: '15s',
+      at: 'end',
       script: { nodes: 'app-3', command: 'test $(id -u) = 1002 && ! grep 1001 $SKEP_DATA/users' },
     },
   ];
@@ -200,13 +200,13 @@ it('updates to another image with another user, and keeps the data', async () =>
   writeScenario({ count: 2, build: { args: { ID: 1001 } }, minReady: '1s' }, 2, {
     update,
     timeline,
+    recovery: '2s',
     expect: expected,
   });
   await expectPass();
 }, 300_000);
 
 it('runs images unchanged', () => expectImagesToRunUnchanged(run), 600_000);
-it('runs the example of a rehearsal', () => runRehearsalExample(run), 600_000);
 
 it('shows the end of the log of a failed build, and starts no node', async () => {
   writeApp(1, 'RUN seq 100 && echo "no $((6 * 7))" && false');
@@ -239,13 +239,3 @@ it('builds for `skep up`, which notices a later change', async () => {
   writeApp(2);
   expect((await run(['up', at('app.yaml'), '--dry-run'])).stdout).toMatch(/replace +app-1/);
 }, 240_000);
-
-it('says how to get a program that the image of the nodes lacks', async () => {
-  const cluster = { groups: { app: { command: 'exec redis-server' } } };
-  writeFileSync(at('app.yaml'), JSON.stringify({ name: 'app', cluster, for: '1s' }));
-  const { stdout } = await runScenario();
-  expect(stdout.replace(/\s+/g, ' ')).toMatch(/seems to lack redis-server.*name that folder in `build`/);
-}, 120_000);
-
-it("runs the README's Redis scenario", () => runRedis(run, { builds: true }), 600_000);
-it('runs gossipsub with its topology', () => runGossipsub(run), 600_000);

@@ -5,19 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { etcdImage, redisImage } from '../aws/redis-image.ts';
-import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
-import {
-  COUNTER,
-  expectEtcdToKeepItsKeys,
-  expectEtcdToOutlastDown,
-  expectEtcdToOutlastItsStore,
-  expectToManageDisks,
-  expectToProtectVolumes,
-  openProject,
-} from '../cli/kept-data.ts';
+import { COUNTER, destroyStore, expectToProtectVolumes, openProject } from '../cli/kept-data.ts';
 import { expectSecretsAndAccess, textBelow } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
+import { expectWholeLife } from './journey.ts';
 
 vi.setConfig({ testTimeout: 400_000 });
 beforeAll(() => void productImage(), 900_000);
@@ -36,29 +27,26 @@ function newState() {
   };
 }
 
-it.each(['files', 'build'] as const)('a cluster with %s follows its spec', async (code) => {
-  await expectToFollowItsSpec({ ...newState(), code, image: redisImage() });
-});
+it('a program keeps its data through the life of its cluster', () =>
+  expectWholeLife({ ...newState(), image: BASE_IMAGE }, ({ id }) =>
+    execFileSync('sh', [
+      '-c',
+      'docker ps -aq --filter volume=$0 | xargs -r docker rm && docker volume rm $0',
+      id,
+    ]),
+  ));
 
-it('etcd keeps its keys', () => {
-  const runner = { ...newState(), image: etcdImage() };
-  return expectEtcdToKeepItsKeys(runner, (nodes) =>
-    execFileSync('docker', ['kill', ...nodes.map(({ machine }) => machine!)]),
-  );
-});
-
-it('etcd keeps its keys through `skep down`', () =>
-  expectEtcdToOutlastDown({ ...newState(), image: etcdImage() }));
-
-it('etcd keeps its keys through the loss of the store', () => {
-  const runner = { ...newState(), image: etcdImage() };
-  return expectEtcdToOutlastItsStore(runner, join(runner.folder, 'state'));
-});
-
-it('a node returns to its disk after Docker has pruned the network', async () => {
+it('a node returns to its disk after Docker has pruned the network, and after the loss of the store', async () => {
   const { folder, ...runner } = newState();
-  const { apply, node } = openProject(runner);
+  const { apply, node, run, disks } = openProject(runner);
   const applyCount = (count: number) => apply({ db: { count, command: COUNTER, ready: { log: 'starts' } } });
+  const expectStarts = async (starts: string) =>
+    expect(await node('db-1')).toMatchObject({ tags: { starts } });
+  async function loseStore(): Promise<void> {
+    await destroyStore(join(folder, 'state'));
+    expect(await run('status')).toMatch(/does not list.*db-1/s);
+  }
+
   expect([await applyCount(1), await applyCount(0)]).toEqual(Array(2).fill(expect.stringMatching(/exit 0$/)));
   const owner = readFileSync(join(folder, 'state/control-api/docker-owner'), 'utf8').trim();
   const prune = (kind: string) =>
@@ -66,13 +54,19 @@ it('a node returns to its disk after Docker has pruned the network', async () =>
   prune('container');
   expect(prune('network')).toContain('skep');
   expect(await applyCount(1)).toMatch(/exit 0$/);
-  expect(await node('db-1')).toMatchObject({ tags: { starts: 'xx' } });
-});
+  await expectStarts('xx');
 
-it('a node leaves, returns and loses its disk', () =>
-  expectToManageDisks({ ...newState(), image: BASE_IMAGE }, ({ id }) =>
-    execFileSync('sh', ['-c', 'docker rm $(docker ps -aq --filter volume=$0) && docker volume rm $0', id]),
-  ));
+  await loseStore();
+  expect(await run('disks', 'delete', 'db-1', '--yes')).toMatch(/still runs on the disk.*exit [^0]$/s);
+  expect(await applyCount(1)).toMatch(/machines? that the store does not list.*exit 0$/s);
+  await expectStarts('xxx');
+
+  await loseStore();
+  expect(await run('down')).toMatch(/exit 0$/);
+  expect(await disks()).toMatchObject([{ state: 'unused' }]);
+  expect(await applyCount(1)).toMatch(/exit 0$/);
+  await expectStarts('xxxx');
+});
 
 it('an update spares the data in a VOLUME', () =>
   expectToProtectVolumes({ ...newState(), image: BASE_IMAGE }));
@@ -128,7 +122,7 @@ it('a healed node says so if its image is gone', async () => {
   execFileSync('docker', ['image', 'rm', image]);
   await skep('kill', 'app-1');
   await expect
-    .poll(async () => (await skep('nodes')).stdout, { timeout: 60_000 })
+    .poll(async () => (await skep('nodes')).stdout, { timeout: 60_000, interval: 500 })
     .toContain(`Docker has no image ${image}`);
 });
 
@@ -145,6 +139,9 @@ it('a program gets its STOPSIGNAL and its time when the engine stops all contain
   });
   execFileSync('docker', ['stop', ...ids.trim().split('\n')]);
   await expect
-    .poll(async () => (await skep('exec', 'app-1', 'cat $SKEP_DATA/state')).stdout, { timeout: 60_000 })
+    .poll(async () => (await skep('exec', 'app-1', 'cat $SKEP_DATA/state')).stdout, {
+      timeout: 60_000,
+      interval: 500,
+    })
     .toBe('saved\n');
 });

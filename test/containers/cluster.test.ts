@@ -173,7 +173,7 @@ cluster: { bootstrap: 3, peers: 2, grace: 2s }
 network: { latency: 5ms }
 content: [{ name: a.bin, bytes: 512 KiB }]
 timeline:
-  - { at: 1s, fault: { kind: partition, nodes: bootstrap-2, way: both, for: 20s } }
+  - { at: 1s, fault: { kind: partition, nodes: bootstrap-2, way: both, for: 12s } }
 expect: { downloads: { within: 60s }, healed: { within: 60s } }
 limit: 3m
 `,
@@ -276,5 +276,5 @@ async function expectImportToArrive(state: string): Promise<void> {
 
 /** Polls without a deadline. The test's timeout applies. */
 async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await sleep(100);
+  while (!(await condition())) await sleep(300);
 }

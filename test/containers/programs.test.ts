@@ -8,7 +8,7 @@ import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
 import { runHungryProgram } from '../cli/hungry-program.ts';
-import { expectLossToBeFound } from '../cli/planted-store.ts';
+import { runRedis } from '../cli/portable-examples.ts';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
 import { describeMachine } from '../cli/program-machine.ts';
@@ -49,13 +49,14 @@ describeMachine('Docker', {
 });
 describeProgramLife('commands on Docker', { run });
 describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
-const prepare = async () => ({ flags: onDocker([]) });
-describeDebugging('commands on Docker', { prepare });
-describeDebugging('images on Docker', { prepare, image: () => OWN_IMAGE });
+describeDebugging('images on Docker', {
+  prepare: async () => ({ flags: onDocker([]) }),
+  image: () => OWN_IMAGE,
+});
 
 it('has resets, faults on ports and custom faults', () => expectFaultsToReachPrograms(run), 240_000);
 
-it('runs a workload in the image of a group', () => expectLossToBeFound(run, productImage()), 240_000);
+it("runs the README's Redis scenario", () => runRedis(run, { builds: true }), 600_000);
 
 it('gives a command the memory and the threads that it needs', async () => {
   const { code, said } = await runHungryProgram(run);
@@ -89,7 +90,7 @@ it('runs an image unchanged, also after a crash, and removes it', async () => {
   ];
   const metrics = [{ metric: 'app.starts.max', atLeast: 2, within: '90s' }];
   const { child, finished } = startCli(
-    runArguments(OWN_IMAGE, { timeline, expect: { metrics } }),
+    runArguments(OWN_IMAGE, { timeline, recovery: '1s', expect: { metrics } }),
     at('state'),
   );
   const { code, stdout, stderr } = await finished;
@@ -99,23 +100,27 @@ it('runs an image unchanged, also after a crash, and removes it', async () => {
   expect(owners).not.toContain(`command.${child.pid}.`);
 }, 240_000);
 
-it.each([
-  [undefined, 1234],
-  ['nobody', 65534],
-])(
-  'gives SKEP_DATA to the user of an image, with the user %s',
-  async (user, id) => {
-    const check = `[ "$(id -u) $(stat -c %u $SKEP_DATA)" = '${id} ${id}' ] && chmod 700 $SKEP_DATA`;
-    const app = { image: OWN_IMAGE, user, command: `${check} && sleep 999`, ready: { command: check } };
-    const fields = {
-      cluster: { groups: { app } },
-      timeline: [{ at: '0s', script: { nodes: 'app', command: check } }],
-    };
-    const { code, stdout, stderr } = await runCli(runArguments(OWN_IMAGE, fields), at('state'));
-    expect(code, stdout + stderr).toBe(0);
-  },
-  240_000,
-);
+it('gives SKEP_DATA to the user of an image, or to that of its group', async () => {
+  const check = `[ "$(id -u) $(stat -c %u $SKEP_DATA)" = "$ID $ID" ] && chmod 700 $SKEP_DATA`;
+  const program = { image: OWN_IMAGE, command: `${check} && sleep 999`, ready: { command: check } };
+  const groups = {
+    own: { ...program, env: { ID: 1234 } },
+    other: { ...program, user: 'nobody', env: { ID: 65534 } },
+  };
+  const fields = {
+    setup: `test $SKEP_ARCH = ${process.arch === 'arm64' ? 'arm64' : 'amd64'}`,
+    cluster: { groups },
+    timeline: Object.keys(groups).map((nodes) => ({ at: '0s', script: { nodes, command: check } })),
+  };
+  const { code, stdout, stderr } = await runCli(runArguments(OWN_IMAGE, fields), at('state'));
+  expect(code, stdout + stderr).toBe(0);
+}, 240_000);
+
+it('says how to get a program that the image of the nodes lacks', async () => {
+  const fields = { cluster: { groups: { app: { command: 'exec redis-server' } } }, for: '1s' };
+  const { stdout } = await runCli(runArguments(OWN_IMAGE, fields), at('state'));
+  expect(stdout.replace(/\s+/g, ' ')).toMatch(/seems to lack redis-server.*name that folder in `build`/);
+}, 120_000);
 
 it('refuses a missing image before the start', async () => {
   expect(await runCli(runArguments('skep-absent:1'), at('state'))).toMatchObject({

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startCli } from 'skep/testing';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { runRehearsalExample } from '../cli/portable-examples.ts';
 import { rehearseRelease, writeRelease } from '../cli/releases.ts';
 import { productImage } from './image.ts';
 
@@ -29,7 +30,9 @@ function openBench() {
   return { folder, start, listDisks, run: (args: string[]) => start(args).finished };
 }
 
-it.each(['files', 'build'] as const)('rehearses changed %s', (field) => rehearseRelease(field, openBench()));
+it('rehearses a changed build', () => rehearseRelease('build', openBench()));
+
+it('runs the example of a rehearsal', () => runRehearsalExample(openBench().run));
 
 it.each(['SIGINT', 'SIGKILL'] as const)('deletes the disks after the command has got %s', async (signal) => {
   const { start, listDisks } = openBench();

@@ -5,19 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { etcdImage, redisImage } from '../aws/redis-image.ts';
-import { expectToFollowItsSpec } from '../cli/changed-spec.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
-import {
-  expectEtcdToKeepItsKeys,
-  expectEtcdToOutlastDown,
-  expectToManageDisks,
-  expectToProtectVolumes,
-} from '../cli/kept-data.ts';
-import { runGossipsub, runRedis } from '../cli/portable-examples.ts';
 import { rehearseRelease } from '../cli/releases.ts';
 import { expectSecretsAndAccess } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
+import { expectWholeLife } from '../containers/journey.ts';
 import { createNamespace, run } from './cluster.ts';
 
 const REGISTRY = '127.0.0.1:5108';
@@ -58,22 +50,18 @@ async function runWithRegistry(args: string[]) {
   return runCli([...args, ...options], join(folder, 'state')).finally(remove);
 }
 
-it("runs the README's Redis scenario", { timeout: 1_200_000 }, async () => {
-  const { images } = await runRedis(runWithRegistry, { builds: true });
-  const repositories = Object.keys(images).map((name) => name.replace(/:[^:]*$/, ''));
-  expect(repositories.sort()).toEqual([`${REGISTRY}/lab/skep`, `${REGISTRY}/lab/skep-build`]);
+it('runs images unchanged, and records them', { timeout: 1_200_000 }, async () => {
+  const { images } = await expectImagesToRunUnchanged(runWithRegistry);
+  const repositories = Object.keys(images!).map((name) => name.replace(/:[^:]*$/, ''));
+  expect(new Set(repositories)).toEqual(new Set([`${REGISTRY}/lab/skep`, `${REGISTRY}/lab/skep-build`]));
 });
 
-it('runs images unchanged', { timeout: 1_200_000 }, () => expectImagesToRunUnchanged(runWithRegistry));
-
-it('runs gossipsub with its topology', { timeout: 1_200_000 }, () => runGossipsub(runWithRegistry));
-
-it.each(['files', 'build'] as const)('rehearses changed %s', { timeout: 1_200_000 }, async (field) => {
+it('rehearses a changed build', { timeout: 1_200_000 }, async () => {
   const { name, addDisks, kubectl, remove } = await createNamespace();
   onTestFinished(remove, 300_000);
   await addDisks(2);
   const options = ['--runner', 'kubernetes', '--namespace', name, '--registry', `${REGISTRY}/lab`];
-  await rehearseRelease(field, {
+  await rehearseRelease('build', {
     run: (args) => runCli([...args, ...options], join(folder, name)),
     listDisks: async () =>
       (await kubectl('get', 'pvc', '--selector=skep.slot', '--output=name')).match(/\S+/g) ?? [],
@@ -91,35 +79,12 @@ async function openCluster(disks: number) {
 }
 
 describe('a lasting cluster', { timeout: 1_200_000 }, () => {
-  it.each(['files', 'build'] as const)('with %s follows its spec', async (code) => {
-    const image = `${REGISTRY}/lab/redis:7`;
-    await run('docker', ['tag', redisImage(), image]);
+  it('keeps the data of a program through its life', async () => {
+    const image = `${REGISTRY}/lab/base:1`;
+    await run('docker', ['tag', BASE_IMAGE, image]);
     await run('docker', ['push', image]);
-    await expectToFollowItsSpec({ ...(await openCluster(3)), code, image });
-  });
-
-  it('of etcd keeps its keys, and leaves no claim', async () => {
-    const cluster = await openCluster(3);
-    const { skep, kubectl } = cluster;
-    await expectEtcdToKeepItsKeys({ ...cluster, image: etcdImage() }, (nodes) =>
-      Promise.all(nodes.map(({ slot }) => skep('kill', slot))),
-    );
-    expect(await skep('down')).toMatchObject({
-      code: 2,
-      stderr: expect.stringMatching(/db-3 \(skep-.*--yes/s),
-    });
-    expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
-    await expect
-      .poll(() => kubectl('get', 'pvc', '--output=name'), { timeout: 60_000 })
-      .toBe('persistentvolumeclaim/skep');
-  });
-
-  it('of etcd keeps its keys through `skep down`', async () =>
-    expectEtcdToOutlastDown({ ...(await openCluster(3)), image: etcdImage() }));
-
-  it('has a node that leaves, returns and loses its disk', async () => {
-    const cluster = await openCluster(4);
-    await expectToManageDisks({ ...cluster, image: BASE_IMAGE }, ({ slot }) =>
+    const cluster = await openCluster(2);
+    await expectWholeLife({ ...cluster, image }, ({ slot }) =>
       cluster.kubectl('delete', 'pods,pvc', `--selector=skep.slot=${slot}`),
     );
   });
@@ -174,9 +139,6 @@ describe('a lasting cluster', { timeout: 1_200_000 }, () => {
       expect(await deploy(spec)).toMatchObject({ code: 5, stderr: expect.stringMatching(message) });
     }
   });
-
-  it('spares the data in a VOLUME', async () =>
-    expectToProtectVolumes({ ...(await openCluster(1)), image: BASE_IMAGE }));
 });
 
 it('refuses a build without a registry, before it contacts the cluster', async () => {

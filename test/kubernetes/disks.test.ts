@@ -1,4 +1,4 @@
-/** The claims of programs. builds.test.ts has the tests that all runners share. */
+/** The claims of programs. builds.test.ts has the whole life of a cluster. */
 import { execFileSync, spawn } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -54,32 +54,31 @@ it('starts with the old size if a claim cannot grow, and finds the claim again a
   expect(readFileSync(join(volume!, 'program/starts'), 'utf8').trim().split('\n')).toHaveLength(3);
 });
 
-it('starts no program on a disk that another pod still uses', async () => {
+it('starts no program on a disk that another pod still uses, also if that pod has vanished unseen', async () => {
   const { up, addDisks, kubectl, skep, node } = await openCluster();
   const [volume] = await addDisks(1);
   await up('1GiB');
-  const { machine } = await node();
   const starts = () => readFileSync(join(volume!, 'program/starts'), 'utf8');
-  // This process gets the lock when the agent ends. It stands for a pod that still runs after a deletion by force.
-  const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
-  onTestFinished(() => void holder.stdin.end());
-  await kubectl('delete', 'pod', machine!);
+  /** The process gets the lock when the agent ends. It stands for a pod that still runs after a deletion by force. */
+  function holdDisk(): () => void {
+    const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
+    const release = () => void holder.stdin.end();
+    onTestFinished(release);
+    return release;
+  }
+
+  const releaseFirst = holdDisk();
+  await kubectl('delete', 'pod', (await node()).machine!);
   await expect
     .poll(async () => (await skep('events')).stdout, patiently)
     .toContain('an earlier pod still uses its disk');
   expect(starts()).toBe('1\n');
-  holder.stdin.end();
+  releaseFirst();
   await expect.poll(starts, patiently).toBe('1\n2\n');
-});
+  await expect.poll(node, patiently).toMatchObject({ generation: 2, health: 'healthy' });
 
-it('replaces no pod that has vanished unseen, and still uses its disk', async () => {
-  const { up, addDisks, kubectl, node } = await openCluster();
-  const [volume] = await addDisks(1);
-  await up('1GiB');
   const { machine } = await node();
-  // As above, this process stands for a pod that still runs.
-  const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
-  onTestFinished(() => void holder.stdin.end());
+  const releaseSecond = holdDisk();
   await kubectl('scale', 'deployment/skep', '--replicas=0');
   await kubectl('delete', 'pods', '--selector=app.kubernetes.io/component=control-api');
   await kubectl('delete', 'pod', machine!);
@@ -90,8 +89,17 @@ it('replaces no pod that has vanished unseen, and still uses its disk', async ()
   expect(await kubectl('get', 'pods', '--selector=skep.slot', '--output=name')).toBe(
     `pod/${machine}-end-check`,
   );
-  holder.stdin.end();
-  await expect.poll(node, patiently).toMatchObject({ generation: 2, health: 'healthy' });
+  releaseSecond();
+  await expect.poll(node, patiently).toMatchObject({ generation: 3, health: 'healthy' });
+
+  expect(await skep('down')).toMatchObject({
+    code: 2,
+    stderr: expect.stringMatching(/app-1 \(skep-.*--yes/s),
+  });
+  expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
+  await expect
+    .poll(() => kubectl('get', 'pvc', '--output=name'), patiently)
+    .toBe('persistentvolumeclaim/skep');
 });
 
 it('brings three etcd members back after all pods were deleted, and in a new installation', async () => {

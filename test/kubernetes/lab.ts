@@ -9,7 +9,7 @@ import { currentBuild } from '../../tools/current-build.ts';
 import { productImage } from '../containers/image.ts';
 import { createNamespace, loadImage, run } from './cluster.ts';
 
-export const patiently = { timeout: 120_000, interval: 500 };
+export const patiently = { timeout: 120_000, interval: 1_000 };
 
 let loading: Promise<string> | undefined;
 

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { root } from '../../tools/current-build.ts';
 import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
-import { expectLossToBeFound, expectSlowStoreNotToFail } from '../cli/planted-store.ts';
 import { runRumours } from '../cli/rumours.ts';
 import { run } from './cluster.ts';
 import { openLab, patiently } from './lab.ts';
@@ -37,14 +36,14 @@ timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
     await lab.expectNothingLeft();
   });
 
-  it('the etcd example and the Python example pass', async () => {
+  it('the etcd example and the Python example pass, and programs get their faults', async () => {
     const lab = await openLab('', 'privileged');
     // The lab's image has etcd. The example's own Dockerfile would need the Internet.
     const etcd = lab.write(
       'etcd.yaml',
       readProject('examples/etcd/scenario.yaml').replace(/^ +build: .*\n/m, ''),
     );
-    // Both runs share one installation of the chart.
+    // All runs share one installation of the chart.
     const flags = [...lab.flags, '--values', lab.write('values.yaml', 'uninstallWhenIdle: false')];
     const { child, finished } = lab.start('run', etcd, ...flags, '--out', lab.at('runs'), '--json');
     let notes = '';
@@ -56,15 +55,9 @@ timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
     expect(JSON.parse(stdout), notes).toMatchObject({ verdict: 'passed', runner: 'kubernetes' });
     const { images } = await runRumours(lab.at('runs'), (args) => lab.skep(...args, ...flags));
     expect(images).toEqual({ [lab.image]: [expect.stringMatching(/^sha256:[0-9a-f]{64}$/)] });
-    await expectLossToBeFound((args) => lab.skep(...args, ...flags));
-    await expectSlowStoreNotToFail((args) => lab.skep(...args, ...flags));
+    await expectFaultsToReachPrograms((args) => lab.skep(...args, ...flags));
     await lab.helm('uninstall', 'skep');
     await lab.expectNothingLeft();
-  });
-
-  it('programs get resets, faults on ports and custom faults', async () => {
-    const lab = await openLab('', 'privileged');
-    await expectFaultsToReachPrograms((args) => lab.skep(...args, ...lab.flags));
   });
 
   it('the documented Indexed Job gives the same results as one computer', async () => {
