@@ -7,7 +7,7 @@ import type { NodeView } from '@skep/contract';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { expectToFollowItsSpec } from './changed-spec.ts';
-import { expectToManageDisks } from './kept-data.ts';
+import { expectToManageDisks, patiently } from './kept-data.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -45,7 +45,7 @@ it('a node leaves, returns and loses its disk', () => {
 
 it('a program with its own user keeps its data if a reboot empties /tmp', async () => {
   const { skep, json, fileWith } = newState();
-  const app = { user: 'nobody', command: 'echo x >>$SKEP_DATA/starts; exec sleep 1d' };
+  const app = { user: 'nobody', command: 'echo x >>$SKEP_DATA/starts; exec sleep 1d', minReady: '1s' };
   await json('up', fileWith({ app }));
   const [{ id }] = await json('disks');
   rmSync(`/tmp/skep-${id.slice(-8)}-app-1`, { recursive: true, force: true });
@@ -58,7 +58,7 @@ it('`skep up` mentions a crash that a restart has hidden', async () => {
   const file = fileWith({ app: { command: 'echo $$ >$SKEP_DATA/pid; exec sleep 1d' } });
   await json('up', file);
   await skep('exec', 'app-1', 'kill -9 $(cat $SKEP_DATA/pid)');
-  await expect.poll(() => json('nodes'), { timeout: 60_000 }).toMatchObject([{ program: { starts: 2 } }]);
+  await expect.poll(() => json('nodes'), patiently).toMatchObject([{ program: { starts: 2 } }]);
   expect(await skep('up', file)).toMatchObject({
     code: 0,
     stderr: expect.stringContaining('app-1: 1 failure'),
@@ -83,10 +83,10 @@ it('`skep update` shows and cancels a rolling update, and says if there is none'
   );
   const status = async () => (await skep('update', 'status')).stdout;
   await expect
-    .poll(status, { timeout: 60_000 })
+    .poll(status, patiently)
     .toMatch(/update 1 is running\. 0 of 2.*starting +app-.*to update +app-/s);
   const cancelling = skep('update', 'cancel');
-  await expect.poll(status, { timeout: 60_000 }).toContain('is stopping');
+  await expect.poll(status, patiently).toContain('is stopping');
   for (const node of ['app-1', 'app-2']) await skep('exec', node, 'touch $SKEP_DATA/go');
   expect(await cancelling).toMatchObject({
     code: 0,
@@ -109,7 +109,8 @@ it('an option changes only its own field, and a dry run nothing', async () => {
 it('another user gets the data of the program', async () => {
   const { skep, json, fileWith } = newState();
   const command = 'umask 077; id -un >>$SKEP_DATA/users && exec sleep 600';
-  for (const user of [undefined, 'nobody', undefined]) await json('up', fileWith({ app: { command, user } }));
+  for (const user of [undefined, 'nobody', undefined])
+    await json('up', fileWith({ app: { command, user, minReady: '1s' } }));
   expect((await skep('exec', 'app-1', '--', 'sh', '-c', 'cat $SKEP_DATA/users')).stdout).toBe(
     'root\nnobody\nroot\n',
   );
@@ -120,19 +121,23 @@ it('one `skep up` repairs three etcd members that are all down, with their data'
   const etcd = `exec etcd --name $SKEP_SLOT --data-dir $SKEP_DATA/etcd \\
     --initial-cluster db-1=http://db-1:2380,db-2=http://db-2:2380,db-3=http://db-3:2380 \\
     --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://$SKEP_SLOT:2380`;
-  const group = { count: 3, ready: { command: 'etcdctl --command-timeout 1s endpoint health' } };
+  const group = {
+    count: 3,
+    minReady: '1s',
+    ready: { command: 'etcdctl --command-timeout 1s endpoint health' },
+  };
   await json('up', fileWith({ db: { ...group, command: `[ ! -e $SKEP_DATA/broken ] && ${etcd}` } }));
   await skep('exec', 'db-1', 'etcdctl put colour green');
   const health = async () => (await json('nodes')).map((node: NodeView) => node.health).join(' ');
   const breakNode = (slot: string) => skep('exec', slot, 'touch $SKEP_DATA/broken');
   for (const slot of ['db-1', 'db-2', 'db-3']) await breakNode(slot);
   await json('fault', '{ kind: restart, disk: keep, nodes: [db-1, db-2] }');
-  await expect.poll(health, { timeout: 90_000 }).toBe('failed failed unready');
+  await expect.poll(health, patiently).toBe('failed failed unready');
   expect((await skep('status')).stdout).toMatch(
     /problem db-3: its ready command ended with exit code 1.*unhealthy/,
   );
   await json('fault', '{ kind: restart, disk: keep, nodes: db-3 }');
-  await expect.poll(health).toBe('failed failed failed');
+  await expect.poll(health, patiently).toBe('failed failed failed');
 
   await json('up', fileWith({ db: { ...group, command: etcd } }));
   expect((await skep('exec', 'db-3', 'etcdctl get colour --print-value-only')).stdout).toBe('green\n');
@@ -140,7 +145,8 @@ it('one `skep up` repairs three etcd members that are all down, with their data'
 
 it('each command that stops a program says if it had to kill it', async () => {
   const { skep, json, fileWith } = newState();
-  await json('up', fileWith({ app: { command: 'trap "" TERM; exec sleep 600', stopGracePeriod: '1s' } }));
+  const app = { command: 'trap "" TERM; exec sleep 600', stopGracePeriod: '1s', minReady: '1s' };
+  await json('up', fileWith({ app }));
   const commands = [
     ['redeploy', 'app-1'],
     ['redeploy', 'app-1', '--force'],

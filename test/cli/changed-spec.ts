@@ -1,4 +1,4 @@
-/** One cluster of Redis gets new code, a new `ready` and a second group, which then leaves. The tests of all runners share this. */
+/** One cluster of Redis gets new code, a new `ready` and a second group, which then leaves. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -42,7 +42,7 @@ export async function expectToFollowItsSpec({ deploy, skep, code, image, pullsIm
     ...(version > 1 && { stopGracePeriod: '40s' }),
     command: 'exec sh code/serve.sh',
     ready: { log: `started v${version}` },
-    minReady: '3s',
+    minReady: '1s',
   });
   async function apply(version: number, groups: object, ...options: string[]) {
     writeFileSync(join(folder, 'code/serve.sh'), scriptOf(version));

@@ -35,6 +35,8 @@ afterEach(async () => {
 });
 
 const TIMEOUT = 120_000;
+/** Each try starts a command, so the tries need a pause between them. */
+const patiently = { timeout: 60_000, interval: 500 };
 
 function startDemo(...args: string[]): Running {
   const fewer = ['--peers', '3', '--content', content];
@@ -138,13 +140,10 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect(status.clusters[0]).toMatchObject({ name: 'lab', state: 'active' });
       expect((await run('kill', 'bootstrap-9')).code).toBe(3);
       expect((await run('kill', 'bootstrap-2')).code).toBe(0);
-      let generation = 1;
-      while (generation === 1) {
-        const nodes = JSON.parse((await run('nodes', '--json')).stdout);
-        const node = nodes.find((each: { slot: string }) => each.slot === 'bootstrap-2');
-        if (node.state === 'serving') generation = node.generation;
-      }
-      expect(generation).toBe(2);
+      const nodes = async () => JSON.parse((await run('nodes', '--json')).stdout);
+      await expect
+        .poll(async () => (await nodes())[1], patiently)
+        .toMatchObject({ slot: 'bootstrap-2', state: 'serving', generation: 2 });
       const events = (await run('events', '--json')).stdout
         .trim()
         .split('\n')
@@ -168,14 +167,15 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       const fault = await run('fault', '{kind: pause, nodes: peer-1, for: 10m}', '--json');
       expect(JSON.parse(fault.stdout)).toMatchObject({ id: '1', state: 'active' });
       const paused = async () => (await run('status')).stdout.includes('4 serving, 1 silent');
-      while (!(await paused()));
+      await expect.poll(paused, patiently).toBe(true);
       expect((await run('fault', 'list')).stdout).toMatch(/1 +peer-1 paused +active, 9 min/);
       expect((await run('fault', 'cancel', '1')).stdout).toBe('fault 1 is cancelled\n');
       expect((await run('fault', 'cancel', '2')).code).toBe(3);
       // The spec has no `network`, and the node's connections are already open.
       expect((await run('fault', '{kind: partition, nodes: index-1, for: 1m}')).code).toBe(0);
-      const cutOff = async () => JSON.parse((await run('nodes', '--json')).stdout)[3];
-      await expect.poll(cutOff, { timeout: 30_000 }).toMatchObject({ slot: 'index-1', silent: true });
+      await expect
+        .poll(async () => (await nodes())[3], patiently)
+        .toMatchObject({ slot: 'index-1', silent: true });
       await run('fault', 'cancel', '2');
     } finally {
       const down = await run('down', '-c', 'lab', '--json');
@@ -332,7 +332,10 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       // The command restarts the control API on another port. The agents reach it through their socket file.
       expect(await skep('status')).toContain('2 serving');
       await skep('kill', 'peer-1');
-      await vi.waitFor(async () => expect(await skep('events')).toContain('redeployment-complete'), 60_000);
+      await vi.waitFor(
+        async () => expect(await skep('events')).toContain('redeployment-complete'),
+        patiently,
+      );
       expect(requests).toEqual([]);
     } finally {
       impostor.close();

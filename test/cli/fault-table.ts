@@ -80,6 +80,7 @@ export async function expectFaultsToReachPrograms(run: (args: string[]) => Promi
         script: { nodes: 'app-2', command: 'test -e $SKEP_DATA/ended && test $SKEP_INCARNATION = 2' },
       },
     ],
+    recovery: '2s',
     expect: {
       metrics: [
         ...during('5s', '8s', { tcp7000: 1, udp7000: 1, tcp7001: 0, udp7001: 0 }),

@@ -3,7 +3,10 @@ import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
+
+// The runs mostly wait, so they overlap.
+vi.setConfig({ maxConcurrency: 3 });
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-keep-data-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -33,21 +36,23 @@ function expectCopy(data: string, slot: string): void {
   expect(modes).toEqual([0o700, 0o700, 0o600]);
 }
 
-it('keeps a private copy of the files of a failed run, without links and FIFOs', async () => {
+it.concurrent('keeps a private copy of the files of a failed run, without links and FIFOs', async () => {
   const { code, said, data } = await skep('failed', scenario([failure]));
   expect(code, said).toBe(1);
   expect(said).toContain(`data          ${data}\n`);
   for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);
 });
 
-it('copies the data of another user from the disk for power cuts', { tags: ['needs-root'] }, async () => {
+it.concurrent('copies the data of another user from the disk for power cuts', {
+  tags: ['needs-root'],
+}, async () => {
   const cut = { at: '0s', fault: { kind: 'crash', nodes: 'app-1', power: true } };
   const { code, said, data } = await skep('power', scenario([cut, failure], { user: 'nobody' }));
   expect(code, said).toBe(1);
   for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);
 });
 
-it('keeps the result and the other nodes if a data folder has become a link', async () => {
+it.concurrent('keeps the result and the other nodes if a data folder has become a link', async () => {
   const swap = '[ $SKEP_SLOT = app-2 ] || { mv $SKEP_DATA $SKEP_DATA.old; ln -s $SKEP_DATA.old $SKEP_DATA; }';
   const { code, said, data } = await skep(
     'link',
@@ -58,7 +63,7 @@ it('keeps the result and the other nodes if a data folder has become a link', as
   expect(readdirSync(data)).toEqual(['app-2']);
 });
 
-it('keeps the files of a run that passes', async () => {
+it.concurrent('keeps the files of a run that passes', async () => {
   const { code, said, data } = await skep('passed', scenario([]));
   expect(code, said).toBe(0);
   for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);

@@ -1,4 +1,4 @@
-/** Programs keep their data through everything that ends their machines. The tests of all runners share this. */
+/** Programs keep their data through everything that ends their machines. The tests of several runners share this. */
 import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -139,6 +139,7 @@ while sleep 1; do keys=$(etcdctl get key- --prefix --keys-only --consistency=s |
     disk: '1GiB',
     command: `(${report}) & ${ETCD}`,
     ready: { command: 'test -e /tmp/wrote-$SKEP_INCARNATION', within: '3m' },
+    minReady: '1s',
   };
   const up = (count = 3) => apply({ db: { ...db, count } });
   let acknowledged: string[] = [];

@@ -4,7 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RunEvent, RunRecord } from '@skep/contract';
 import { runCli } from 'skep/testing';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
+
+// The runs mostly wait, so they overlap.
+vi.setConfig({ maxConcurrency: 3 });
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-late-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -16,7 +19,10 @@ const command = `[ $SKEP_SLOT = app-1 ] && trap 'sleep 3; exit' TERM; echo up; w
 async function run(name: string, faults: [at: string, fault: object][]) {
   const cluster = { reportInterval: '200ms', groups: { app: { count: 2, command, ready: { log: 'up' } } } };
   const timeline = faults.map(([at, fault]) => ({ at, fault }));
-  writeFileSync(at(`${name}.yaml`), JSON.stringify({ name, cluster, timeline, for: '1s', limit: '50s' }));
+  writeFileSync(
+    at(`${name}.yaml`),
+    JSON.stringify({ name, cluster, timeline, recovery: '2s', limit: '50s' }),
+  );
   const { code, stdout } = await runCli(['run', at(`${name}.yaml`), '--out', at(name)], at('state'));
   const read = (file: string) => readFileSync(globSync(at(`${name}/*/${file}`))[0]!, 'utf8');
   const record: RunRecord = JSON.parse(read('run.json'));
@@ -28,7 +34,7 @@ async function run(name: string, faults: [at: string, fault: object][]) {
   return { code, stdout, faults: record.faults, lifeOf };
 }
 
-it('lets a fault wait for a program that a timed fault holds, and keeps the order of the timeline', async () => {
+it.concurrent('lets a fault wait for a program that a timed fault holds, and keeps the order of the timeline', async () => {
   const { code, stdout, faults, lifeOf } = await run('held', [
     ['0s', { kind: 'crash', nodes: 'app-2', for: '2s' }],
     ['0s', { kind: 'pause', nodes: 'app-2', for: '500ms' }],
@@ -40,7 +46,7 @@ it('lets a fault wait for a program that a timed fault holds, and keeps the orde
   expect(lifeOf('app-2').slice(-3)).toEqual(['program-started', 'program-paused', 'program-resumed']);
 });
 
-it('lets a fault on a group wait for a node whose restart is late', async () => {
+it.concurrent('lets a fault on a group wait for a node whose restart is late', async () => {
   const { code, stdout, lifeOf } = await run('late', [
     ['0s', { kind: 'stop', nodes: 'app-1', for: '100ms' }],
     ['1s', { kind: 'pause', nodes: 'app', for: '500ms' }],
@@ -49,7 +55,7 @@ it('lets a fault on a group wait for a node whose restart is late', async () => 
   expect(lifeOf('app-1')).toContain('program-paused');
 });
 
-it('does not delay a fault on a group for a node that is down as planned', async () => {
+it.concurrent('does not delay a fault on a group for a node that is down as planned', async () => {
   const { code, stdout, lifeOf } = await run('overlap', [
     ['0s', { kind: 'crash', nodes: 'app-1', for: '5s' }],
     ['1s', { kind: 'pause', nodes: 'app', for: '500ms' }],
@@ -58,7 +64,7 @@ it('does not delay a fault on a group for a node that is down as planned', async
   expect(lifeOf('app-1')).not.toContain('program-paused');
 });
 
-it('does not pass a run with a fault on a program that is down for good', async () => {
+it.concurrent('does not pass a run with a fault on a program that is down for good', async () => {
   const { code, stdout } = await run('gone', [
     ['0s', { kind: 'crash', nodes: 'app-2' }],
     ['0s', { kind: 'crash', nodes: 'app-2', for: '1s' }],

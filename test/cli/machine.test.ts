@@ -138,12 +138,15 @@ for _ in range(20_000): link.sendto(bytes(60_000), ('224.0.0.1', 9))`;
         cluster: { groups: { app: { command: 'sleep 99', env: { RUN: name } } } },
         for: '99s',
       });
-    await vi.waitFor(async () => {
-      const { stderr } = await skep('nodes');
-      const [, name = ''] =
-        /--cluster NAME: run-\w+ \(first, seed 1\), (run-\w+) \(second, seed 1\)/.exec(stderr) ?? [];
-      expect((await skep('exec', '-c', name, 'app-1', 'printenv', 'RUN')).stdout).toBe('second\n');
-    }, 60_000);
+    await vi.waitFor(
+      async () => {
+        const { stderr } = await skep('nodes');
+        const [, name = ''] =
+          /--cluster NAME: run-\w+ \(first, seed 1\), (run-\w+) \(second, seed 1\)/.exec(stderr) ?? [];
+        expect((await skep('exec', '-c', name, 'app-1', 'printenv', 'RUN')).stdout).toBe('second\n');
+      },
+      { timeout: 60_000, interval: 500 },
+    );
   });
 
   it.each([

@@ -4,7 +4,10 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { RunRecord } from '@skep/contract';
 import { runCli } from 'skep/testing';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
+
+// The runs mostly wait, so they overlap.
+vi.setConfig({ maxConcurrency: 3 });
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-observations-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -37,7 +40,7 @@ while True:
 const withOutage =
   'say(observe={"okShare": int(not 2 <= seconds < 6), "index": index}, metrics={"height": index})';
 
-it('saves each observation, and answers a new question without a new run', async () => {
+it.concurrent('saves each observation, and answers a new question without a new run', async () => {
   const { code, stdout, bundles, records } = await run('study', withOutage, {
     measure: [
       { metric: 'app.okShare.mean', from: '3.5s', until: '5.5s', label: 'Success in the outage' },
@@ -85,7 +88,7 @@ it('saves each observation, and answers a new question without a new run', async
   expect((await ask('app.okShare.p25')).stderr).toContain('lacks some of its rows');
 }, 120_000);
 
-it('judges windows, and notices a node that observes nothing in one', async () => {
+it.concurrent('judges windows, and notices a node that observes nothing in one', async () => {
   const window = { from: '3.5s', until: '5.5s' };
   const step = `${withOutage}\n    if index == 0 or seconds < 2: say(observe={"hops": 1})`;
   const metrics = [

@@ -78,7 +78,10 @@ describe('the folders of a node', { timeout: 120_000 }, () => {
     const update = { groups: { app: { command: `${program} updated && exec sleep 99` } } };
     const timeline = [{ at: '0s', update: { to: 'new', nodes: 1 } }];
     startRun({ name: 'exec', cluster: { groups: { app } }, update, timeline, for: '99s' });
-    await vi.waitFor(async () => expect((await skep('logs', 'app-2')).stdout).toContain('| updated'), 60_000);
+    await vi.waitFor(async () => expect((await skep('logs', 'app-2')).stdout).toContain('| updated'), {
+      timeout: 60_000,
+      interval: 500,
+    });
     const { stdout } = await skep('exec', 'app-1', `${program} $(ipcs --queues | grep -c ^0x)`);
     expect(stdout).toBe('1\n');
   });

@@ -3,12 +3,14 @@ import { globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-power-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string) => join(directory, name);
-const PATIENCE = { timeout: 30_000, interval: 200 };
+const PATIENCE = { timeout: 30_000, interval: 500 };
+// The runs mostly wait, so they overlap.
+vi.setConfig({ maxConcurrency: 3 });
 
 /** An echo server, which also prints the address of each client. */
 const server = `import socketserver
@@ -51,8 +53,14 @@ async function succeed(...args: string[]): Promise<string> {
 }
 
 function file(fields: object): string {
-  writeFileSync(at('lab.yaml'), JSON.stringify({ name: 'lab', ...fields }));
-  return at('lab.yaml');
+  const path = join(mkdtempSync(at('project-')), 'lab.yaml');
+  writeFileSync(path, JSON.stringify({ name: 'lab', ...fields }));
+  return path;
+}
+
+function run(scenario: object) {
+  const path = file(scenario);
+  return skep('run', path, '--out', join(path, '../runs'));
 }
 
 async function up(cluster: object): Promise<void> {
@@ -112,10 +120,10 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
 
   const runWith = (store: object, fields: object = {}) => {
     const timeline = [{ at: '2s', fault: { kind: 'restart', nodes: 'store', disk: 'keep', power: true } }];
-    return skep('run', file({ cluster: { groups: { store } }, timeline, ...fields }), '--out', at('runs'));
+    return run({ cluster: { groups: { store } }, timeline, ...fields });
   };
 
-  it.each([
+  it.concurrent.each([
     ['always', 0, /durable/],
     ['no', 1, /No node has them/],
   ])('judges Redis with appendfsync %s', async (mode, code, message) => {
@@ -129,7 +137,7 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
     expect(result).toMatchObject({ code, said: expect.stringMatching(message) });
   });
 
-  it('does not blame the program for a script that it has killed', async () => {
+  it.concurrent('does not blame the program for a script that it has killed', async () => {
     const timeline = [
       { at: '0s', script: 'sleep 20 >$SKEP_DATA/log' },
       { at: '2s', fault: { kind: 'crash', nodes: 'store', power: true, for: '1s' } },
@@ -138,8 +146,8 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
     expect(result).toMatchObject({ code: 9, said: expect.stringContaining('The power cut has also killed') });
   });
 
-  it('is inconclusive for a program that keeps its data elsewhere', async () => {
-    const result = await runWith({ command: 'sleep 999' }, { for: '3s' });
+  it.concurrent('is inconclusive for a program that keeps its data elsewhere', async () => {
+    const result = await runWith({ command: 'sleep 999' }, { recovery: '1s' });
     expect(result).toMatchObject({
       code: 9,
       said: expect.stringContaining('SKEP_DATA was empty on store-1'),
@@ -171,11 +179,10 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
 
   const runWith = (command: string, fields: object) => {
     const timeline = [{ at: '1s', fault: { ...full, for: '2s' } }];
-    const scenario = { cluster: { groups: { store: { command } } }, timeline, recovery: '2s', ...fields };
-    return skep('run', file(scenario), '--out', at('runs'));
+    return run({ cluster: { groups: { store: { command } } }, timeline, recovery: '2s', ...fields });
   };
 
-  it('fails a store that ignores its write errors', async () => {
+  it.concurrent('fails a store that ignores its write errors', async () => {
     const workload = {
       nodes: 'store',
       add: 'echo $SKEP_VALUE >$SKEP_DATA/$SKEP_VALUE; true',
@@ -185,7 +192,7 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
     expect(result).toMatchObject({ code: 1, said: expect.stringContaining('No node has them') });
   });
 
-  it('is inconclusive for a program that keeps its data elsewhere', async () => {
+  it.concurrent('is inconclusive for a program that keeps its data elsewhere', async () => {
     const result = await runWith('sleep 999', {});
     expect(result).toMatchObject({
       code: 9,

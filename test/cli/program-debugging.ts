@@ -57,6 +57,7 @@ export function describeDebugging(title: string, runner: DebuggingRunner): void 
             fault: { kind: 'pause', nodes: 'app', for: '200ms' },
           },
         ],
+        recovery: '2s',
         measure: ['web.sentBytes', 'app.receivedBytes'],
         expect: { metrics: [{ metric: 'app.errors', atMost: 0, holds: 'atEnd' }] },
       };
@@ -131,10 +132,10 @@ export function describeDebugging(title: string, runner: DebuggingRunner): void 
 
     it('shows the active faults and the metrics', async () => {
       await skep('fault', '{kind: partition, nodes: web-1, for: 5m}');
-      await vi.waitFor(
-        async () => expect((await skep('nodes')).stdout).toMatch(/^web-1 .* cut off \(/m),
-        30_000,
-      );
+      await vi.waitFor(async () => expect((await skep('nodes')).stdout).toMatch(/^web-1 .* cut off \(/m), {
+        timeout: 30_000,
+        interval: 500,
+      });
       expect((await skep('status')).stdout).toMatch(/metrics app-1: errors 3.*fault +web-1 cut off/s);
     });
   });

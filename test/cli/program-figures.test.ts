@@ -3,7 +3,10 @@ import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
+
+// The runs mostly wait, so they overlap.
+vi.setConfig({ maxConcurrency: 3 });
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-figures-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -17,7 +20,7 @@ async function run(name: string, fields: object) {
   return { code, said: stdout + stderr, record: path && JSON.parse(readFileSync(path, 'utf8')) };
 }
 
-it('counts the observations, tags and messages of scripts, and warns about their metrics', async () => {
+it.concurrent('counts the observations, tags and messages of scripts, and warns about their metrics', async () => {
   const send = [{ sent: 'a' }, { tags: { cid: 'Qm1' } }, { metrics: { height: 1 } }].map(print).join('; ');
   const get = `until grep -q Qm1 $SKEP_NODES; do sleep 0.1; done
 ${print({ received: 'a' })}; ${print({ observe: { getMs: 12 } })}`;
@@ -36,7 +39,7 @@ ${print({ received: 'a' })}; ${print({ observe: { getMs: 12 } })}`;
   expect(said).toContain('Skep ignored the metrics that a script printed');
 });
 
-it('does not let a script keep the values of a hung program fresh', async () => {
+it.concurrent('does not let a script keep the values of a hung program fresh', async () => {
   const { code, said, record } = await run('hung', {
     cluster: { groups: { app: { command: `${print({ metrics: { lost: 0 } })}; sleep 60` } } },
     timeline: [{ at: '6s', script: print({ metrics: { lost: 0 }, observe: { getMs: 1 } }) }],
@@ -48,7 +51,7 @@ it('does not let a script keep the values of a hung program fresh', async () => 
   expect(JSON.stringify(record.expectations)).toContain('old-value');
 });
 
-it('measures all starts and ended children of the named groups, but no script', async () => {
+it.concurrent('measures all starts and ended children of the named groups, but no script', async () => {
   const burn = `python3 -c 'import time\nwhile time.process_time() < 0.5: pass'`;
   const hold = `python3 -c 'import time; held = b"x" * 50_000_000; print("up"); time.sleep(60)'`;
   const idle = { command: `${print({ metrics: { cpuMs: 7_000 } })}; sleep 60` };
@@ -71,7 +74,7 @@ it('measures all starts and ended children of the named groups, but no script', 
   expect(said).toContain('Skep measured cpuMs itself');
 });
 
-it('counts the memory that forked processes share once, and no mapped file', async () => {
+it.concurrent('counts the memory that forked processes share once, and no mapped file', async () => {
   writeFileSync(at('mapped'), new Uint8Array(60e6));
   const source = `import mmap, os, time
 held = b"x" * 50_000_000
@@ -88,7 +91,7 @@ file[::4096]; print('up'); time.sleep(60)`;
   expect(record.metrics['app.memoryBytes']).toBeLessThan(80e6);
 });
 
-it('refuses to measure a group that runs no program', async () => {
+it.concurrent('refuses to measure a group that runs no program', async () => {
   const cluster = { peers: 2, groups: { some: { count: 2 } } };
   const { code, said } = await run('peers', { cluster, measure: ['some.cpuMs'], for: '1s' });
   expect(said).toContain('only for programs');

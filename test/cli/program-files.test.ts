@@ -66,7 +66,7 @@ describe('the files of a group', { timeout: 120_000 }, () => {
     expect(await skep('exec', 'app-1', '--', 'rm', 'text')).toMatchObject({ code: 0 });
     await skep('kill', 'app-1');
     const read = async () => (await skep('exec', 'app-1', '--', 'cat', 'text')).stdout;
-    await expect.poll(read, { timeout: 60_000 }).toBe('sent');
+    await expect.poll(read, { timeout: 60_000, interval: 500 }).toBe('sent');
   });
 
   it('must be the same when a study continues', async () => {

@@ -80,6 +80,7 @@ function scenarioOf(image: string | undefined, isRestricted = false) {
       ...(isRestricted ? [] : [{ ...whenBack, fault: { kind: 'partition', nodes: 'app-4', for: '3s' } }]),
       { ...whenBack, after: '1s', script: { nodes: 'app', command: listBeats } },
     ],
+    recovery: '2s',
     limit: '2m',
   };
 }

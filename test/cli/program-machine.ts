@@ -14,7 +14,7 @@ export interface MachineRunner {
   start?: (args: readonly string[], state: string) => Running;
 }
 
-const PATIENCE = { timeout: 60_000, interval: 300 };
+const PATIENCE = { timeout: 60_000, interval: 500 };
 
 /** A folder that every user may use, and commands that run there. Their processes end with the test. */
 export function machineBench({ flags = () => [], start = startCli }: MachineRunner = {}) {

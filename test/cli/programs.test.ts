@@ -4,9 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RunRecord } from '@skep/contract';
 import { runCli } from 'skep/testing';
-import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import { describeProgramLife } from './program-life.ts';
 import { describeTopology } from './program-topology.ts';
+
+// The runs mostly wait, so they overlap.
+vi.setConfig({ testTimeout: 120_000, maxConcurrency: 3 });
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -28,7 +31,7 @@ describeProgramLife('commands on processes', {
   run: (args) => runCli([...args, '--runner', 'process'], at('state')),
 });
 
-it('gives each node its identity, and selects, restarts and judges nodes by their own metrics', async () => {
+it.concurrent('gives each node its identity, and selects, restarts and judges nodes by their own metrics', async () => {
   writeFileSync(
     at('app.mjs'),
     `import { readFileSync } from 'node:fs';
@@ -70,7 +73,7 @@ it('gives each node its identity, and selects, restarts and judges nodes by thei
   expect(greetings('app-1')).not.toContain(first);
 });
 
-it('gives tags, regions and the start to all nodes, also after a restart or a join', async () => {
+it.concurrent('gives tags, regions and the start to all nodes, also after a restart or a join', async () => {
   writeFileSync(
     at('tags.mjs'),
     `import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -111,7 +114,7 @@ it('gives tags, regions and the start to all nodes, also after a restart or a jo
   expect(regions).toMatchObject({ 'app-2': 'eu-west-1', 'app-3': 'us-east-1' });
 });
 
-it('keeps measuring a program while a fault cuts its network', async () => {
+it.concurrent('keeps measuring a program while a fault cuts its network', async () => {
   const command =
     'while sleep 0.2; do ticks=$((ticks + 1)); echo "{\\"metrics\\": {\\"ticks\\": $ticks}}"; done';
   const { code, said } = await run(
@@ -128,7 +131,7 @@ it('keeps measuring a program while a fault cuts its network', async () => {
   expect(code, said).toBe(0);
 });
 
-it('lists the metrics of the run when an expectation names an unknown one', async () => {
+it.concurrent('lists the metrics of the run when an expectation names an unknown one', async () => {
   const command = `echo '{"metrics": {"ticks": 1}}'; sleep 60`;
   const { said } = await run(
     'typo',
@@ -138,32 +141,13 @@ it('lists the metrics of the run when an expectation names an unknown one', asyn
   expect(said).toContain('no value on app-1 (the run has app.ticks');
 });
 
-it.each([
-  [
-    'exits',
-    { command: 'echo no such option; exit 3' },
-    /exit code 3 before it was ready.*\n.*no such option/,
-  ],
-  ['missing', { command: ['no-such-program'] }, /no-such-program is not installed/],
-  [
-    'unready',
-    { command: 'echo hi; sleep 60', ready: { tcp: 9, within: '1s' } },
-    /not ready after 1 s.*\n.*hi/,
-  ],
-  ['floods', { command: ['yes'], ready: { tcp: 9, within: '3s' } }, /not ready after 3 s.*\n.*y/],
-])('explains a program that cannot start: %s', async (name, app, message) => {
-  const { code, stdout } = await run(name, app);
-  expect(stdout).toMatch(message);
-  expect(code).toBe(9);
-});
-
-it('fails a run whose program crashes by itself', async () => {
+it.concurrent('fails a run whose program crashes by itself', async () => {
   const { code, stdout } = await run('crashes', { command: 'sleep 10; echo panic; exit 2' }, { for: '45s' });
   expect(stdout).toMatch(/✗ programs .*exit code 2\. Its log ends with:\n.*panic/);
   expect(code).not.toBe(0);
 });
 
-it('takes the ready text from a JSON line, also if the program then exits', async () => {
+it.concurrent('takes the ready text from a JSON line, also if the program then exits', async () => {
   const app = { count: 3, command: `echo '{"metrics": {"done": 1}}'`, ready: { log: 'done' } };
   const { code, said } = await run('once', app, {
     expect: { metrics: [{ metric: 'app.done.sum', atLeast: 3 }] },
@@ -171,7 +155,7 @@ it('takes the ready text from a JSON line, also if the program then exits', asyn
   expect(code, said).toBe(0);
 });
 
-it('fails a run whose program cannot start again after its last fault', async () => {
+it.concurrent('fails a run whose program cannot start again after its last fault', async () => {
   const app = {
     command: '[ $SKEP_INCARNATION = 1 ] || { sleep 2; exit 4; }; echo up; sleep 60',
     ready: { log: 'up' },
@@ -180,7 +164,7 @@ it('fails a run whose program cannot start again after its last fault', async ()
   expect((await run('corrupt', app, { timeline })).stdout).toMatch(/✗ programs .*exit code 4/);
 });
 
-it('ends a run as soon as a script fails on one node', async () => {
+it.concurrent('ends a run as soon as a script fails on one node', async () => {
   // A run that waited for app-1 would exceed the timeout of this test, or report two failed nodes.
   const timeline = [{ at: '0s', script: 'test $SKEP_SLOT = app-1 && sleep 600' }];
   const { said } = await run(
@@ -191,7 +175,7 @@ it('ends a run as soon as a script fails on one node', async () => {
   expect(said).toMatch(/✗ script .*failed on (at least )?1 of 2 nodes\. app-2/);
 });
 
-it('mixes programs with BitTorrent peers, and pauses a program for longer than the grace period', async () => {
+it.concurrent('mixes programs with BitTorrent peers, and pauses a program for longer than the grace period', async () => {
   const cluster = { bootstrap: 1, peers: 2, grace: '2s', groups: { app: { command: 'sleep 60' } } };
   const { code, said, read } = await run(
     'mixed',
@@ -207,46 +191,13 @@ it('mixes programs with BitTorrent peers, and pauses a program for longer than t
   expect(JSON.parse(read('run.json'))).toMatchObject({ downloads: [{ leeches: 1 }], redeployments: [] });
 });
 
-it('starts a program that fails again, in a cluster from skep up', async () => {
-  const command = 'echo start $SKEP_INCARNATION; sleep 2; exit 1';
-  writeFileSync(at('live.yaml'), JSON.stringify({ name: 'live', groups: { app: { command } } }));
-  const skep = (...args: string[]) => runCli(args, at('live'));
-  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes', '-c', 'live')));
-  expect(await skep('up', at('live.yaml'))).toMatchObject({ code: 0 });
-  const log = async () => (await skep('logs', 'app-1')).stdout;
-  await expect.poll(log, { timeout: 30_000, interval: 1_000 }).toMatch(/start 1.*start 2/s);
-});
-
-it('gives each start of a program a higher incarnation, and counts machines apart from it', async () => {
-  const command = 'echo $SKEP_GENERATION $SKEP_INCARNATION >> incarnations; exec sleep 600';
-  writeFileSync(at('incarnations'), '');
-  writeFileSync(at('rising.yaml'), JSON.stringify({ name: 'rising', groups: { app: { command } } }));
-  const skep = (...args: string[]) => runCli(args, at('rising'));
-  const starts = () => readFileSync(at('incarnations'), 'utf8').split('\n').slice(0, -1);
-  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes')));
-  expect(await skep('up', at('rising.yaml'))).toMatchObject({ code: 0 });
-  const steps = [
-    ['fault', '{ kind: restart, nodes: app-1, disk: keep }'],
-    ['fault', '{ kind: restart, nodes: app-1, disk: lose }', '--yes'],
-    ['kill', 'app-1'],
-    ['nodes', 'redeploy', 'app-1', '--empty-disk', '--yes'],
-  ];
-  for (const [index, step] of steps.entries()) {
-    expect(await skep(...step)).toMatchObject({ code: 0 });
-    await expect.poll(starts, { timeout: 60_000 }).toHaveLength(index + 2);
-  }
-  expect(starts()).toEqual(['1 1', '1 2', '1 3', '2 1000001', '3 2000001']);
-  const nodes = async () => JSON.parse((await skep('nodes', '--json')).stdout);
-  await expect.poll(nodes, { timeout: 60_000 }).toMatchObject([{ generation: 3, program: { starts: 1 } }]);
-});
-
-it('refuses programs in the simulator, and content that they would not download', async () => {
+it.concurrent('refuses programs in the simulator, and content that they would not download', async () => {
   expect((await run('simulated', { command: 'true' }, {}, 'sim')).said).toContain('cannot run programs');
   const content = [{ name: 'file', bytes: 100 }];
   expect((await run('content', { command: 'true' }, { content })).said).toContain('downloads no content');
 });
 
-it('lists all other programs as neighbours, if there is no topology', async () => {
+it.concurrent('lists all other programs as neighbours, if there is no topology', async () => {
   const script = 'test "$SKEP_NEIGHBOURS" = "$(echo $SKEP_PEERS | sed "s/$SKEP_ADDRESS//" | xargs)"';
   const { code, said } = await run(
     'all',
@@ -256,7 +207,7 @@ it('lists all other programs as neighbours, if there is no topology', async () =
   expect(code, said).toBe(0);
 });
 
-it('answers questions to the name server at once, also during a partition', async () => {
+it.concurrent('answers questions to the name server at once, also during a partition', async () => {
   writeFileSync(
     at('ask.mjs'),
     `import { deepEqual } from 'node:assert'; import { Resolver } from 'node:dns/promises';
@@ -277,7 +228,7 @@ it('answers questions to the name server at once, also during a partition', asyn
   expect(code, said).toBe(0);
 });
 
-it('scrapes 127.0.0.1, and says early that it waits for that', async () => {
+it.concurrent('scrapes 127.0.0.1, and says early that it waits for that', async () => {
   const server = `require('http').createServer((_, out) => out.end('up 1')).listen(90, '127.0.0.1')`;
   const app = {
     command: ['node', '-e', `console.log('started'); setTimeout(() => ${server}, 8000)`],
@@ -292,7 +243,7 @@ it('scrapes 127.0.0.1, and says early that it waits for that', async () => {
   expect(said).toMatch(/Skep waits for app-1: .* and 127\.0\.0\.1:90\/metrics is closed/);
 });
 
-it('keeps the scraped values while a few scrapes fail, and logs why they fail', async () => {
+it.concurrent('keeps the scraped values while a few scrapes fail, and logs why they fail', async () => {
   const answer = `count++; out.statusCode = count > 4 && count < 9 ? 503 : 200; out.end('up 1')`;
   const server = `let count = 0; require('http').createServer((_, out) => { ${answer} }).listen(90)`;
   const app = { command: ['node', '-e', server], scrape: ':90/metrics', metrics: { up: 'up' } };
@@ -304,7 +255,7 @@ it('keeps the scraped values while a few scrapes fail, and logs why they fail', 
   expect(read('app-1.log')).toMatch(/A scrape failed.* the status 503.*Scrapes work again/s);
 });
 
-it.each([
+it.concurrent.each([
   { leaveBy: 'stop', returnAfter: '1s' },
   { leaveBy: 'crash', returnAfter: '1s' },
   { leaveBy: 'stop', arriveEvery: '1s' },
@@ -327,4 +278,62 @@ it.each([
   expect(/peer-left slot=app-[123] /.test(log)).toBe('arriveEvery' in fields);
   expect(/app-4/.test(log)).toBe('arriveEvery' in fields);
   expect(log).not.toMatch(/boot-2|boot-1 +\| (goodbye|start 2)|peer-left slot=boot/);
+});
+
+// One of these programs takes a whole core.
+it.each([
+  [
+    'exits',
+    { command: 'echo no such option; exit 3' },
+    /exit code 3 before it was ready.*\n.*no such option/,
+  ],
+  ['missing', { command: ['no-such-program'] }, /no-such-program is not installed/],
+  [
+    'unready',
+    { command: 'echo hi; sleep 60', ready: { tcp: 9, within: '1s' } },
+    /not ready after 1 s.*\n.*hi/,
+  ],
+  ['floods', { command: ['yes'], ready: { tcp: 9, within: '3s' } }, /not ready after 3 s.*\n.*y/],
+])('explains a program that cannot start: %s', async (name, app, message) => {
+  const { code, stdout } = await run(name, app);
+  expect(stdout).toMatch(message);
+  expect(code).toBe(9);
+});
+
+it('starts a program that fails again, in a cluster from skep up', async () => {
+  const command = 'echo start $SKEP_INCARNATION; sleep 2; exit 1';
+  writeFileSync(at('live.yaml'), JSON.stringify({ name: 'live', groups: { app: { command } } }));
+  const skep = (...args: string[]) => runCli(args, at('live'));
+  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes', '-c', 'live')));
+  expect(await skep('up', at('live.yaml'))).toMatchObject({ code: 0 });
+  const log = async () => (await skep('logs', 'app-1')).stdout;
+  await expect.poll(log, { timeout: 30_000, interval: 1_000 }).toMatch(/start 1.*start 2/s);
+});
+
+it('gives each start of a program a higher incarnation, and counts machines apart from it', async () => {
+  const command = 'echo $SKEP_GENERATION $SKEP_INCARNATION >> incarnations; exec sleep 600';
+  writeFileSync(at('incarnations'), '');
+  writeFileSync(
+    at('rising.yaml'),
+    JSON.stringify({ name: 'rising', groups: { app: { command, minReady: '1s' } } }),
+  );
+  const skep = (...args: string[]) => runCli(args, at('rising'));
+  const starts = () => readFileSync(at('incarnations'), 'utf8').split('\n').slice(0, -1);
+  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes')));
+  expect(await skep('up', at('rising.yaml'))).toMatchObject({ code: 0 });
+  const steps = [
+    ['fault', '{ kind: restart, nodes: app-1, disk: keep }'],
+    ['fault', '{ kind: restart, nodes: app-1, disk: lose }', '--yes'],
+    ['kill', 'app-1'],
+    ['nodes', 'redeploy', 'app-1', '--empty-disk', '--yes'],
+  ];
+  for (const [index, step] of steps.entries()) {
+    expect(await skep(...step)).toMatchObject({ code: 0 });
+    await expect.poll(starts, { timeout: 60_000 }).toHaveLength(index + 2);
+  }
+  expect(starts()).toEqual(['1 1', '1 2', '1 3', '2 1000001', '3 2000001']);
+  const nodes = async () => JSON.parse((await skep('nodes', '--json')).stdout);
+  await expect
+    .poll(nodes, { timeout: 60_000, interval: 500 })
+    .toMatchObject([{ generation: 3, program: { starts: 1 } }]);
 });

@@ -26,7 +26,13 @@ export async function expectPrometheusToFollow({ deploy, skep, image }: DiskRunn
   }
   function apply(count: number): Promise<string> {
     const { db } = spec.groups;
-    const changed = { ...db, count, command: `${db.command} ${JOIN}`, ...(image && { build: '.' }) };
+    const changed = {
+      ...db,
+      count,
+      minReady: '1s',
+      command: `${db.command} ${JOIN}`,
+      ...(image && { build: '.' }),
+    };
     writeFileSync(join(folder, 'store.yaml'), JSON.stringify({ ...spec, groups: { db: changed } }));
     return succeed(deploy(join(folder, 'store.yaml'), '--yes'));
   }

@@ -19,7 +19,7 @@ function openBench() {
   const run = (...args: string[]) =>
     bench.skep(...args).then(({ code, stdout, stderr }) => `${stdout}${stderr}exit ${code}`);
   const up = (app: object) =>
-    run('up', write('lab.yaml', { groups: { app: { command: 'exec sleep 1d', ...app } } }));
+    run('up', write('lab.yaml', { groups: { app: { command: 'exec sleep 1d', minReady: '1s', ...app } } }));
   return { ...bench, write, run, up };
 }
 
@@ -68,7 +68,9 @@ it('a program restarts without the control API, and a new machine waits for its 
   fs.rmSync(at('key'));
   expect(await run('nodes', 'redeploy', 'app-1')).toMatch(/key does not exist.*exit 5$/s);
   await run('kill', 'app-1');
-  await expect.poll(() => run('status'), { timeout: 60_000 }).toMatch(/app-1 cannot get its secret `key`/);
+  await expect
+    .poll(() => run('status'), { timeout: 60_000, interval: 500 })
+    .toMatch(/app-1 cannot get its secret `key`/);
   write('key', 'second');
   await expect.poll(() => read('out/seen'), { timeout: 60_000 }).toBe('firstfirstsecond');
   await skep('down', '--delete-disks', '--yes');
@@ -133,7 +135,7 @@ it('a changed secret makes its nodes outdated, and `skep up` brings the value', 
   const { write, up, run, at } = openBench();
   write('keys/app-1', 'same');
   write('keys/app-2', 'first');
-  const app = { count: 2, secrets: { key: 'keys/$SKEP_SLOT' }, minReady: '1s' };
+  const app = { count: 2, secrets: { key: 'keys/$SKEP_SLOT' } };
   expect(await up(app)).toMatch(/exit 0$/);
   write('keys/app-2', 'second');
   await expect
@@ -184,7 +186,7 @@ it('a new machine undoes the copy of one that has died', async () => {
   await run('kill', 'app-1');
   await upload.finished;
   await expect
-    .poll(() => run('exec', 'app-1', 'cat $SKEP_DATA/seen'), { timeout: 60_000 })
+    .poll(() => run('exec', 'app-1', 'cat $SKEP_DATA/seen'), { timeout: 60_000, interval: 500 })
     .toBe('seen\nseen\nexit 0');
 });
 

@@ -8,7 +8,7 @@ import { runCli, startCli } from 'skep/testing';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { expectNothingLeft } from './leftovers.ts';
 
-const patient = { timeout: 60_000, interval: 200 };
+const patient = { timeout: 60_000, interval: 500 };
 let folder: string;
 const at = (name: string) => join(folder, name);
 const start = (...args: string[]) => startCli(args, at('state'), { TMPDIR: at('scratch') });
@@ -65,7 +65,7 @@ it('runs 50 programs with one process for their agents', async () => {
   const options = {
     before: 'echo $SKEP_SLOT >>note',
     app: { files: ['note'] },
-    fields: { timeline, for: '3s' },
+    fields: { timeline, for: '3s', recovery: '1s' },
   };
   const run = start('run', scenario(50, options), '--out', at('out'));
   await expect.poll(startedFiles, patient).toHaveLength(50);

@@ -4,7 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExpectationOutcome, RunRecord } from '@skep/contract';
 import { runCli } from 'skep/testing';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, vi } from 'vitest';
+
+// The runs mostly wait, so they overlap.
+vi.setConfig({ testTimeout: 120_000, maxConcurrency: 3 });
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-verdicts-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -46,7 +49,7 @@ function runProgram(name: string, program: string, fields: object, count = 3) {
   });
 }
 
-it('judges each node, each value and each gap', async () => {
+it.concurrent('judges each node, each value and each gap', async () => {
   const program = `say(lost_writes=500 * (number == 3), errors=0, up=1, hash="b" if number == 2 else "a")
 if number != 2: say(height=50)
 time.sleep(4)
@@ -81,7 +84,7 @@ ${keepPrinting}`;
   expect(coverage?.['app.height.min']).toEqual({ withValue: 2, nodes: 3 });
 });
 
-it('skips a dead leader and a node that has left, and measures the recovery', async () => {
+it.concurrent('skips a dead leader and a node that has left, and measures the recovery', async () => {
   const program = `signal.signal(signal.SIGTERM, lambda *_: (say(saved=7), sys.exit()))
 say(isLeader=int(number == 1), saved=0)
 while number == 2 and not os.path.exists("crashed"): say(alive=1); time.sleep(0.05)
@@ -113,7 +116,7 @@ ${keepPrinting}`;
   expect(measured.recoveryTime).toBeGreaterThan(2_000);
 });
 
-it('merges the observations of all nodes and starts into percentiles within 1 %', async () => {
+it.concurrent('merges the observations of all nodes and starts into percentiles within 1 %', async () => {
   const program = `for at in range(250): print(json.dumps({"observe": {"delayMs": (at * 4 + number + 2 * start - 2) / 100}}))`;
   const timeline = [{ at: '0s', fault: { kind: 'restart', nodes: 'app', disk: 'lose' } }];
   const { metrics, distributions } = await runProgram('delays', program, { timeline }, 2);
@@ -127,7 +130,7 @@ always(True, "sums match", {})
 sometimes(False, "a log is compacted", {})
 sometimes(number == 2, "a node leads", {})`;
 
-it('lists the assertions of the Antithesis SDK that never held', async () => {
+it.concurrent('lists the assertions of the Antithesis SDK that never held', async () => {
   const { lines, assertions: seen } = await runProgram('quiet', assertions, { for: '1s' });
   expect(lines.sort()).toEqual([
     'passed: Skep saw 3 assertions, and none failed',
@@ -140,7 +143,7 @@ it('lists the assertions of the Antithesis SDK that never held', async () => {
   ]);
 });
 
-it.each(['always(False, "sums match", {})', 'unreachable("sums match", {})'])(
+it.concurrent.each(['always(False, "sums match", {})', 'unreachable("sums match", {})'])(
   'fails on %s after a restart',
   async (call) => {
     const timeline = [{ at: '0s', fault: { kind: 'restart', nodes: 'app', disk: 'keep' } }];
@@ -162,7 +165,7 @@ const breakAndErase = `${python} -c 'from antithesis.assertions import always; a
 : >$ANTITHESIS_SDK_LOCAL_OUTPUT`;
 const add = 'echo $SKEP_VALUE >>$SKEP_DATA/values';
 
-it.each([
+it.concurrent.each([
   ['program', `${breakAndErase}; sleep 99`, { for: '20s' }],
   ['script', 'sleep 99', { timeline: [{ at: '0s', script: { nodes: 'app', command: breakAndErase } }] }],
   ['read', 'sleep 99', { workload: { nodes: 'app', add, read: `${breakAndErase}; cat $SKEP_DATA/values` } }],
@@ -171,7 +174,7 @@ it.each([
   expect(lines).toContainEqual(expect.stringMatching(/^failed: "sums match" failed on app-1/));
 });
 
-it('lets a fault and a script wait for the end of an election', async () => {
+it.concurrent('lets a fault and a script wait for the end of an election', async () => {
   const program = `for tick in range(200): say(isLeader=int(number == 2 and tick > 8)); time.sleep(0.5)`;
   const nodes = { highest: 'app.isLeader' };
   const timeline = [
@@ -182,7 +185,7 @@ it('lets a fault and a script wait for the end of an election', async () => {
   expect([verdict, faults]).toMatchObject(['passed', [{ nodes: ['app-2'] }]]);
 });
 
-it('applies the same rules to strategies in the simulator', async () => {
+it.concurrent('applies the same rules to strategies in the simulator', async () => {
   const strategy = `export default ({ record, defaults }) => ({
     pickPiece(choice) { record('errors', 1); record('errors', 0); return defaults.pickPiece(choice); } });`;
   const { about } = await run(
@@ -206,7 +209,6 @@ it('applies the same rules to strategies in the simulator', async () => {
   );
 });
 
-// These two tests mostly wait, so they overlap.
 it.concurrent('fails a node that hangs, names one that has exited, and waits for a job', async () => {
   const program = `for tick in range(200):
   say(up=1, early=int(tick < 20)); time.sleep(0.2)
@@ -231,7 +233,7 @@ it.concurrent('fails a node that hangs, names one that has exited, and waits for
   expect(about('app.up at least 1 at all times')).toEqual(matching(hangs));
   expect(about('app.up.sum at least 3')).toEqual(matching(hangs, /^passed: 3 .*app-3, which exited/));
   expect(about('app.early at least 1 within 10s')).toEqual(matching(/^passed: .*no longer at the end/));
-}, 90_000);
+});
 
 it.concurrent('dates a recovery by the line of the program, not by the next sample', async () => {
   const { metrics, about } = await runProgram(
@@ -246,4 +248,4 @@ it.concurrent('dates a recovery by the line of the program, not by the next samp
   );
   expect(about('app.up at least 1 within 5s of the last fault’s end')).toEqual(matching(/^passed/));
   expect(metrics.recoveryTime).toBeGreaterThan(0);
-}, 90_000);
+});

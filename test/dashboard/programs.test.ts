@@ -130,6 +130,7 @@ it('shows a running update, and the node that is not ready', { timeout: 240_000 
       count: 3,
       command: `${prefix} exec sleep 1d`,
       ready: { command: 'test ! -e $SKEP_DATA/sick', within: '1h' },
+      minReady: '1s',
     };
     writeFileSync(file, JSON.stringify({ name: 'store', groups: { db } }));
     return skep('up', file);
@@ -164,7 +165,7 @@ it('names the disks, and asks before it empties or deletes one', { timeout: 240_
   await tab.sees('dialog', /deletes all data on the disk of db-1 \(/);
   expect(await files()).toBe('precious\n');
   await tab.confirm('Empty it');
-  await expect.poll(files, { timeout: 60_000 }).toBe('');
+  await expect.poll(files, { timeout: 60_000, interval: 500 }).toBe('');
 
   for (const [choice, left] of [
     ['keep', 2],
@@ -177,7 +178,7 @@ it('names the disks, and asks before it empties or deletes one', { timeout: 240_
     if (choice === 'delete') await own.page.select('select[name=disks]', choice);
     await own.fill('input[name=name]', 'lab');
     await own.confirm('Delete it');
-    await expect.poll(() => skep('status'), { timeout: 60_000 }).toContain('No clusters.');
+    await expect.poll(() => skep('status'), { timeout: 60_000, interval: 500 }).toContain('No clusters.');
     expect(JSON.parse(await skep('disks', '--json'))).toHaveLength(left);
   }
 });
