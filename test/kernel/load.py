@@ -48,11 +48,11 @@ def receive() -> None:
         pass
 
 
-def stream(host: str) -> None:
+def stream(host: str, measured: threading.Event) -> None:
     connection = socket.socket()
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"reno")
     connection.connect((host, STREAM_PORT))
-    while True:
+    while not measured.is_set():
         connection.sendall(bytes(65536))
 
 
@@ -84,8 +84,11 @@ def send() -> None:
     for _ in range(1000):
         link.sendto(bytes(1200), (host, BURST_PORT))
     time.sleep(0.5)
-    start(stream, host)
+    # Each packet costs the emulator time, so the stream ends with the measurement.
+    measured = threading.Event()
+    start(stream, host, measured)
     print(f"busyMs={round_trip_ms(host, 51)}")
+    measured.set()
     print(json.dumps({"metrics": {"done": 1}}))
 
 

@@ -8,5 +8,6 @@ network:
   links: { default: { up: 20 Mbit/s, down: 40 Mbit/s } }
 timeline:
   - { at: 1s, fault: { kind: move, nodes: receiver-1 } }
+recovery: 1s
 expect:
   metrics: [{ metric: sender.done, atLeast: 1, within: 20s }]
