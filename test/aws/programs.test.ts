@@ -188,16 +188,14 @@ describe('an EBS volume', { timeout: STEP_MS }, () => {
     expect([await up('3GiB'), await sizeGiB()]).toEqual([expect.stringMatching(/exit 0$/), 3]);
     limits.refusesGrowth = true;
     expect(await up('5GiB')).toMatch(/kept its old size.*RateExceeded.*exit 0$/s);
-    expect([await sizeGiB(), await run('logs', 'app-1')]).toEqual([3, expect.stringContaining('xxx')]);
+    expect([await sizeGiB(), (await node('app-1'))!.tags]).toEqual([3, { starts: 'xxx' }]);
     expect(await run('down')).toMatch(/app-1 \(vol-.*--yes/s);
   });
 
   it('returns with its node and its address, and is replaced only on request', async () => {
     const { apply, build, node, run } = ownCluster();
     const image = build('app', 'RUN mkdir -m 777 /store\nVOLUME /store');
-    const groups = {
-      app: { ...image, ...counter, disk: '1GiB', command: `echo x >/store/file; ${COUNTER}` },
-    };
+    const groups = { app: { ...image, ...counter, disk: '1GiB' } };
     const expectStarts = (starts: string) =>
       expect.poll(() => node('app-1'), patiently).toMatchObject({ health: 'healthy', tags: { starts } });
     async function remove(): Promise<void> {
@@ -205,8 +203,10 @@ describe('an EBS volume', { timeout: STEP_MS }, () => {
       await expect.poll(() => run('status'), patiently).toContain('Unused disks: app-1');
     }
 
-    expect(await apply(groups)).toMatch(/exit 0$/);
+    const misplaced = { ...groups.app, command: `SKEP_DATA=/store; ${COUNTER}` };
+    expect(await apply({ app: misplaced })).toMatch(/exit 0$/);
     await expect.poll(() => run('status'), patiently).toContain('app-1 has written to /store, a VOLUME');
+    expect(await apply(groups)).toMatch(/exit 0$/);
     const { address } = (await node('app-1'))!;
     await remove();
     expect(await apply(groups)).toMatch(/earlier disks, with the data: app-1 .*exit 0$/s);
