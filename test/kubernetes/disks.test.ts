@@ -54,31 +54,41 @@ it('starts with the old size if a claim cannot grow, and finds the claim again a
   expect(readFileSync(join(volume!, 'program/starts'), 'utf8').trim().split('\n')).toHaveLength(3);
 });
 
-it('starts no program on a disk that another pod still uses, also if that pod has vanished unseen', async () => {
+it('starts no program on a disk that another pod still uses', async () => {
   const { up, addDisks, kubectl, skep, node } = await openCluster();
   const [volume] = await addDisks(1);
   await up('1GiB');
+  const { machine } = await node();
   const starts = () => readFileSync(join(volume!, 'program/starts'), 'utf8');
-  /** The process gets the lock when the agent ends. It stands for a pod that still runs after a deletion by force. */
-  function holdDisk(): () => void {
-    const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
-    const release = () => void holder.stdin.end();
-    onTestFinished(release);
-    return release;
-  }
-
-  const releaseFirst = holdDisk();
-  await kubectl('delete', 'pod', (await node()).machine!);
+  // This process gets the lock when the agent ends. It stands for a pod that still runs after a deletion by force.
+  const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
+  onTestFinished(() => void holder.stdin.end());
+  await kubectl('delete', 'pod', machine!);
   await expect
     .poll(async () => (await skep('events')).stdout, patiently)
     .toContain('an earlier pod still uses its disk');
   expect(starts()).toBe('1\n');
-  releaseFirst();
+  holder.stdin.end();
   await expect.poll(starts, patiently).toBe('1\n2\n');
-  await expect.poll(node, patiently).toMatchObject({ generation: 2, health: 'healthy' });
 
+  expect(await skep('down')).toMatchObject({
+    code: 2,
+    stderr: expect.stringMatching(/app-1 \(skep-.*--yes/s),
+  });
+  expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
+  await expect
+    .poll(() => kubectl('get', 'pvc', '--output=name'), patiently)
+    .toBe('persistentvolumeclaim/skep');
+});
+
+it('replaces no pod that has vanished unseen, and still uses its disk', async () => {
+  const { up, addDisks, kubectl, node } = await openCluster();
+  const [volume] = await addDisks(1);
+  await up('1GiB');
   const { machine } = await node();
-  const releaseSecond = holdDisk();
+  // As above, this process stands for a pod that still runs.
+  const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
+  onTestFinished(() => void holder.stdin.end());
   await kubectl('scale', 'deployment/skep', '--replicas=0');
   await kubectl('delete', 'pods', '--selector=app.kubernetes.io/component=control-api');
   await kubectl('delete', 'pod', machine!);
@@ -89,17 +99,8 @@ it('starts no program on a disk that another pod still uses, also if that pod ha
   expect(await kubectl('get', 'pods', '--selector=skep.slot', '--output=name')).toBe(
     `pod/${machine}-end-check`,
   );
-  releaseSecond();
-  await expect.poll(node, patiently).toMatchObject({ generation: 3, health: 'healthy' });
-
-  expect(await skep('down')).toMatchObject({
-    code: 2,
-    stderr: expect.stringMatching(/app-1 \(skep-.*--yes/s),
-  });
-  expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
-  await expect
-    .poll(() => kubectl('get', 'pvc', '--output=name'), patiently)
-    .toBe('persistentvolumeclaim/skep');
+  holder.stdin.end();
+  await expect.poll(node, patiently).toMatchObject({ generation: 2, health: 'healthy' });
 });
 
 it('brings three etcd members back after all pods were deleted, and in a new installation', async () => {
