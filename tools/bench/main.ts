@@ -15,6 +15,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'download times of simulated swarms, divided by the minimum that their links allow',
     options: '([SCENARIO...] [--repeats N] | --random N) [--seed N] [--against COMMIT] [--json]',
   },
+  commands: {
+    description:
+      "time of an operator's commands through each interface, compared with Docker Compose (needs root)",
+    options: '[--parts etcd,docker,compose,idle,synth] [--nodes N] [--rounds N] [--skep FILE] [--json]',
+  },
   'control-api': {
     description:
       'load of the control API with synthetic agents, the cost of a change, and the recovery from an outage',
