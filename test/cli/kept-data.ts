@@ -2,7 +2,7 @@
 import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ClusterView, Disk, NodeView } from '@skep/contract';
+import type { ClusterView, Disk } from '@skep/contract';
 import type { Finished } from 'skep/testing';
 import { expect, onTestFinished } from 'vitest';
 
@@ -56,66 +56,6 @@ const ETCD = `[ "$VERSION" != bad ] && exec etcd --name $SKEP_SLOT --data-dir $S
   '\n',
   '',
 );
-/** Writes one key after another, and counts the acknowledged keys that a read does not return. */
-const CLIENT = `export ETCDCTL_ENDPOINTS=${members.map((name) => `${name}:2379`)} ETCDCTL_COMMAND_TIMEOUT=2s
-acked=0 lost=0
-while sleep 0.5; do
-  etcdctl put key-$acked x >/dev/null 2>&1 || continue
-  acked=$((acked + 1))
-  keys=$(etcdctl get key- --prefix --keys-only 2>/dev/null) || continue
-  found=$(echo "$keys" | grep -c key-)
-  [ $((acked - found)) -le $lost ] || lost=$((acked - found))
-  echo '{"metrics": {"acked": '$acked', "lost": '$lost'}}'
-done`;
-
-/** Three members of etcd get a new image, then a bad one, and then all end at once. `endAll` ends their machines. */
-export async function expectEtcdToKeepItsKeys(
-  runner: DiskRunner,
-  endAll: (nodes: NodeView[]) => unknown,
-): Promise<void> {
-  const { cluster, disks, node, build, apply } = openProject(runner);
-  const applyVersion = (version: string) =>
-    apply({
-      db: {
-        ...build('db', `ENV VERSION=${version}`),
-        count: 3,
-        disk: '1GiB',
-        command: ETCD,
-        ready: { command: 'etcdctl endpoint health', within: '3m' },
-        minReady: '3s',
-      },
-      client: { ...build('client', ''), disk: 'none', command: CLIENT },
-    });
-  const databases = async () => (await cluster())!.nodes.filter(({ group }) => group === 'db');
-  const acked = async () => Number((await node('client-1'))?.program?.metrics.acked ?? 0);
-  async function expectAllKeys(generations: number[]): Promise<void> {
-    const healthy = generations.map((generation) => ({ generation, health: 'healthy' }));
-    await expect.poll(databases, patiently).toMatchObject(healthy);
-    await expect.poll(acked, patiently).toBeGreaterThan((await acked()) + 2);
-    expect(await node('client-1')).toMatchObject({
-      generation: 1,
-      program: { starts: 1, metrics: { lost: 0 } },
-    });
-  }
-
-  expect(await applyVersion('1')).toMatch(/exit 0$/);
-  await expectAllKeys([1, 1, 1]);
-  const diskIds = async () => (await disks()).map(({ id }) => id);
-  const firstIds = await diskIds();
-  const action = runner.pullsImages ? 'restart' : 'replace';
-  expect(await applyVersion('2')).toMatch(new RegExp(`${action} +db-1, db-2, db-3 .*exit 0$`, 's'));
-  await expectAllKeys(runner.pullsImages ? [1, 1, 1] : [2, 2, 2]);
-  expect(await applyVersion('bad')).toMatch(/keeps failing.*exit 1$/s);
-  expect(await applyVersion('2')).toMatch(/exit 0$/);
-  const generations = runner.pullsImages ? [1, 1, 1] : [2, 2, 4];
-  await expectAllKeys(generations);
-  const images = (await databases()).map(({ revision }) => revision?.groupImage);
-  expect(new Set(images).size).toBe(1);
-  await endAll(await databases());
-  await expectAllKeys(generations.map((generation) => generation + 1));
-  expect((await databases()).map(({ revision }) => revision?.groupImage)).toEqual(images);
-  expect(await diskIds()).toEqual(firstIds);
-}
 
 export interface EtcdSteps {
   /** Expects all keys so far, and one new key from each member that has started. By default, all have. */
