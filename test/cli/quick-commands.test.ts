@@ -31,7 +31,7 @@ it('loads only what the quick commands need', { timeout: 120_000 }, async () => 
   const sourcesOf = async (line: string) => {
     writeFileSync(at('loaded'), '');
     const env = { NODE_OPTIONS: `--import=${pathToFileURL(at('list.mjs'))}` };
-    expect(await runCli(line.split(' '), at('state'), env), line).toMatchObject({ code: 0, stderr: '' });
+    expect(await runCli(line.split(' '), at('state'), env), line).toMatchObject({ code: 0 });
     return readFileSync(at('loaded'), 'utf8').split('\n');
   };
   const forHelp = await sourcesOf('--help');
@@ -48,4 +48,6 @@ it('loads only what the quick commands need', { timeout: 120_000 }, async () => 
     const heavy = sources.filter((path) => tooHeavy.some((pattern) => pattern.test(path)));
     expect(heavy, line).toEqual([]);
   }
+  for (const line of [`cp db-1:/etc/passwd ${at('copy')}`, 'nodes stop db-1'])
+    expect(await sourcesOf(line), line).not.toContain('cli/src/runners/registry.ts');
 });

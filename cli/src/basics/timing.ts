@@ -1,6 +1,6 @@
 /** Timeouts and polling, based on a Host's clock. */
 import type { Clock } from '@skep/host';
-import { sleep } from '@skep/host/timing';
+import { backoffMs, sleep } from '@skep/host/timing';
 import { exitCodes } from './exit-codes.ts';
 import { CliError } from './failure.ts';
 
@@ -32,17 +32,21 @@ export async function within<T>(
   }
 }
 
-/** Calls `check` every `everyMs` until it returns a value other than undefined. */
+/**
+ * Calls `check` every `everyMs` until it returns a value other than undefined. With `firstMs`, the pauses start that short and
+ * double, so that a quick result need not wait for a whole interval.
+ */
 export async function until<T>(
-  awaiting: WaitOptions & { readonly everyMs: number },
+  awaiting: WaitOptions & { readonly everyMs: number; readonly firstMs?: number },
   check: (signal: AbortSignal) => Promise<T | undefined>,
 ): Promise<T> {
+  const { everyMs, firstMs = everyMs } = awaiting;
   return within(awaiting, async (signal) => {
-    for (;;) {
+    for (let checks = 0; ; checks++) {
       signal.throwIfAborted();
       const found = await check(signal);
       if (found !== undefined) return found;
-      await sleep(awaiting.clock, awaiting.everyMs, signal);
+      await sleep(awaiting.clock, backoffMs({ firstMs, maxMs: everyMs }, checks), signal);
     }
   });
 }

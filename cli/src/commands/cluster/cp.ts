@@ -9,7 +9,7 @@ import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatBytes, formatDuration, printable } from '../../basics/terminal/format.ts';
 import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { awaitNode, copyFromNode, copyToNode } from '../../operations/cluster/copy.ts';
-import { disksOfNodes } from '../../operations/cluster/disks.ts';
+import { disksOfNodes } from '../../operations/cluster/node-disks.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { instanceOf, notAProgram } from './program-node.ts';

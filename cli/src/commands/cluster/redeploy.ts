@@ -5,7 +5,7 @@ import { type Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
 import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
-import { disksOfNodes } from '../../operations/cluster/disks.ts';
+import { disksOfNodes } from '../../operations/cluster/node-disks.ts';
 import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
 import {
   failUpdate,

@@ -1,10 +1,13 @@
 /** Waits for the result of a request about one node, so that a command reports only what has happened. */
 import {
+  type ClusterSpec,
+  declaredGroup,
   describeKills,
   healthOf,
   type NodeView,
   obstacleAmong,
   programTimesOf,
+  READY_WITHIN_MS,
   runnerAbilities,
 } from '@skep/contract';
 import { eventsAfter } from '../../api/event-stream.ts';
@@ -12,9 +15,11 @@ import { isRefused, obstacleNotes, refusalError } from '../../api/refusals.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, isTransient, notFoundError } from '../../basics/failure.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
-import { requireReadyInTime, START_MS } from './up.ts';
 import type { UpdateTarget } from './update.ts';
+
+export const START_MS = 120_000;
 
 export interface NodeWait extends UpdateTarget {
   readonly slot: string;
@@ -60,6 +65,19 @@ export async function awaitStop(context: Context, wait: NodeWait): Promise<NodeV
   return node;
 }
 
+/** Throws `CliError` if a program has missed `ready.within`. */
+export function requireReadyInTime(spec: ClusterSpec, { slot, group, program }: NodeView): void {
+  const withinMs = declaredGroup(spec, group)?.ready?.withinMs ?? READY_WITHIN_MS;
+  if ((program?.waitedMs ?? 0) <= withinMs) return;
+  const reason = printable(program!.waitsFor ?? '').replace(/\.$/, '');
+  const advice = `It keeps running. Check \`skep logs ${slot}\`, and then correct the program or its \`ready\`.`;
+  throw new CliError(
+    'program-failed',
+    exitCodes.failed,
+    `${slot} was not ready after ${withinMs / 1_000} s: ${reason}. ${advice}`,
+  );
+}
+
 const overruled = (action: string) =>
   new CliError('overruled', exitCodes.refused, `Another request has ${action} again. See \`skep events\`.`);
 
@@ -75,6 +93,7 @@ async function watchNode(
     clock,
     signal,
     timeoutMs: timeoutMs ?? startMs + programMs,
+    firstMs: 20,
     everyMs: 250,
     awaited: () => awaited,
   };

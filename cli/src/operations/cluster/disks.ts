@@ -1,5 +1,5 @@
 /** Finds the disks of programs, through a control API if one runs, and otherwise at their runners. */
-import { type ApiClient, approveDataLoss, currentDisks, type Disk, deleteDisks } from '@skep/contract';
+import { type ApiClient, approveDataLoss, type Disk, deleteDisks } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { shellCommand } from '@skep/experiments/shell-command';
 import { isSamePlace, readDiskPlaces, recordDiskPlace } from '../../api/disk-places.ts';
@@ -110,13 +110,4 @@ export async function checkOtherRunners(
 export function runnerOptions({ name, image, kubernetes }: RunnerChoice): string {
   const place = placeOptions(defined({ context: kubernetes?.context, namespace: kubernetes?.namespace }));
   return shellCommand(['--runner', name, ...(image ? ['--image', image] : []), ...place]);
-}
-
-/** The disks of these nodes, for a question before they lose their data. */
-export async function disksOfNodes(
-  api: ApiClient,
-  cluster: string,
-  slots: readonly string[],
-): Promise<Disk[]> {
-  return currentDisks(await api.listDisks({ query: { cluster } })).filter(({ slot }) => slots.includes(slot));
 }

@@ -6,7 +6,6 @@ import {
   type ClusterPlan,
   type ClusterSpec,
   type ClusterView,
-  declaredGroup,
   emptyPlan,
   groupsWithDisks,
   hasPrograms,
@@ -14,7 +13,6 @@ import {
   type NodeView,
   prefixOf,
   programTimesOf,
-  READY_WITHIN_MS,
   runnerAbilities,
   type Session,
   withNodePaths,
@@ -52,13 +50,13 @@ import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
 import { advisedCommand } from './advised-command.ts';
+import { requireReadyInTime, START_MS } from './await-node.ts';
 import { checkOtherRunners } from './disks.ts';
 import { describeAbsent, describeTroubles } from './live-state.ts';
 import { failUpdate, followUpdate } from './update.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const REMOVAL_MS = 30_000;
-export const START_MS = 120_000;
 
 export interface UpFlags extends ClusterFlags, RunnerFlags {
   readonly content?: readonly string[];
@@ -394,19 +392,6 @@ async function awaitServing(
   } finally {
     board.settle();
   }
-}
-
-/** Throws `CliError` if a program has missed `ready.within`. */
-export function requireReadyInTime(spec: ClusterSpec, { slot, group, program }: NodeView): void {
-  const withinMs = declaredGroup(spec, group)?.ready?.withinMs ?? READY_WITHIN_MS;
-  if ((program?.waitedMs ?? 0) <= withinMs) return;
-  const reason = printable(program!.waitsFor ?? '').replace(/\.$/, '');
-  const advice = `It keeps running. Check \`skep logs ${slot}\`, and then correct the program or its \`ready\`.`;
-  throw new CliError(
-    'program-failed',
-    exitCodes.failed,
-    `${slot} was not ready after ${withinMs / 1_000} s: ${reason}. ${advice}`,
-  );
 }
 
 /** Crashes in the past do not count, or this command would have to wait until they are forgotten. */

@@ -25,7 +25,7 @@ export interface UpdateTarget {
   readonly cluster: string;
 }
 
-const POLL_MS = 500;
+const POLL_MS = 200;
 /** On AWS, a new control API needs minutes to start. */
 const OUTAGE_MS = 600_000;
 
