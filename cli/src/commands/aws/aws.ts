@@ -9,7 +9,6 @@ import { awsUpCommand } from './up.ts';
 
 export function awsCommand(perform: Perform): Command {
   return new Command('aws')
-    .description('Price, deploy, reach and destroy a cluster on AWS')
     .addCommand(costCommand(perform))
     .addCommand(deployCommand(perform))
     .addCommand(connectCommand(perform))
