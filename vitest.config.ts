@@ -46,9 +46,9 @@ export default defineConfig({
         test: {
           name,
           include,
-          // Each project runs alone. System tests wait for most of their time, so five of them fill two
+          // Each project runs alone. System tests wait for about half of their time, so four of them fill two
           // cores. More would be too many, because a real cluster that waits for a core replaces its own nodes.
-          maxWorkers: name === 'system' ? 5 : 2,
+          maxWorkers: name === 'system' ? 4 : 2,
           sequence: { groupOrder: index + 1 },
           ...(name === 'simulation' && { testTimeout: SIMULATION_MS, hookTimeout: SIMULATION_MS }),
         },
