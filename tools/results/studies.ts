@@ -149,6 +149,18 @@ export const studies: Readonly<Record<string, Study>> = {
     args: ['--json'],
     text: 'Skep downloads 3,000 files of 1,000 bytes, and flushes each. One file shows the cost of its start.',
   },
+  commands: {
+    class: 'benchmarks',
+    args: ['--json'],
+    text: `An operator starts a cluster, inspects it, changes one field, stops a node, and deletes the cluster with its disks.
+      The cluster has three members of etcd, or 200 nodes that only sleep. The nodes are processes, unless the column names
+      Docker or Compose. The command runs from a clone. An empty cell means that the interface has no such operation, or that
+      another column has it. The times of \`up\`, \`change\`, \`nodes stop\`, \`down\` and \`cdk synth\` are single
+      measurements, and last until the work is complete. The others are medians of nine rounds. With the command and Python,
+      \`up\` and \`down\` also start and stop the control API. \`change\` sets a variable, with a \`minReady\` of 1 s. Skep
+      restarts one member of etcd at a time, or half of the idle nodes, and waits until they stay ready. Compose restarts all
+      members at once. Its \`status\` is \`ps\`, and its \`cp\` is \`docker cp\`.`,
+  },
   start: { class: 'benchmarks', args: [], text: 'The time to start the command and an agent.' },
   dashboard: {
     class: 'benchmarks',
