@@ -15,7 +15,8 @@ registerHooks({
     return next(url, context);
   },
 });
-Object.defineProperty(globalThis, 'Response', { get: () => note(['Response']) });`;
+const { Response } = globalThis;
+Object.defineProperty(globalThis, 'Response', { get: () => (note(['Response']), Response) });`;
 
 const tooHeavy = [
   /^Response$/,
@@ -31,7 +32,8 @@ it('loads only what the quick commands need', { timeout: 120_000 }, async () => 
   const sourcesOf = async (line: string) => {
     writeFileSync(at('loaded'), '');
     const env = { NODE_OPTIONS: `--import=${pathToFileURL(at('list.mjs'))}` };
-    expect(await runCli(line.split(' '), at('state'), env), line).toMatchObject({ code: 0 });
+    const { code, stderr } = await runCli(line.split(' '), at('state'), env);
+    expect(code, `${line}: ${stderr}`).toBe(0);
     return readFileSync(at('loaded'), 'utf8').split('\n');
   };
   const forHelp = await sourcesOf('--help');
