@@ -30,7 +30,9 @@ beforeAll(async () => {
   const nodes = [1, 2].map((n) =>
     readFileSync(join(process.env.SKEP_TEST_CLUSTER!, `node${n}/pid`), 'utf8').trim(),
   );
-  for (const pid of [await run('pgrep', ['--newest', '--exact', 'dockerd']), ...nodes]) {
+  // The tests of BuildKit start a second daemon while this file runs.
+  const docker = await run('pgrep', ['--oldest', '--exact', '--runstates', 'D,R,S', 'dockerd']);
+  for (const pid of [docker, ...nodes]) {
     const command = ['--net', `--target=${pid}`, 'docker-registry', 'serve', join(folder, 'config.json')];
     const registry = spawn('nsenter', command, { stdio: 'ignore' });
     cleanups.push(() => registry.kill());
