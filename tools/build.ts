@@ -5,7 +5,8 @@
  *
  * Without bundles, Node would spend a third of each program's startup time on finding and loading modules.
  */
-import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { cpSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -68,6 +69,7 @@ async function build(folder: string, programs: Record<string, string>, options =
       outdir: folder,
       outExtension: { '.js': '.mjs' },
       format: 'esm',
+      define: { SKEP_BUILD: JSON.stringify(buildId()) },
       splitting: true,
       // Define `require`, which ES modules lack. Bundled CommonJS packages need it for Node's own modules.
       banner: {
@@ -104,6 +106,20 @@ async function build(folder: string, programs: Record<string, string>, options =
   const inputs = bundles.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const licenses = licensesOf([...inputs, ...swaggerUi.map((path) => relative(root, path))]);
   writeFileSync(join(folder, 'licenses.txt'), licenses);
+}
+
+/** A hash of the sources and of the dependencies' versions. Two clones of one commit get the same id. */
+function buildId(): string {
+  const exclude = [
+    '**/*.test.ts',
+    '**/*-compliance.ts',
+    '**/{testing,testdata,fixtures,compliance,__pycache__}/**',
+  ];
+  const paths = globSync(['*/{src,app,worker}/**', 'package-lock.json'], { cwd: root, exclude });
+  const hash = createHash('sha256');
+  for (const path of paths.sort().filter((each) => statSync(join(root, each)).isFile()))
+    hash.update(`${path}\0`).update(readFileSync(join(root, path)));
+  return hash.digest('hex').slice(0, 12);
 }
 
 /** Returns the licences of the bundled packages, which each copy of their code must include. */

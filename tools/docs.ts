@@ -1,4 +1,4 @@
-/** `npm run docs`: rewrites the generated sections of docs/reference. Text outside the markers is kept. */
+/** `npm run docs`: rewrites the generated sections of docs/reference, and each copy of Skep's version. It keeps all other text. */
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,6 +31,7 @@ import type { Command } from 'commander';
 import * as z from 'zod';
 import { EXIT_CODE_HELP } from '../cli/src/basics/exit-codes.ts';
 import { createProgram } from '../cli/src/program.ts';
+import { filesWithVersion } from './versions.ts';
 
 type Schema = z.core.JSONSchema.JSONSchema;
 
@@ -424,4 +425,5 @@ export async function renderReference(): Promise<Map<string, string>> {
 
 if (import.meta.main) {
   for (const [path, text] of await renderReference()) writeFileSync(path, text);
+  for (const [path, text] of filesWithVersion()) writeFileSync(join(import.meta.dirname, '..', path), text);
 }

@@ -6,32 +6,17 @@
  * Without a PART, it builds all parts. `BASE_IMAGE` goes to the Dockerfile, and `SITE_BASE` to `npm run site`.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { globSync, mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './current-build.ts';
+import { filesWithVersion } from './versions.ts';
 
 const OUTPUT = 'dist/release';
 
-/** The files that state Skep's version, and a pattern that finds it in them. */
-const versionPatterns = {
-  '*/package.json': /^ {2}"version": "(.+)"/gm,
-  'package-lock.json': /"name": "(?:skep|@skep\/.+)",\s+"version": "(.+)"/g,
-  'bindings/python/pyproject.toml': /^version = "(.+)"/gm,
-  'charts/skep/Chart.yaml': /^(?:version|appVersion): (.+)/gm,
-  'CHANGELOG.md': /^# Changelog\s+## (.+)/g,
-  '{README,*/README,docs/how-to/*,docs/reference/*}.md': /\bskep(?:-[a-z][\w-]*)?[-:](\d+\.\d+\.\d+)/g,
-};
-
-/** Returns a line for each file that disagrees with `tag`. */
+/** Returns the files that disagree with `tag`. The changelog must begin with its version. */
 export function versionConflicts(tag: string): string[] {
-  const conflicts = Object.entries(versionPatterns).flatMap(([files, pattern]) =>
-    globSync(files, { cwd: root }).flatMap((file) =>
-      [...readFileSync(join(root, file), 'utf8').matchAll(pattern)]
-        .filter(([, version]) => `v${version}` !== tag)
-        .map(([, version]) => `${file} needs the tag v${version}`),
-    ),
-  );
-  return [...new Set(conflicts)];
+  const [, latest] = /^## (\S+)/m.exec(readFileSync(join(root, 'CHANGELOG.md'), 'utf8')) ?? [];
+  return [...filesWithVersion(tag.slice(1)).keys(), ...(`v${latest}` === tag ? [] : ['CHANGELOG.md'])];
 }
 
 const parts: Record<string, (version: string) => void> = {
@@ -77,7 +62,10 @@ if (import.meta.main) {
     fail(`Usage: npm run release -- vVERSION [${names.join(' | ')}]...`);
   const conflicts = versionConflicts(tag);
   if (conflicts.length > 0)
-    fail(`The tag ${tag} disagrees with these files. Change them, or use another tag.`, ...conflicts);
+    fail(
+      `The tag ${tag} disagrees with these files. Set the version in host/package.json and run \`npm run docs\`, or use another tag.`,
+      ...conflicts,
+    );
   mkdirSync(join(root, OUTPUT), { recursive: true });
   for (const name of chosen.length > 0 ? chosen : names) parts[name]!(tag.slice(1));
   console.log(`The files are in ${OUTPUT}.`);

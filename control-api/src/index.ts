@@ -5,6 +5,7 @@
 export { ClusterRecord } from './clusters/cluster-record.ts';
 export { Clusters } from './clusters/clusters.ts';
 export { Orders } from './clusters/orders.ts';
+export { readNameRow } from './clusters/stored-rows.ts';
 export {
   type ControlApi,
   type ControlApiComponents,

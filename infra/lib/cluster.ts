@@ -366,7 +366,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
 
   /** The `skep` command reads these outputs by name. Only the first `Cluster` of a stack can have those names. */
   #addOutputs(
-    { spotGroups = [], onDemandFallback = false, architecture = DEFAULT_ARCHITECTURE, replace }: ClusterProps,
+    { spotGroups = [], onDemandFallback = false, architecture, replace }: ClusterProps,
     clusterName: string | undefined,
     running: CustomResource | undefined,
   ): void {
@@ -396,7 +396,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       ...(controlPlane.door && { LoadBalancerDnsName: controlPlane.door.loadBalancer.loadBalancerDnsName }),
       ...(controlPlane.url === undefined ? {} : { Url: controlPlane.url }),
       ...Object.fromEntries(functions.all.map((each) => [`${each.node.id}Function`, each.functionName])),
-      Architecture: architecture === 'arm64' ? 'arm64' : 'amd64',
+      Architecture: outputOfArchitecture(architecture),
       NodeInstanceType: fleet.instanceType.toString(),
       Spot: spotGroups.join(',') || 'false',
       OnDemandFallback: String(onDemandFallback),
@@ -486,8 +486,37 @@ export class Cluster extends Construct implements ec2.IConnectable {
       Given: options?.given,
       Unset: options?.unset,
       Fixed: { deploymentName: this.deploymentName, ...place },
+      ...this.#defaults(props, spec),
     });
+    lifecycle.addToRolePolicy(
+      new iam.PolicyStatement({
+        sid: 'FindResourcesOfEarlierFormats',
+        actions: ['ec2:DescribeInstances', 'ec2:DescribeVolumes'],
+        resources: ['*'],
+      }),
+    );
+    acknowledgeWildcard(lifecycle, '*', 'EC2 cannot limit these listings to resources.');
     for (const each of others) each.node.addDependency(check);
+  }
+
+  /** The costly settings that the user has left to Skep. A later version must not change them by its own defaults. */
+  #defaults({ architecture, nodeInstanceType }: ClusterProps, spec: ClusterSpec | undefined) {
+    const settingOf = (key: string, Value: string) => {
+      const produce = () => {
+        const output = this.node.findChild(`${key}Output`) as CfnOutput;
+        return clustersBeside(this)[0] === this ? key : Stack.of(this).getLogicalId(output);
+      };
+      return { Output: Lazy.string({ produce }), Value };
+    };
+    const Architecture = settingOf('Architecture', outputOfArchitecture(architecture));
+    const hasOwnType = (nodeInstanceType ?? spec?.placement?.instanceTypes) !== undefined;
+    const Defaults = {
+      ...(architecture === undefined && { architecture: Architecture }),
+      ...(!hasOwnType && {
+        nodeInstanceType: settingOf('NodeInstanceType', this.fleet.instanceType.toString()),
+      }),
+    };
+    return { Architecture, Defaults };
   }
 
   /**
@@ -577,6 +606,9 @@ function clustersBeside(cluster: Cluster): Cluster[] {
     .findAll()
     .filter((each): each is Cluster => each instanceof Cluster && Stack.of(each) === stack);
 }
+
+const outputOfArchitecture = (architecture = DEFAULT_ARCHITECTURE) =>
+  architecture === 'arm64' ? 'arm64' : 'amd64';
 
 const pathInStack = (cluster: Cluster) => cluster.node.path.slice(Stack.of(cluster).node.path.length + 1);
 

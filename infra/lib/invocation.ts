@@ -1,5 +1,6 @@
 /** Invocations of the deployment's functions, by roles and by CloudFormation. */
 
+import { LIFECYCLE_FORMAT } from '@skep/contract';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import { CustomResource, Duration } from 'aws-cdk-lib/core';
@@ -19,7 +20,7 @@ export function lifecycleResource(
     resourceType,
     serviceToken: lifecycle.functionArn,
     serviceTimeout,
-    properties,
+    properties: { ...properties, Format: LIFECYCLE_FORMAT },
   });
 }
 

@@ -1,10 +1,13 @@
 /** Creates the runner for the control API's machines from environment variables. */
+
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, NodeSubnet } from '@skep/contract';
 import type { ImageBuilder, Launcher, SecretStore } from '@skep/control-api';
 import type { DockerLauncherOptions } from '@skep/control-api/launchers/docker';
 import { ProcessLauncher } from '@skep/control-api/launchers/process';
+import type { AdoptDisks } from '@skep/control-api/migrations';
+import { adoptProcessDisks } from '@skep/control-api/migrations/format-1/process-disks';
 import { formatAddress, type Host } from '@skep/host';
 import { version } from '@skep/host/version';
 import * as z from 'zod';
@@ -16,6 +19,8 @@ import type { Installation } from './old-clusters.ts';
 
 export interface Runner {
   readonly launcher: Launcher & { close(): void };
+  /** Absent if the runner has no disks, or if the control API may not change them. */
+  readonly adoptDisks?: AdoptDisks;
   /** Absent if the runner cannot build the images of groups. */
   readonly imageBuilder?: ImageBuilder | undefined;
   /** Absent if the runner runs no programs. */
@@ -82,28 +87,34 @@ function processRunner(host: Host, { env }: RunnerOptions): Runner {
       },
     },
   );
-  return { launcher, secretStore: localSecrets(env), start: async () => undefined };
+  const adoptDisks = adoptProcessDisks(host.clock, join(directory, 'machines'));
+  return { launcher, adoptDisks, secretStore: localSecrets(env), start: async () => undefined };
 }
 
 async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner> {
   const { env, serveAt } = options;
-  const [{ DockerLauncher }, { DockerEngine }] = await Promise.all([
+  const [{ DockerLauncher }, { DockerEngine }, { adoptDockerDisks }] = await Promise.all([
     import('@skep/control-api/launchers/docker'),
     import('@skep/control-api/launchers/docker-engine'),
+    import('@skep/control-api/migrations/format-1/docker-disks'),
   ]);
+  const engine = new DockerEngine();
+  const owner =
+    env.SKEP_DOCKER_OWNER ?? secretFile(host, join(stateDirectoryIn(env), 'docker-owner'), OWNER_BYTES);
+  const image = env.SKEP_IMAGE ?? `skep:${version}`;
   const launcher = new DockerLauncher(
-    { host, engine: new DockerEngine() },
+    { host, engine },
     {
-      owner:
-        env.SKEP_DOCKER_OWNER ?? secretFile(host, join(stateDirectoryIn(env), 'docker-owner'), OWNER_BYTES),
-      image: env.SKEP_IMAGE ?? `skep:${version}`,
+      owner,
+      image,
       environment: env.SKEP_OFFLINE === undefined ? [] : [`SKEP_OFFLINE=${env.SKEP_OFFLINE}`],
       content: env.SKEP_CONTENT === undefined ? [] : jsonIn(env, 'SKEP_CONTENT', z.array(z.string().min(1))),
       ownRanges,
       ...(serveAt === undefined ? {} : { serveAt }),
     },
   );
-  return { launcher, secretStore: localSecrets(env), start: () => launcher.start() };
+  const adoptDisks = adoptDockerDisks({ clock: host.clock, engine }, { owner, image });
+  return { launcher, adoptDisks, secretStore: localSecrets(env), start: () => launcher.start() };
 }
 
 async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promise<Runner> {
@@ -146,6 +157,7 @@ async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promi
 
 async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Runner> {
   const { KubernetesLauncher, PodSettings } = await import('@skep/control-api/launchers/kubernetes');
+  const { adoptClaims } = await import('@skep/control-api/migrations/format-1/claims');
   const Settings = z.strictObject({
     namespace: z.string(),
     release: z.string(),
@@ -170,6 +182,7 @@ async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Run
   return {
     launcher,
     slowMachines: true,
+    adoptDisks: adoptClaims(launcher.api, settings.release),
     secretStore: launcher.secretStore,
     mixesArchitectures: true,
     installation,

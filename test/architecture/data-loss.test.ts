@@ -56,6 +56,7 @@ it.each([
       'cli/src/runners/kubernetes/pod-status.ts',
       'cli/src/runners/kubernetes/release.ts',
       ...inLaunchers('kubernetes/claim-store.ts', 'kubernetes/claims.ts'),
+      'control-api/src/migrations/format-1/claims.ts',
     ],
   ],
   ['knows the folder of the disks', /join\([^;]*'disks'\)/, inLaunchers('process/disks.ts')],

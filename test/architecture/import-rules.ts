@@ -44,6 +44,7 @@ export const directIo = [
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/deployment/',
   '^control-api/src/stores/sqlite',
+  '^control-api/src/migrations/format-1/process-disks\\.ts$',
   '^experiments/src/(bundle|study)/',
   '^control-api/src/launchers/(process/|aws/freezer|docker/engine|kubernetes/(api|network-test))',
   '^sim/src/host/(real-world|real-world-trap|sim-host|disk/digests)\\.ts$',
@@ -77,7 +78,7 @@ function layerRules(workspace: string, layers: readonly string[][]): IForbiddenR
 
 const controlApiLayers = [
   ['http'],
-  ['healing', 'seedbox', 'page'],
+  ['healing', 'seedbox', 'page', 'migrations'],
   ['agents'],
   ['clusters'],
   ['decisions', 'launchers', 'deployment'],

@@ -22,7 +22,7 @@ it('only the packages that users install have a version, and it is the same', ()
 
 it('a release accepts only the tag of the version that all files state', () => {
   expect(versionConflicts(`v${version}`)).toEqual([]);
-  expect(versionConflicts('v0.0.0').map((line) => line.split(' ')[0])).toEqual(
+  expect(versionConflicts('v0.0.0')).toEqual(
     expect.arrayContaining([
       'cli/package.json',
       'package-lock.json',

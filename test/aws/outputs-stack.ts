@@ -52,6 +52,7 @@ export async function createOutputsStack(
     AdminTokenSecret: 'none',
     ControlGroup: 'none',
     SourceHash: 'none',
+    Table: 'table',
     BundlesBucket: 'none',
     Architecture: 'arm64',
     NodeInstanceType: 't4g.small',

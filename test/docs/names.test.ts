@@ -21,7 +21,8 @@ const read = (path: string) => readFileSync(join(root, path), 'utf8');
 const find = (patterns: string[]) =>
   globSync(patterns, { cwd: root, exclude: ['**/node_modules', '**/dist'] });
 
-const pages = find(['{README,SECURITY,CHANGELOG}.md', 'docs/**/*.md', 'examples/*/README.md']);
+/** The changelog names what is gone. test/compatibility/names.test.ts reads it. */
+const pages = find(['{README,SECURITY}.md', 'docs/**/*.md', 'examples/*/README.md']);
 
 /** Without comments, so that only a name which the code uses counts. */
 function codeIn(patterns: string[]): string {

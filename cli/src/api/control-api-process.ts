@@ -2,8 +2,10 @@
  * Starts and stops the control API as a child process. It gets its own process group, so Ctrl-C reaches only `skep`,
  * which can then stop it gracefully.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
 import { jsonOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
@@ -26,6 +28,8 @@ export interface ControlApiLaunch {
   readonly runner: Readonly<Record<string, string>>;
   /** Directory that the last agent removes if both the command and the control API are killed. */
   readonly ephemeralRoot?: string;
+  /** Gets each line about a migration of the store. */
+  readonly onNote?: ((line: string) => void) | undefined;
 }
 
 export interface ControlApiProcess {
@@ -35,6 +39,7 @@ export interface ControlApiProcess {
 }
 
 const Ready = z.object({ url: z.url({ protocol: /^https?$/ }) });
+const Note = z.object({ note: z.string() });
 
 const READY_MS = 20_000;
 const EXIT_MS = 10_000;
@@ -102,9 +107,11 @@ function lastErrorLine(logFile: string): string {
 }
 
 /** Waits for the JSON line with the URL, which the control API prints when it is ready. */
-function readyLine(child: ChildProcess, { logFile }: ControlApiLaunch): Promise<z.infer<typeof Ready>> {
+function readyLine(
+  child: ChildProcess,
+  { logFile, onNote }: ControlApiLaunch,
+): Promise<z.infer<typeof Ready>> {
   return new Promise((resolve, reject) => {
-    let text = '';
     const fail = (what: string, status: ExitCode = exitCodes.failed) => {
       clearTimeout(timer);
       reject(new CliError('control-api', status, `The control API ${what}. See ${logFile}.`));
@@ -116,16 +123,14 @@ function readyLine(child: ChildProcess, { logFile }: ControlApiLaunch): Promise<
     const timer = setTimeout(() => fail(`was not ready within ${READY_MS / 1000} s`), READY_MS);
     child.once('error', (error) => fail(`could not be started (${error.message})`));
     child.once('exit', ended);
-    const onData = (chunk: string) => {
-      text += chunk;
-      const end = text.indexOf('\n');
-      if (end < 0) return;
-      child.stdout?.off('data', onData).resume();
-      const ready = Ready.safeParse(jsonOf(text.slice(0, end)));
-      if (!ready.success) return fail('printed unexpected output instead of its URL');
+    createInterface({ input: child.stdout! }).on('line', (line) => {
+      // A migration takes as long as its programs need to stop, and its disks need to be copied.
       clearTimeout(timer);
-      resolve({ url: ready.data.url.replace(/\/+$/, '') });
-    };
-    child.stdout?.setEncoding('utf8').on('data', onData);
+      const note = Note.safeParse(jsonOf(line)).data?.note;
+      const ready = Ready.safeParse(jsonOf(line)).data;
+      if (note !== undefined) onNote?.(note);
+      else if (ready !== undefined) resolve({ url: ready.url.replace(/\/+$/, '') });
+      else fail('printed unexpected output instead of its URL');
+    });
   });
 }

@@ -18,7 +18,9 @@ export function isSamePlace(one: RunnerChoice, other: RunnerChoice | undefined):
 
 /** Always has the process runner, whose disks are in the state directory itself. */
 export function readDiskPlaces(directory: string): RunnerChoice[] {
-  const places = readRecord(file(directory), z.array(RunnerChoice)) ?? [];
+  const remedy =
+    'Delete it. Then name the runner of your disks with --runner, because Skep will not know it.';
+  const places = readRecord(file(directory), z.array(RunnerChoice), remedy) ?? [];
   return [{ name: 'process' }, ...places.filter(({ name }) => name !== 'process')];
 }
 

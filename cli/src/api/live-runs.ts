@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import * as z from 'zod';
-import { readRecord, writePrivately } from '../basics/private-files.ts';
+import { readProcessRecord, writePrivately } from '../basics/private-files.ts';
 import { Address } from './records.ts';
 import { RunnerChoice } from './runner-choice.ts';
 
@@ -42,7 +42,7 @@ export function readLiveRuns(stateDirectory: string): LiveRun[] {
   const folder = folderIn(stateDirectory);
   const files = existsSync(folder) ? readdirSync(folder).filter((name) => name.endsWith('.json')) : [];
   const runs = files.flatMap((file) => {
-    const run = readRecord(join(folder, file), LiveRun);
+    const run = readProcessRecord(join(folder, file), LiveRun);
     if (run !== undefined && isAlive(run)) return run;
     if (run !== undefined) rmSync(join(folder, file), { force: true });
     return [];

@@ -9,9 +9,16 @@ export interface DaemonRecord {
   readonly url: string;
   readonly token: string;
   readonly process: ProcessIdentity;
+  /** The version of the control API. Missing for a tunnel, and for version 0.1.0. */
+  readonly version?: string | undefined;
 }
 
-export const Address = z.object({ url: z.string(), pid: z.int().min(2), startTime: z.string().min(1) });
+export const Address = z.object({
+  url: z.string(),
+  pid: z.int().min(2),
+  startTime: z.string().min(1),
+  version: z.string().optional(),
+});
 
 export const addressFile = (directory: string): string => join(directory, 'control-api.json');
 
@@ -22,11 +29,19 @@ export function readDaemonRecord(directory: string): DaemonRecord | undefined {
   return readRunningApi(addressFile(directory), tokenFile(directory));
 }
 
+export function readAddress(path: string): z.infer<typeof Address> | undefined {
+  return readRecord(
+    path,
+    Address,
+    'End the control API if it still runs, and delete this file. Its clusters stay.',
+  );
+}
+
 /** Reads the two files that describe a control API. Returns undefined if their process is not running. */
 export function readRunningApi(addressPath: string, tokenPath: string): DaemonRecord | undefined {
-  const address = readRecord(addressPath, Address);
+  const address = readAddress(addressPath);
   const token = readOrEmpty(tokenPath).trim();
   if (address === undefined || token === '') return undefined;
-  const { url, ...identity } = address;
-  return isAlive(identity) ? { url, token, process: identity } : undefined;
+  const { url, version, ...identity } = address;
+  return isAlive(identity) ? { url, token, process: identity, version } : undefined;
 }

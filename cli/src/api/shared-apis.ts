@@ -8,7 +8,7 @@ import { identifyProcess } from '@skep/host/process-identity';
 import * as z from 'zod';
 import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
-import { readRecord, writePrivately } from '../basics/private-files.ts';
+import { readProcessRecord, writePrivately } from '../basics/private-files.ts';
 import { readRunningApi } from './records.ts';
 
 export type ApiOwner = 'connect' | 'demo';
@@ -53,7 +53,7 @@ export function shareApi(
 
 /** The AWS CLI's options for the region and the profile of `skep aws connect`. */
 export function connectedAwsOptions(stateDirectory: string): string[] {
-  const record = readRecord(
+  const record = readProcessRecord(
     recordFile(stateDirectory, 'connect'),
     z.object({ awsOptions: z.array(z.string()) }),
   );

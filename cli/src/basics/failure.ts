@@ -2,7 +2,9 @@
  * Converts any error to a one-line message, a stable code and an exit status. All commands use it, so users
  * see no stack traces by default.
  */
+
 import { ApiError } from '@skep/contract/api/api-error';
+import { UnreadableData } from '@skep/contract/stored/format';
 import {
   BencodeError,
   HostError,
@@ -86,6 +88,7 @@ export function describeFailure(error: unknown): Failure {
           : exitCodes.badTorrent;
     return failureOf(cause.code, exitCode, cause.message);
   }
+  if (cause instanceof UnreadableData) return failureOf(cause.code, exitCodes.machine, cause.message);
   if (cause instanceof BencodeError) return failureOf(cause.code, exitCodes.badTorrent, cause.message);
   // Match these by name, because importing their package would slow down every command.
   if (cause.name === 'ScenarioError') return failureOf('bad-scenario', exitCodes.usage, cause.message);

@@ -2,8 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { jsonOf } from '@skep/contract/unknown-values';
-
+import { parseStored, UnreadableData } from '@skep/contract/stored/format';
 import type * as z from 'zod';
 
 export function newToken(): string {
@@ -13,14 +12,28 @@ export function newToken(): string {
 /** Replaces a file atomically. Other users cannot read it at any time. */
 export function writePrivately(path: string, text: string): void {
   const draft = `${path}.${process.pid}.new`;
-  writeFileSync(draft, `${text}\n`, { mode: 0o600 });
+  writeFileSync(draft, `${text}\n`, { mode: 0o600, flush: true });
   renameSync(draft, path);
 }
 
-/** Returns undefined if the JSON file cannot be read or does not match the schema. */
-export function readRecord<T>(path: string, schema: z.ZodType<T>): T | undefined {
-  // For one small record, zod would need longer to compile code for the schema than to interpret it.
-  return schema.safeParse(jsonOf(readOrEmpty(path)), { jitless: true }).data;
+/** Returns undefined only if the JSON file does not exist. Throws `UnreadableData`, with `remedy` if the file is damaged. */
+export function readRecord<T>(path: string, schema: z.ZodType<T>, remedy: string): T | undefined {
+  try {
+    return parseStored({ schema, remedy }, readFileSync(path, 'utf8'), path);
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes(Object(error).code)) return undefined;
+    throw error;
+  }
+}
+
+/** Reads a file that matters only while its writer runs, such as a lock. Returns undefined also for a damaged one, which a crash can leave. */
+export function readProcessRecord<T>(path: string, schema: z.ZodType<T>): T | undefined {
+  try {
+    return readRecord(path, schema, '');
+  } catch (error) {
+    if (error instanceof UnreadableData && error.code === 'damaged') return undefined;
+    throw error;
+  }
 }
 
 /** Returns an empty text if the file cannot be read. */

@@ -1,4 +1,5 @@
 /** The endpoints that agents call. They have their own table so that an agent loads no other schemas. */
+
 import * as z from 'zod';
 import { JoinAnswer, JoinRequest, Report, ReportAnswer } from '../cluster/agent.ts';
 import { BYTES, CopyId, CopyResult } from '../cluster/copies.ts';
@@ -9,6 +10,7 @@ import { LeaseAnswer, LeaseRequest, RedeploymentRequest } from '../cluster/ring.
 import { SecretFiles } from '../cluster/secrets.ts';
 import type { ClientOf } from './client.ts';
 import { endpoint } from './endpoint.ts';
+import { inspectionEndpoints } from './inspection-endpoints.ts';
 
 const cluster = z.object({ cluster: ClusterName });
 const ofCopy = {
@@ -18,20 +20,7 @@ const ofCopy = {
 } as const;
 
 export const agentEndpoints = {
-  health: endpoint({
-    method: 'GET',
-    path: '/healthz',
-    access: 'anyone',
-    summary:
-      'Checks that the control API responds. It ignores the store, because a restart would not repair that.',
-    status: 200,
-    response: z.object({
-      ok: z.boolean(),
-      version: z.string(),
-      /** The control API's current Unix time. Nodes compare their clocks with it. */
-      wallTimeMs: z.number(),
-    }),
-  }),
+  health: inspectionEndpoints.health,
   join: endpoint({
     method: 'POST',
     path: '/v1/clusters/{cluster}/join',

@@ -15,6 +15,21 @@ import { cluster, clusterSlot, Secret } from './params.ts';
 import { Problem } from './problem.ts';
 
 export const inspectionEndpoints = {
+  health: endpoint({
+    method: 'GET',
+    path: '/healthz',
+    access: 'anyone',
+    summary:
+      'Checks that the control API responds. It ignores the store, because a restart would not repair that.',
+    status: 200,
+    response: z.object({
+      ok: z.boolean(),
+      version: z.string(),
+      build: z.string().optional().describe('Changes with the code. Version 0.1.0 has none.'),
+      /** The control API's current Unix time. Nodes compare their clocks with it. */
+      wallTimeMs: z.number(),
+    }),
+  }),
   createSignInCode: endpoint({
     method: 'POST',
     path: '/v1/sign-in-codes',

@@ -41,6 +41,8 @@ export function spotRefusal(spotGroups: readonly string[], spec: GroupsSpec): st
 
 /** Tag keys used to find resources. The value of `expiresAt` is an ISO 8601 time. */
 export const tagKeys = {
+  /** The version of the meaning of these tags. The current version has no such tag. */
+  format: 'skep:format',
   /** The deployment's name. IAM policies use this tag as a condition. */
   deployment: 'skep:deployment',
   /** The name of a disk's cluster. Unlike the uid, it is the same after a destroy and a new deployment. */
@@ -452,6 +454,9 @@ export const replaceOutputDescription = (deployment: string): string =>
 /** Begins the description of the output that has a deployment's name. The path of its construct in the stack follows. */
 export const CONSTRUCT_OUTPUT = 'The Skep deployment of the construct ';
 
+/** The value that an update brings. `Output` is the key of the stack's output that has the deployed value. */
+const OutputValue = z.object({ Output: z.string(), Value: z.string() });
+
 /**
  * Properties of the custom resources that the `lifecycle` function handles. CloudFormation converts all
  * values to strings, so the spec is passed as JSON.
@@ -476,6 +481,10 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
     Unset: z.array(z.string()).optional(),
     /** The settings that cannot change, by their names. */
     Fixed: z.record(z.string(), z.string()),
+    /** Set together with `Defaults`. */
+    Architecture: OutputValue.optional(),
+    /** The properties that the user has not set, and whose change would replace machines. */
+    Defaults: z.record(z.string(), OutputValue).optional(),
   }),
   /**
    * Creation and updates wait until a control API with this revision answers. Deletion terminates the machines of all

@@ -3,7 +3,7 @@ import type * as core from '@skep/p2p-core/ring';
 import * as z from 'zod';
 import { Address, Generation, MachineId, SlotName, Term } from './identity.ts';
 
-const RingMember = z.object({
+export const RingMember = z.object({
   slot: SlotName,
   generation: Generation,
   address: Address.optional(),

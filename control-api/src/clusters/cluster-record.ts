@@ -3,9 +3,11 @@ import {
   type ClusterWideSpec,
   hasPrograms,
   isPeerOrProgram,
+  type KeepUnknownFields,
   type Revision,
   type RingConfiguration,
   type Tags,
+  unknownFieldsOf,
 } from '@skep/contract';
 import type { Change, ClusterState } from '../decisions/decision.ts';
 import { hasSlowerPeer, isAwaited } from '../decisions/programs.ts';
@@ -27,30 +29,12 @@ import {
   type TestResultRow,
   type TestRow,
   type TorrentRow,
+  tableSchemas,
   type UpdateRow,
 } from '../decisions/rows.ts';
 import { heldSlots } from '../decisions/updates/records.ts';
-import type { Row } from '../ports/store.ts';
-
-const tableNames: readonly TableName[] = [
-  'about',
-  'lease',
-  'ring',
-  'baseRevision',
-  'update',
-  'earlierSpecs',
-  'removedSlots',
-  'disks',
-  'slots',
-  'machines',
-  'redeployments',
-  'torrents',
-  'effects',
-  'faults',
-  'tests',
-  'testResults',
-  'metainfoParts',
-];
+import type { Json, Row, Write } from '../ports/store.ts';
+import { isTable, readRow } from './stored-rows.ts';
 
 const tablesWithoutCommands: ReadonlySet<TableName> = new Set([
   'lease',
@@ -81,8 +65,12 @@ export class ClusterRecord implements ClusterState {
   ended = false;
   readonly publishedTags = new Map<string, Tags>();
   #hasUnpublishedTags = false;
-  readonly #maps = Object.fromEntries(tableNames.map((table) => [table, new Map()])) as unknown as Maps;
+  readonly #maps = Object.fromEntries(
+    Object.keys(tableSchemas).map((table) => [table, new Map()]),
+  ) as unknown as Maps;
   readonly #versions = new Map<string, number>();
+  /** By key, for the rows to which a later release has added fields. */
+  readonly #unknownFields = new Map<string, KeepUnknownFields>();
   /** Maps the hash of an agent's token to its machine key. */
   readonly #byToken = new Map<string, string>();
   /** By slot. A new cluster has one effect per slot, so a scan for each slot would block the process for seconds. */
@@ -173,18 +161,31 @@ export class ClusterRecord implements ClusterState {
     return this.#versions.entries();
   }
 
-  /** Replaces the whole copy with rows read from the store. */
+  /** The write that commits a change. */
+  writeOf({ table, id, value }: Change): Write {
+    const key = this.key(table, id);
+    const expectedVersion = this.version(key);
+    if (value === undefined) return { key, expectedVersion, remove: true };
+    return { key, expectedVersion, put: (this.#unknownFields.get(key)?.(value) ?? value) as Json };
+  }
+
+  /** Replaces the whole copy with rows read from the store. Throws `UnreadableData`, and then keeps the old copy. */
   load(rows: readonly Row[]): void {
+    const known = rows.flatMap((row) => {
+      const [table = '', ...id] = row.key.slice(ClusterRecord.prefix(this.uid).length).split('/');
+      return isTable(table) ? { ...row, table, id: id.join('/'), read: readRow(table, row) } : [];
+    });
+    this.#unknownFields.clear();
     for (const map of Object.values(this.#maps)) map.clear();
     this.#versions.clear();
     this.#byToken.clear();
     this.#effectKeys.clear();
     this.commandEpoch += 1;
     this.peerEpoch = this.commandEpoch;
-    for (const { key, version, value } of rows) {
-      const [table, ...id] = key.slice(ClusterRecord.prefix(this.uid).length).split('/');
-      if (!(tableNames as readonly string[]).includes(table!)) continue;
-      this.#set(table as TableName, id.join('/'), value);
+    for (const { key, version, value, table, id, read } of known) {
+      this.#set(table, id, read);
+      const unknown = unknownFieldsOf(value, read);
+      if (unknown !== undefined) this.#unknownFields.set(key, unknown);
       this.#versions.set(key, version);
     }
     this.publishTags();
@@ -219,6 +220,7 @@ export class ClusterRecord implements ClusterState {
     if (table === 'effects') this.#forgetEffect(id);
     this.#maps[table].delete(id);
     this.#versions.delete(key);
+    this.#unknownFields.delete(key);
   }
 
   /** Whether the change may start the timeline, or a group with `after`. The tags must not arrive later than that. */

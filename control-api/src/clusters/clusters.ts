@@ -19,18 +19,10 @@ import {
 import { ProblemError } from '../decisions/problem-error.ts';
 import { machineKey, SINGLE } from '../decisions/rows.ts';
 import type { Journal } from '../ports/journal.ts';
-import {
-  describeOtherFormat,
-  type Json,
-  type NewEvent,
-  type Row,
-  STORE_FORMAT,
-  type Store,
-  StoreError,
-  type Write,
-} from '../ports/store.ts';
+import { type NewEvent, type Row, STORE_FORMAT, type Store, StoreError, type Write } from '../ports/store.ts';
 import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';
 import { ClusterRecord } from './cluster-record.ts';
+import { currentUidOf } from './stored-rows.ts';
 
 const MAX_ATTEMPTS = 20;
 /** With a shared store, rows older than this are reloaded before a request is rejected. */
@@ -75,13 +67,10 @@ export class Clusters {
     return Math.floor(this.#wallOriginMs + this.#clock.now());
   }
 
-  /** Reads everything from the store. Rejects with StoreError, also if a cluster has another format. */
+  /** Reads everything from the store. Rejects with `StoreError` or `UnreadableData`. */
   async load(): Promise<void> {
-    for (const { key, value } of await this.#store.list('name/')) {
-      const { uid, format = 1 } = value as { uid: string; format?: number };
-      if (format !== STORE_FORMAT)
-        throw new StoreError(`The store's row ${key} ${describeOtherFormat(format)}`);
-      const record = new ClusterRecord(uid);
+    for (const row of await this.#store.list('name/')) {
+      const record = new ClusterRecord(currentUidOf(row));
       await this.#reload(record);
       if (record.ended) continue;
       this.#records.set(record.about.name, record);
@@ -152,7 +141,7 @@ export class Clusters {
     const row = await this.#store.get(`name/${name}`);
     const known = this.#records.get(name);
     if (row === undefined || known !== undefined) return known;
-    const record = new ClusterRecord((row.value as { uid: string }).uid);
+    const record = new ClusterRecord(currentUidOf(row));
     await this.#reload(record);
     if (record.ended) return undefined;
     this.#records.set(name, record);
@@ -287,13 +276,7 @@ export class Clusters {
     const changes = 'changes' in decision ? (decision.changes ?? []) : [];
     const decided = decision.events ?? [];
     if (changes.length + decided.length + extra.length === 0) return true;
-    const writes: Write[] = changes.map(({ table, id, value }) => {
-      const key = record.key(table, id);
-      const expectedVersion = record.version(key);
-      return value === undefined
-        ? { key, expectedVersion, remove: true }
-        : { key, expectedVersion, put: value as unknown as Json };
-    });
+    const writes = changes.map((change) => record.writeOf(change));
     const written = new Set([...writes, ...extra].map(({ key }) => key));
     // Always guard `about`, so that the commit fails if another process has deleted the cluster.
     const guards = new Set(['about' as const, ...('guards' in decision ? (decision.guards ?? []) : [])]);

@@ -141,7 +141,7 @@ describe('an order to create a cluster', () => {
     other.stop();
   });
 
-  it('is retried after a store failure, and dropped if it is expired or invalid', async () => {
+  it('is retried after a store failure, dropped if it is expired, and left alone if it is unreadable', async () => {
     const commit = world.store.commit.bind(world.store);
     await submit('a', create);
     await submit('b', create, world.host.clock.wallTime() - 3_600_000);
@@ -153,7 +153,8 @@ describe('an order to create a cluster', () => {
     world.store.commit = commit;
     expect((await outcome('a')).state).toBe('done');
     expect(await readOrder('b')).toBeUndefined();
-    expect(await world.store.get(tableKeys.order('c'))).toBeUndefined();
+    expect(await world.store.get(tableKeys.order('c'))).toMatchObject({ version: 1 });
+    expect(errors.filter((error) => error.includes('order/c is damaged'))).toHaveLength(1);
     expect(errors.join()).toContain('order/a failed, retrying');
     expect(errors.join()).toContain('dropping order/b');
   });

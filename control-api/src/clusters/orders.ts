@@ -12,8 +12,10 @@ import {
   type Declaration,
   Order,
   type ProblemCode,
+  readStored,
   type SelfTestResult,
   tableKeys,
+  UnreadableData,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { Clock, Timer } from '@skep/host';
@@ -40,6 +42,11 @@ const TIMEOUT_MS = 1_800_000;
 /** Max size of the results in an order's row. Leaves room for the other fields. */
 const MAX_RESULT_CHARACTERS = commitLimits.valueBytes / 4;
 
+const orderFormat = {
+  schema: Order,
+  remedy: 'Deploy again, so that the functions and the control API have one version.',
+};
+
 const temporaryProblems: readonly (ProblemCode | undefined)[] = ['store-unavailable', 'disks-unavailable'];
 
 type Outcome = Pick<Order, 'state' | 'clusterUid' | 'update' | 'revision' | 'results' | 'message'>;
@@ -49,6 +56,8 @@ export class Orders {
   readonly #options: OrdersOptions;
   /** Orders in progress, by row key. */
   readonly #working = new Map<string, Promise<void>>();
+  /** The keys and versions of the orders that stay for another release. Each is reported once. */
+  readonly #unreadable = new Set<string>();
   readonly #stopping = new AbortController();
   #timer: Timer | undefined;
 
@@ -91,9 +100,13 @@ export class Orders {
   #take(row: Row): void {
     const { key } = row;
     if (this.#working.has(key) || this.#stopping.signal.aborted) return;
+    if (this.#unreadable.has(`${key} ${row.version}`)) return;
     const done = this.#execute(row)
       .catch((error) => {
-        if (!this.#stopping.signal.aborted)
+        if (error instanceof UnreadableData) {
+          this.#unreadable.add(`${key} ${row.version}`);
+          this.#options.onError(error.message);
+        } else if (!this.#stopping.signal.aborted)
           this.#options.onError(`${key} failed, retrying: ${String(error)}`);
       })
       .finally(() => this.#working.delete(key));
@@ -103,30 +116,30 @@ export class Orders {
   /** Rejects on errors that a retry may fix. */
   async #execute({ key, version, value }: Row): Promise<void> {
     const { clock, store } = this.#components;
-    const order = Order.safeParse(value).data;
-    if (order?.keptFor !== undefined) {
+    const order = readStored(orderFormat, value, `The store's row ${key}`);
+    const changed = (fields: Outcome) => ({ ...Object(value), ...fields }) as Json;
+    if (order.keptFor !== undefined) {
       await this.#executeKept(order);
       await store.commit([{ key, expectedVersion: version, remove: true }]);
       return;
     }
-    const isStale = order === undefined || clock.wallTime() - order.askedAtMs > TIMEOUT_MS;
-    if (order?.state === 'done' || order?.state === 'failed' || isStale) {
+    const isStale = clock.wallTime() - order.askedAtMs > TIMEOUT_MS;
+    if (order.state === 'done' || order.state === 'failed' || isStale) {
       if (!isStale) return;
-      this.#options.onError(`dropping ${key}: the order is invalid or has expired`);
+      this.#options.onError(`dropping ${key}: the order has expired`);
       await store.commit([{ key, expectedVersion: version, remove: true }]);
       return;
     }
     let expectedVersion = version;
     if (order.state === 'asked') {
-      const working = { ...order, state: 'working' as const };
-      if (!(await store.commit([{ key, expectedVersion, put: working as unknown as Json }]))) return;
+      if (!(await store.commit([{ key, expectedVersion, put: changed({ state: 'working' }) }]))) return;
       expectedVersion += 1;
     }
     const outcome = await this.#outcomeOf(order.ask);
     // The next poll tries again, unless the requester has withdrawn the order by then.
     if (outcome.state === 'working') return;
     // A conflict is harmless: another control API finished the order, or the requester withdrew it.
-    await store.commit([{ key, expectedVersion, put: { ...order, ...outcome } as unknown as Json }]);
+    await store.commit([{ key, expectedVersion, put: changed(outcome) }]);
   }
 
   async #executeKept({ ask, keptFor }: Order): Promise<void> {

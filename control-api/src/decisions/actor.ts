@@ -1,12 +1,19 @@
 /** The parties that hold the lease or ask for redeployments. */
-import { formatMachineId, type MachineId } from '@skep/contract';
+import { formatMachineId, MachineId } from '@skep/contract';
+import * as z from 'zod';
 
-export type LeaseHolder = ({ readonly kind: 'machine' } & MachineId) | { readonly kind: 'watchdog' };
+export const LeaseHolder = z.discriminatedUnion('kind', [
+  MachineId.extend({ kind: z.literal('machine') }),
+  z.object({ kind: z.literal('watchdog') }),
+]);
+export type LeaseHolder = z.infer<typeof LeaseHolder>;
 
-export type Actor =
-  | LeaseHolder
-  | { readonly kind: 'operator' }
-  | { readonly kind: 'fault'; readonly id: string };
+export const Actor = z.discriminatedUnion('kind', [
+  ...LeaseHolder.options,
+  z.object({ kind: z.literal('operator') }),
+  z.object({ kind: z.literal('fault'), id: z.string() }),
+]);
+export type Actor = z.infer<typeof Actor>;
 
 export function machineActor({ slot, generation }: MachineId): LeaseHolder {
   return { kind: 'machine', slot, generation };

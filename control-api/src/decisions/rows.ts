@@ -1,23 +1,27 @@
-/** The stored rows of a cluster. Each row type has a table, with keys `cluster/<uid>/<table>/<id>`. */
+/**
+ * The stored rows of a cluster. Each row type has a table, with keys `cluster/<uid>/<table>/<id>`.
+ *
+ * Skep validates each row that it reads, so a stricter rule here would lock users out of what they have stored.
+ */
 
-import type {
-  ClusterWideSpec,
+import {
+  Address,
+  ClusterSpec,
+  ClusterView,
+  type ClusterWideSpec,
   DesiredState,
   DiskAssignment,
   Edge,
   EmptyData,
   FaultView,
-  LastNumbers,
   MachinePlacement,
-  Member,
   NewUpdate,
   NodeState,
-  Ownership,
   RedeploymentView,
   Revision,
-  RingConfiguration,
+  type RingConfiguration,
+  RingMember,
   Role,
-  RunnerSettings,
   Script,
   Seed,
   SelfTestResult,
@@ -27,260 +31,263 @@ import type {
   Volume,
   WorkloadState,
 } from '@skep/contract';
-import type { SlotPlace } from '../ports/launcher.ts';
-import type { Actor, LeaseHolder } from './actor.ts';
+import * as z from 'zod';
+import type { SlotPlace as LauncherPlace } from '../ports/launcher.ts';
+import { Actor, LeaseHolder } from './actor.ts';
 
-export interface AboutRow extends Ownership, RunnerSettings {
-  readonly name: string;
-  readonly uid: string;
+const names = z.array(z.string()).readonly();
+const StoredSpec: z.ZodType<ClusterWideSpec> = ClusterSpec;
+
+export type SlotPlace = LauncherPlace;
+export const SlotPlace: z.ZodType<SlotPlace> = z.object({
+  listen: Address.partial({ host: true }),
+  ringPort: z.number(),
+  healthPort: z.number(),
+});
+
+/** Unlike the configuration that agents get, this has no members in a cluster without a ring. */
+const RingRow: z.ZodType<RingConfiguration> = z.object({ version: z.number(), members: z.array(RingMember) });
+
+export const AboutRow = ClusterView.pick({
+  owner: true,
+  run: true,
+  shaping: true,
+  orphanMs: true,
+  pullsImages: true,
+}).extend({
+  name: z.string(),
+  uid: z.string(),
   /** The latest spec, as it was declared. For the settings of a slot, see groups.ts. */
-  readonly spec: ClusterWideSpec;
-  readonly specVersion: number;
+  spec: StoredSpec,
+  specVersion: z.number(),
   /** The latest deployment: the time that identifies it, and its update if it needed one. */
-  readonly deployment?: { readonly declaredAtMs: number; readonly update?: number };
-  readonly state: 'active' | 'deleting';
+  deployment: z.object({ declaredAtMs: z.number(), update: z.number().optional() }).optional(),
+  state: z.enum(['active', 'deleting']),
   /** When the user has asked to delete the cluster together with its disks. */
-  readonly deletesDisksAtMs?: number;
+  deletesDisksAtMs: z.number().optional(),
   /** See `Disk`. */
-  readonly project?: string | undefined;
-  readonly createdAtMs: number;
-  readonly lastNumbers: LastNumbers;
+  project: z.string().optional(),
+  createdAtMs: z.number(),
+  lastNumbers: z.record(z.string(), z.number()).readonly(),
   /** The highest `batch` so far. */
-  readonly lastBatch: number;
+  lastBatch: z.number(),
   /** Missing before the first fault. */
-  readonly nextFault?: number;
+  nextFault: z.number().optional(),
   /** The number of addresses that moves have used. Missing before the first move. */
-  readonly moves?: number;
+  moves: z.number().optional(),
   /** The edges with which a random topology has started. Missing as long as they follow from the spec. */
-  readonly firstEdges?: readonly Edge[];
+  firstEdges: z.array(Edge).readonly().optional(),
   /** The edges that a random topology has got since the start. */
-  readonly addedEdges?: readonly Edge[];
-  readonly workload?: WorkloadState;
+  addedEdges: z.array(Edge).readonly().optional(),
+  workload: WorkloadState.optional(),
   /** Set while a run uses this lasting cluster. */
-  readonly runKey?: string;
+  runKey: z.string().optional(),
   /** Set once the programs may see the file `SKEP_START`. */
-  readonly hasStarted?: true;
+  hasStarted: z.literal(true).optional(),
   /** Infohashes that searches hide. Missing before the first block. */
-  readonly blocked?: readonly string[];
-}
+  blocked: names.optional(),
+});
+export type AboutRow = Readonly<z.infer<typeof AboutRow>>;
 
-export interface LeaseRow {
+export const LeaseRow = z.object({
   /** 0 before the first lease. */
-  readonly term: number;
+  term: z.number(),
   /** Missing before the first lease. */
-  readonly holder?: LeaseHolder;
-  readonly untilMs: number;
-}
+  holder: LeaseHolder.optional(),
+  untilMs: z.number(),
+});
+export type LeaseRow = Readonly<z.infer<typeof LeaseRow>>;
 
-export type { SlotPlace };
-
-export interface SlotRow extends Member {
-  readonly role: Role;
+export const SlotRow = z.object({
+  slot: z.string(),
+  group: z.string(),
+  /** See `Member`. */
+  numberInGroup: z.number(),
+  role: Role,
   /** Numbers the attackers of all groups, from 0. It decides their spare addresses. */
-  readonly attackerIndex?: number;
+  attackerIndex: z.number().optional(),
   /** Use addresses.ts to find the address of the slot's current machine. */
-  readonly addresses: SlotPlace;
+  addresses: SlotPlace,
   /** Set for a bootstrap slot whose Elastic IP has another number than its name. It has the number also in a closed cluster. */
-  readonly addressNumber?: number;
+  addressNumber: z.number().optional(),
   /** The slot's Elastic IP, once a launch has returned it. */
-  readonly elasticIp?: string | undefined;
+  elasticIp: z.string().optional(),
   /** The IP address after the latest move. `addresses` keeps the first one, so that no other slot gets that. */
-  readonly movedTo?: string;
+  movedTo: z.string().optional(),
   /** The current generation. Older ones are fenced: they can no longer act for the slot. */
-  readonly generation: number;
+  generation: z.number(),
   /** The bootstrap slots through which this slot's node joins the DHT. Missing means all of them. */
-  readonly bootstrap?: readonly string[];
+  bootstrap: names.optional(),
   /** The version of the spec whose settings the slot's machines get. Healing never changes it. */
-  readonly specVersion: number;
+  specVersion: z.number(),
   /** Set for a node from `skep nodes add`, until a higher count adopts it. */
-  readonly isAddedByHand?: true;
+  isAddedByHand: z.literal(true).optional(),
   /** Numbers the sets of slots that were created together. The first slots of a cluster have 0. */
-  readonly batch: number;
+  batch: z.number(),
   /** The latest stop or start of the slot's program. */
-  readonly desired?: DesiredState | undefined;
+  desired: DesiredState.optional(),
   /** The latest tags of the slot's program. Commands use `ClusterState.publishedTags`. */
-  readonly tags?: Tags;
+  tags: Tags.optional(),
   /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
-  readonly held?: true;
+  held: z.literal(true).optional(),
   /** The slot is being removed, so it gets no more launches or redeployments. */
-  readonly leaving?: true;
-}
+  leaving: z.literal(true).optional(),
+});
+export type SlotRow = Readonly<z.infer<typeof SlotRow>>;
 
 /** A program's slot that has left. If its name returns, it continues with the next generation. */
-export interface RemovedSlotRow extends Pick<SlotRow, 'slot' | 'generation' | 'desired'> {
+export const RemovedSlotRow = SlotRow.pick({ slot: true, generation: true, desired: true }).extend({
   /** They stay reserved as long as the slot has a disk. The data of other nodes may name them, and they decide the disk's zone. */
-  readonly addresses?: SlotPlace;
-}
-
-/** Says that a slot has a disk, so that Skep notices its loss. The runner records which disk that is. */
-export interface DiskRow {
-  readonly slot: string;
-  /** The first generation that has joined with this disk. It is 0 if an earlier cluster has used the disk. */
-  readonly usedSince?: number;
-  /** Set by each launch on a runner with volumes. */
-  readonly volume?: Volume;
-  /** The largest size that such a launch has asked for. */
-  readonly askedGiB?: number;
-  /** Set until the runner has recorded the slot's new disk. The slot launches nothing meanwhile. */
-  readonly restore?: PendingRestore;
-  /** The new disk, from then until a launch has succeeded with it. */
-  readonly restoredId?: string;
-}
+  addresses: SlotPlace.optional(),
+});
+export type RemovedSlotRow = Readonly<z.infer<typeof RemovedSlotRow>>;
 
 /** The part of one slot in a restore. restore.ts has the steps. */
-export interface PendingRestore extends Pick<DiskAssignment, 'id' | 'isEmpty' | 'replaces'> {
+export const PendingRestore = DiskAssignment.pick({ id: true, isEmpty: true, replaces: true }).extend({
   /** The slots with the same number all stop before any starts. */
-  readonly batch: number;
+  batch: z.number(),
   /** The slot's addresses in the zone of the new disk. */
-  readonly addresses: SlotPlace;
-  readonly leavesZone?: string;
-  readonly isForced: boolean;
+  addresses: SlotPlace,
+  leavesZone: z.string().optional(),
+  isForced: z.boolean(),
   /** Set once the slot has a new generation, which waits for the disk. */
-  readonly hasBegun?: true;
-}
+  hasBegun: z.literal(true).optional(),
+});
+export type PendingRestore = Readonly<z.infer<typeof PendingRestore>>;
+
+/** Says that a slot has a disk, so that Skep notices its loss. The runner records which disk that is. */
+export const DiskRow = z.object({
+  slot: z.string(),
+  /** The first generation that has joined with this disk. It is 0 if an earlier cluster has used the disk. */
+  usedSince: z.number().optional(),
+  /** Set by each launch on a runner with volumes. */
+  volume: Volume.optional(),
+  /** The largest size that such a launch has asked for. */
+  askedGiB: z.number().optional(),
+  /** Set until the runner has recorded the slot's new disk. The slot launches nothing meanwhile. */
+  restore: PendingRestore.optional(),
+  /** The new disk, from then until a launch has succeeded with it. */
+  restoredId: z.string().optional(),
+});
+export type DiskRow = Readonly<z.infer<typeof DiskRow>>;
 
 /** One generation of a slot. */
-export interface MachineRow {
-  readonly slot: string;
-  readonly generation: number;
-  readonly attempt: number;
-  readonly state: NodeState;
-  readonly reason?: string;
+export const MachineRow = z.object({
+  slot: z.string(),
+  generation: z.number(),
+  attempt: z.number(),
+  state: NodeState,
+  reason: z.string().optional(),
   /** Hash of the agent's token. Missing until the current attempt joins. */
-  readonly tokenSha256?: string;
+  tokenSha256: z.string().optional(),
   /** The name that the launcher assigned to the machine. */
-  readonly name?: string;
+  name: z.string().optional(),
   /** The IP address that the launch of the current attempt returned, if the slot has none. */
-  readonly host?: string;
+  host: z.string().optional(),
   /** The public address of the current attempt, in the cluster of a stack. */
-  readonly publicHost?: string;
+  publicHost: z.string().optional(),
   /** The launcher's own record of the current attempt. See `LaunchedMachine`. */
-  readonly trace?: string;
+  trace: z.string().optional(),
   /** When the current attempt was created, launched or joined, whichever happened last. */
-  readonly sinceMs: number;
+  sinceMs: z.number(),
   /** Sequence number of the last event accepted from this machine. */
-  readonly eventsTaken: number;
+  eventsTaken: z.number(),
   /** Lamport time of that event, or of a later report with new tags. */
-  readonly eventLamport?: number;
+  eventLamport: z.number().optional(),
   /** When the machine's newest event happened. No later event gets an earlier time. */
-  readonly eventAtMs?: number;
+  eventAtMs: z.number().optional(),
   /** The launcher has confirmed that no attempt of this machine is running or can still start. */
-  readonly gone: boolean;
+  gone: z.boolean(),
   /** This machine has started its program. */
-  readonly hasStarted?: true;
+  hasStarted: z.literal(true).optional(),
   /** This machine or an earlier one of the slot has served. */
-  readonly hasServed?: true;
+  hasServed: z.literal(true).optional(),
   /** The machine starts with an empty disk instead of its predecessor's data. */
-  readonly emptyDisk?: true;
+  emptyDisk: z.literal(true).optional(),
   /** See `DiskUsage`. It is stored because a plan must work without the reports. */
-  readonly emptyData?: EmptyData;
+  emptyData: EmptyData.optional(),
   /** Whether a secret has got another value since this machine read it. Nothing about the values is stored. */
-  readonly hasOldSecrets?: boolean;
+  hasOldSecrets: z.boolean().optional(),
   /** Placement of the current attempt. */
-  readonly placement?: MachinePlacement;
+  placement: MachinePlacement.optional(),
   /** The revision of the current attempt. Missing until its launch has returned. */
-  readonly revision?: Revision;
+  revision: Revision.optional(),
   /** Counts the attempts that got a machine but never joined, and describes the latest. */
-  readonly failedStarts?: { readonly count: number; readonly attempt: number; readonly reason: string };
+  failedStarts: z.object({ count: z.number(), attempt: z.number(), reason: z.string() }).optional(),
   /** Times of the first and the latest rejected request to replace this machine. */
-  readonly asked?: { readonly sinceMs: number; readonly lastMs: number };
-}
+  asked: z.object({ sinceMs: z.number(), lastMs: z.number() }).optional(),
+});
+export type MachineRow = Readonly<z.infer<typeof MachineRow>>;
 
-export interface RedeploymentRow extends Omit<RedeploymentView, 'askedBy'> {
-  readonly askedBy: Actor;
-}
+export const RedeploymentRow = RedeploymentView.extend({
+  askedBy: Actor,
+});
+export type RedeploymentRow = Readonly<z.infer<typeof RedeploymentRow>>;
 
 /** The facts about a node that last through the phases of a rolling update. */
-export interface NodeFacts {
+export const NodeFacts = z.object({
   /** Its program has not been ready since the update began. Such programs get the new version together. */
-  readonly notReady?: true | undefined;
+  notReady: z.literal(true).optional(),
   /** Its old program was running, so the new one must not exit, even with 0. */
-  readonly isServer?: true | undefined;
+  isServer: z.literal(true).optional(),
   /** Its new machine has died after it had become healthy. */
-  readonly diedOnce?: true | undefined;
+  diedOnce: z.literal(true).optional(),
   /** Its program must stay down, because its group stops together. See updates/together.ts. */
-  readonly isHeld?: true | undefined;
+  isHeld: z.literal(true).optional(),
   /** See `PlannedChange`. */
-  readonly givenUp?: true | undefined;
+  givenUp: z.literal(true).optional(),
   /** An operator has added the node, and the spec now counts it. */
-  readonly toAdopt?: true | undefined;
+  toAdopt: z.literal(true).optional(),
   /**
    * It is among the latest removed nodes, until they are gone and the rest of their group has stayed ready for a while.
    * This is not a phase, because a rollback continues the wait, and may add the node again meanwhile.
    */
-  readonly inRemovalBatch?: true | undefined;
+  inRemovalBatch: z.literal(true).optional(),
   /** The generations whose programs did not end within `stopGracePeriod`. */
-  readonly killed?: readonly number[] | undefined;
-}
-
-/** The phase of a node in a rolling update. updates/progress.ts has the diagram. */
-export type NodePhase =
-  | { readonly phase: 'idle' | 'to-remove' }
-  | { readonly phase: 'to-add'; readonly group: string }
-  | { readonly phase: 'removed'; readonly group: string }
-  | { readonly phase: 'pending'; readonly generation: number }
-  | StartingMachine
-  | { readonly phase: 'done'; readonly generation: number };
-
-export type NodeRecord = { readonly slot: string } & NodePhase & NodeFacts;
+  killed: z.array(z.number()).readonly().optional(),
+});
+export type NodeFacts = Readonly<z.infer<typeof NodeFacts>>;
 
 /** A new machine that a rolling update watches until it is healthy. */
-export interface StartingMachine {
-  readonly phase: 'starting';
-  readonly generation: number;
+const StartingMachine = z.object({
+  phase: z.literal('starting'),
+  generation: z.number(),
   /** Set if only the program restarts. */
-  readonly isRestart?: true;
+  isRestart: z.literal(true).optional(),
   /** Set for a program that was not ready before its update. Other groups do not wait for it. */
-  readonly wasDown?: true;
+  wasDown: z.literal(true).optional(),
   /** Set for a program that has become healthy in this update, and is failing again. */
-  readonly wasHealthy?: true;
+  wasHealthy: z.literal(true).optional(),
   /** Set if its program has crashed after it had become healthy. It must now stay ready for this long, without another crash. */
-  readonly minReadyMs?: number;
+  minReadyMs: z.number().optional(),
   /** The start of its time limit. */
-  readonly sinceMs: number;
+  sinceMs: z.number(),
   /** The downloaded bytes at that time. */
-  readonly haveBytes?: number;
+  haveBytes: z.number().optional(),
   /** The number of the machine's failed starts before the update began to watch it. */
-  readonly failedStarts: number;
+  failedStarts: z.number(),
   /** How often its program had failed when the update first saw it. */
-  readonly earlierFailures?: number;
-  readonly readySinceMs?: number;
+  earlierFailures: z.number().optional(),
+  readySinceMs: z.number().optional(),
   /** The number of its program's starts at that time. */
-  readonly programStarts?: number;
-}
+  programStarts: z.number().optional(),
+});
+export type StartingMachine = Readonly<z.infer<typeof StartingMachine>>;
 
-/** The cluster's latest rolling update. */
-export interface UpdateRow
-  extends Pick<UpdateView, 'id' | 'state' | 'startedAtMs' | 'endedAtMs' | 'warnings' | 'message' | 'log'> {
-  /** Whether it updates every outdated node. Otherwise it replaces only the selected ones, or none. */
-  readonly takesOutdated: boolean;
-  /** See `PlannedChange`. */
-  readonly only?: readonly string[] | undefined;
-  /** Missing if a spec has started the update. */
-  readonly request?: NewUpdate;
-  /**
-   * One `NodeRecord` for each node. Use updates/records.ts to read and change them. Each slot has an index into
-   * `records`, and equal records are stored once, so that 10,000 nodes fit into this row.
-   */
-  readonly nodes: {
-    readonly slots: Readonly<Record<string, number>>;
-    readonly records: readonly (NodePhase & NodeFacts)[];
-  };
-  /** The `batch` of the slots that the update adds. */
-  readonly batch?: number;
-  /** The groups that get their new nodes before all other work, because the group may need those for its quorum. */
-  readonly firstGroups: readonly string[];
-  /** The group of the nodes that are `inRemovalBatch`. */
-  readonly shrinkingGroup?: string | undefined;
-  /** Since when the rest of that group has been ready without those nodes. */
-  readonly survivedSinceMs?: number;
-  /** When the update last made progress, or stopped. */
-  readonly changedAtMs: number;
-  /** Set if the update has stopped by itself. */
-  readonly failure?: UpdateFailure;
-}
+/** The phase of a node in a rolling update. updates/progress.ts has the diagram. */
+const NodePhase = z.discriminatedUnion('phase', [
+  z.object({ phase: z.enum(['idle', 'to-remove']) }),
+  z.object({ phase: z.literal('to-add'), group: z.string() }),
+  z.object({ phase: z.literal('removed'), group: z.string() }),
+  z.object({ phase: z.literal('pending'), generation: z.number() }),
+  StartingMachine,
+  z.object({ phase: z.literal('done'), generation: z.number() }),
+]);
 
-export interface UpdateFailure {
+const PackedRecord = NodePhase.and(NodeFacts);
+export type NodeRecord = { readonly slot: string } & z.infer<typeof PackedRecord>;
+
+export const UpdateFailure = z.object({
   /**
    * - `machine`, `program`: a new machine or its program did not become healthy.
    * - `removal`: an operator has removed or stopped a new node that was not ready.
@@ -288,112 +295,160 @@ export interface UpdateFailure {
    * - `data`: the update would lose data.
    * - `deadline`: the update has waited too long for its next step.
    */
-  readonly cause: 'machine' | 'program' | 'removal' | 'download' | 'data' | 'deadline';
-  readonly message: string;
+  cause: z.enum(['machine', 'program', 'removal', 'download', 'data', 'deadline']),
+  message: z.string(),
   /** For the first two causes: the name of that machine. */
-  readonly machine?: string;
-}
+  machine: z.string().optional(),
+});
+export type UpdateFailure = Readonly<z.infer<typeof UpdateFailure>>;
 
-export interface TorrentRow {
-  readonly infoHash: string;
-  readonly name: string;
-  readonly magnet: string;
+/** The cluster's latest rolling update. */
+export const UpdateRow = UpdateView.pick({
+  id: true,
+  state: true,
+  startedAtMs: true,
+  endedAtMs: true,
+  warnings: true,
+  message: true,
+  log: true,
+}).extend({
+  /** Whether it updates every outdated node. Otherwise it replaces only the selected ones, or none. */
+  takesOutdated: z.boolean(),
+  /** See `PlannedChange`. */
+  only: names.optional(),
+  /** Missing if a spec has started the update. */
+  request: NewUpdate.optional(),
+  /**
+   * One `NodeRecord` for each node. Use updates/records.ts to read and change them. Each slot has an index into
+   * `records`, and equal records are stored once, so that 10,000 nodes fit into this row.
+   */
+  nodes: z.object({
+    slots: z.record(z.string(), z.number()).readonly(),
+    records: z.array(PackedRecord).readonly(),
+  }),
+  /** The `batch` of the slots that the update adds. */
+  batch: z.number().optional(),
+  /** The groups that get their new nodes before all other work, because the group may need those for its quorum. */
+  firstGroups: names,
+  /** The group of the nodes that are `inRemovalBatch`. */
+  shrinkingGroup: z.string().optional(),
+  /** Since when the rest of that group has been ready without those nodes. */
+  survivedSinceMs: z.number().optional(),
+  /** When the update last made progress, or stopped. */
+  changedAtMs: z.number(),
+  /** Set if the update has stopped by itself. */
+  failure: UpdateFailure.optional(),
+});
+export type UpdateRow = Readonly<z.infer<typeof UpdateRow>>;
+
+export const TorrentRow = z.object({
+  infoHash: z.string(),
+  name: z.string(),
+  magnet: z.string(),
   /** 0 for an imported magnet link. */
-  readonly lengthBytes: number;
+  lengthBytes: z.number(),
   /** The .torrent file in base64. Missing if it is split into parts, and for an imported magnet link. */
-  readonly metainfo?: string;
+  metainfo: z.string().optional(),
   /** Number of `MetainfoPartRow`s that hold the .torrent file. */
-  readonly metainfoParts?: number;
-  readonly seeds: readonly Seed[];
-  readonly leeches: 'all' | readonly string[];
-  readonly settings?: TorrentSettings;
+  metainfoParts: z.number().optional(),
+  seeds: z.array(Seed).readonly(),
+  leeches: z.union([z.literal('all'), names]),
+  settings: TorrentSettings.optional(),
   /** Set for an imported torrent. It starts at the wall time, so it also grows if the torrent was removed. */
-  readonly importId?: number;
+  importId: z.number().optional(),
   /** The control API has a lasting copy of the content, and gives it to the peers again. */
-  readonly isKept?: true;
+  isKept: z.literal(true).optional(),
   /** Set if a run has added it to a lasting cluster. */
-  readonly runKey?: string | undefined;
-}
+  runKey: z.string().optional(),
+});
+export type TorrentRow = Readonly<z.infer<typeof TorrentRow>>;
 
 /** One part of a large .torrent file. */
-export interface MetainfoPartRow {
-  readonly infoHash: string;
-  readonly part: number;
-  readonly base64: string;
-}
-
-export interface FaultRow extends FaultView {
-  /** Set if a run has injected it into a lasting cluster. */
-  readonly runKey?: string;
-  /** The machines that a pause fault pauses. */
-  readonly machines?: readonly Attempt[];
-  /** The keys of the machines whose agents apply the fault to their programs. */
-  readonly programs?: readonly string[];
-  /** Machines still to kill, pause, resume or restart, because they did not fit in earlier commits. */
-  readonly left?: readonly Attempt[];
-}
-
-/** A run of the self-tests. */
-export interface TestRow {
-  readonly id: string;
-  readonly state: 'running' | 'done';
-  readonly startedAtMs: number;
-  readonly untilMs: number;
-  /** Runs instead of the built-in checks. */
-  readonly script?: Script;
-  /** Keys of the tested machines, in the order of their slots. Keys are short, so 10,000 fit in one stored row. */
-  readonly machines: readonly string[];
-  /** Keys of the machines that should be tested too, but do not serve. */
-  readonly absent: readonly string[];
-}
-
-/** One machine's result in a self-test run. */
-export interface TestResultRow extends Omit<SelfTestResult, 'checks'> {
-  /** The id of the run. */
-  readonly test: string;
-  readonly checks: readonly SelfTestResult['checks'][number][];
-}
+export const MetainfoPartRow = z.object({
+  infoHash: z.string(),
+  part: z.number(),
+  base64: z.string(),
+});
+export type MetainfoPartRow = Readonly<z.infer<typeof MetainfoPartRow>>;
 
 /** One attempt to launch a generation of a slot. */
-export interface Attempt {
-  readonly slot: string;
-  readonly generation: number;
-  readonly attempt: number;
-}
+export const Attempt = z.object({
+  slot: z.string(),
+  generation: z.number(),
+  attempt: z.number(),
+});
+export type Attempt = Readonly<z.infer<typeof Attempt>>;
+
+export const FaultRow = FaultView.extend({
+  /** Set if a run has injected it into a lasting cluster. */
+  runKey: z.string().optional(),
+  /** The machines that a pause fault pauses. */
+  machines: z.array(Attempt).readonly().optional(),
+  /** The keys of the machines whose agents apply the fault to their programs. */
+  programs: names.optional(),
+  /** Machines still to kill, pause, resume or restart, because they did not fit in earlier commits. */
+  left: z.array(Attempt).readonly().optional(),
+});
+export type FaultRow = Readonly<z.infer<typeof FaultRow>>;
+
+/** A run of the self-tests. */
+export const TestRow = z.object({
+  id: z.string(),
+  state: z.enum(['running', 'done']),
+  startedAtMs: z.number(),
+  untilMs: z.number(),
+  /** Runs instead of the built-in checks. */
+  script: Script.optional(),
+  /** Keys of the tested machines, in the order of their slots. Keys are short, so 10,000 fit in one stored row. */
+  machines: names,
+  /** Keys of the machines that should be tested too, but do not serve. */
+  absent: names,
+});
+export type TestRow = Readonly<z.infer<typeof TestRow>>;
+
+/** One machine's result in a self-test run. */
+export const TestResultRow = SelfTestResult.extend({
+  /** The id of the run. */
+  test: z.string(),
+  checks: SelfTestResult.shape.checks.readonly(),
+});
+export type TestResultRow = Readonly<z.infer<typeof TestResultRow>>;
 
 /** A pending launcher action. The reconciler performs it and then removes the row. */
-export interface EffectRow extends Attempt {
-  readonly kind: 'delete-disk' | 'kill' | 'launch' | 'pause' | 'resume' | 'stop';
+export const EffectRow = Attempt.extend({
+  kind: z.enum(['delete-disk', 'kill', 'launch', 'pause', 'resume', 'stop']),
   /** The disk that a `delete-disk` deletes. An outdated store may repeat the effect, and must not delete a newer disk. */
-  readonly diskId?: string;
+  diskId: z.string().optional(),
   /** Makes a kill simulate a power failure, which loses unsynced data. */
-  readonly power?: true;
+  power: z.literal(true).optional(),
   /** Lets a stop end without the runner's proof. An operator has asked for that. */
-  readonly isForced?: true;
+  isForced: z.literal(true).optional(),
   /** For a launch, the end of the back-off. For a stop, the deadline for the machine to exit on its own. */
-  readonly notBeforeMs: number;
-}
+  notBeforeMs: z.number(),
+});
+export type EffectRow = Readonly<z.infer<typeof EffectRow>>;
 
-export interface Tables {
-  about: AboutRow;
-  lease: LeaseRow;
-  ring: RingConfiguration;
-  baseRevision: Revision;
-  update: UpdateRow;
-  earlierSpecs: ClusterWideSpec;
-  removedSlots: RemovedSlotRow;
-  disks: DiskRow;
-  slots: SlotRow;
-  machines: MachineRow;
-  redeployments: RedeploymentRow;
-  torrents: TorrentRow;
-  effects: EffectRow;
-  faults: FaultRow;
-  tests: TestRow;
-  testResults: TestResultRow;
-  metainfoParts: MetainfoPartRow;
-}
+export const tableSchemas = {
+  about: AboutRow,
+  lease: LeaseRow,
+  ring: RingRow,
+  baseRevision: Revision,
+  update: UpdateRow,
+  earlierSpecs: StoredSpec,
+  removedSlots: RemovedSlotRow,
+  disks: DiskRow,
+  slots: SlotRow,
+  machines: MachineRow,
+  redeployments: RedeploymentRow,
+  torrents: TorrentRow,
+  effects: EffectRow,
+  faults: FaultRow,
+  tests: TestRow,
+  testResults: TestResultRow,
+  metainfoParts: MetainfoPartRow,
+};
 
+export type Tables = { [T in keyof typeof tableSchemas]: Readonly<z.infer<(typeof tableSchemas)[T]>> };
 export type TableName = keyof Tables;
 
 /** The row id in single-row tables. */

@@ -13,14 +13,6 @@ export type Json = string | number | boolean | null | readonly Json[] | { readon
 /** The format of the rows. Raise it with each change that another version of Skep would misread. */
 export const STORE_FORMAT = 2;
 
-/** Ends a sentence that begins with the name of a store. */
-export function describeOtherFormat(found: unknown): string {
-  return (
-    `has the format ${found}, but this version of Skep needs ${STORE_FORMAT}. Skep has not changed it. ` +
-    'Use the version that wrote it, or start with an empty store. The disks of programs stay in both cases'
-  );
-}
-
 export interface Row {
   readonly key: string;
   /** Starts at 1 and increases by 1 with every change. */

@@ -1,25 +1,45 @@
 /** The saved torrents and settings of a seedbox. Each torrent has its own folder, so a change rewrites one small file. */
-import { type DownloadSettings, type PieceMap, SeedboxSettings, type TorrentHolding } from '@skep/contract';
+import {
+  DownloadSettings,
+  type Format,
+  InfoHash,
+  PieceMap,
+  parseStored,
+  SeedboxSettings,
+  TorrentHolding,
+} from '@skep/contract';
 import { type Host, HostError } from '@skep/host';
 import { KeyedQueue, mapLimit } from '@skep/host/timing';
 import { encodeMetainfo, type Metainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
+import * as z from 'zod';
 
-export interface Entry {
-  readonly infoHash: string;
+/** The fields of a later release stay in the entry, and so are saved again. */
+const Entry = z.looseObject({
+  infoHash: InfoHash,
   /** Higher for a torrent that was added later. */
-  readonly position: number;
-  magnet: string;
-  contentRoot: string;
+  position: z.int(),
+  magnet: z.string(),
+  contentRoot: z.string(),
   /** Whether the torrent was added to share existing content, or to download it. */
-  readonly mode: 'seed' | 'download';
+  mode: z.enum(['seed', 'download']),
   /** The content has been complete. The seedbox then only reads it, until the user asks for another download. */
-  isFinished: boolean;
-  settings: DownloadSettings;
+  isFinished: z.boolean(),
+  settings: DownloadSettings,
   /** False until a magnet link's metadata has been saved as a .torrent file. */
-  hasMetainfo: boolean;
+  hasMetainfo: z.boolean(),
   /** The state when the torrent was added, finished or last stopped. */
-  last: { readonly holding: TorrentHolding; readonly pieces: PieceMap };
-}
+  last: z.object({ holding: TorrentHolding, pieces: PieceMap }),
+});
+export type Entry = z.infer<typeof Entry>;
+
+const entryFormat = {
+  schema: Entry,
+  remedy: 'Delete it, and add the torrent again. The seedbox then finds its content.',
+};
+const settingsFormat = {
+  schema: z.looseObject({ settings: SeedboxSettings, watched: z.record(z.string(), z.string()) }),
+  remedy: 'Delete it, and choose your settings again. The torrents stay.',
+};
 
 const MAX_SAVED_BYTES = 100_000_000;
 const PARALLEL_READS = 16;
@@ -35,6 +55,8 @@ export class SavedList {
   readonly #host: Host;
   readonly #directory: string;
   readonly #writes = new KeyedQueue();
+  /** The fields that a later release has added to `settings.json`. */
+  #unknownFields: object = {};
 
   constructor(host: Host, directory: string, defaultFolder: string) {
     this.#host = host;
@@ -42,14 +64,14 @@ export class SavedList {
     this.settings = SeedboxSettings.parse({ folder: defaultFolder });
   }
 
-  /** Skips a torrent whose entry cannot be read, and passes the reason to `onError`. */
-  async load(onError: (message: string) => void): Promise<void> {
-    Object.assign(this, await this.#read(`${this.#directory}/settings.json`));
+  /** Rejects with `UnreadableData`. */
+  async load(): Promise<void> {
+    const saved = await this.#read(`${this.#directory}/settings.json`, settingsFormat);
+    if (saved !== undefined)
+      ({ settings: this.settings, watched: this.watched, ...this.#unknownFields } = saved);
     const folders = await this.#host.files.list(`${this.#directory}/torrents`).catch(unlessMissing);
     const entries = await mapLimit(folders ?? [], PARALLEL_READS, ({ name }) =>
-      this.#read<Entry>(`${this.folderOf(name)}/entry.json`).catch((error: Error) =>
-        onError(`Skipped the torrent ${name}: ${error.message}. Add it again.`),
-      ),
+      this.#read(`${this.folderOf(name)}/entry.json`, entryFormat),
     );
     for (const entry of entries
       .filter((each) => each !== undefined)
@@ -61,6 +83,7 @@ export class SavedList {
 
   saveSettings(): Promise<void> {
     return this.#write(`${this.#directory}/settings.json`, {
+      ...this.#unknownFields,
       settings: this.settings,
       watched: this.watched,
     });
@@ -100,9 +123,9 @@ export class SavedList {
     return `${this.#directory}/torrents/${infoHash}`;
   }
 
-  async #read<T>(path: string): Promise<T | undefined> {
+  async #read<T>(path: string, format: Format<T>): Promise<T | undefined> {
     const bytes = await this.#host.files.read(path, MAX_SAVED_BYTES).catch(unlessMissing);
-    return bytes && JSON.parse(new TextDecoder().decode(bytes));
+    return bytes && parseStored(format, new TextDecoder().decode(bytes), path);
   }
 
   #write(path: string, value: object): Promise<void> {

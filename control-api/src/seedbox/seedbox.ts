@@ -86,7 +86,7 @@ export class Seedbox {
   /** Starts the saved torrents in the background. Rejects with HostError, for example if the port is taken. */
   static async open(host: Host, options: SeedboxOptions): Promise<Seedbox> {
     const saved = new SavedList(host, options.directory, options.defaultFolder);
-    await saved.load(options.onError);
+    await saved.load();
     const node = await createNode(
       { host },
       { ...options.network, ...rateLimitsOf(saved.settings), dataDirectory: options.directory },

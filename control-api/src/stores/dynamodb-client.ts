@@ -8,9 +8,10 @@ const CONNECTION_TIMEOUT = 2_000;
 /** This is enough, because DynamoDB completes even a transaction of 100 actions in well under a second. */
 const REQUEST_TIMEOUT = 5_000;
 
-/** The SDK reads the region, credentials and endpoint from the environment. */
-export function createDynamoDbClient(): DynamoDBClient {
+/** The SDK reads the region, credentials and endpoint from the environment, unless `settings` has them. */
+export function createDynamoDbClient(settings: { region?: string; profile?: string } = {}): DynamoDBClient {
   return new DynamoDBClient({
+    ...settings,
     requestHandler: {
       connectionTimeout: CONNECTION_TIMEOUT,
       requestTimeout: REQUEST_TIMEOUT,

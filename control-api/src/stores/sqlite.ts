@@ -7,11 +7,10 @@
 
 import { existsSync } from 'node:fs';
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
-import type { ClusterEvent } from '@skep/contract';
+import { type ClusterEvent, knownVersion } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { JOURNAL_CAPACITY, type Journal, type JournalHead } from '../ports/journal.ts';
 import {
-  describeOtherFormat,
   type Json,
   type NewEvent,
   type Row,
@@ -41,11 +40,11 @@ export class SqliteStore implements Store, Journal {
   readonly #subscribers = new Subscribers();
 
   /**
-   * Opens or creates the file. Throws `StoreError` on failure, for example if the file is in use. A temporary store survives
+   * Opens or creates the file. Throws `UnreadableData` if it is newer, and `StoreError` on any other failure, for example if the file is in use. A temporary store survives
    * a crash of its process, but not a power cut.
    */
   constructor(path: string, { isTemporary = false } = {}) {
-    requireOwnFormat(path);
+    requireKnownFormat(path);
     this.#database = attempt(`cannot open ${path}`, () => new DatabaseSync(path, { timeout: 0 }));
     try {
       attempt(`cannot use ${path}`, () => {
@@ -149,7 +148,7 @@ const queries = {
 };
 
 /** Uses a connection that cannot write. Even closing a normal one would move the WAL into the file. */
-function requireOwnFormat(path: string): void {
+function requireKnownFormat(path: string): void {
   if (!existsSync(path)) return;
   const { format, tables } = attempt(`cannot use ${path}`, () => {
     const database = new DatabaseSync(path, { timeout: 0, readOnly: true });
@@ -161,8 +160,8 @@ function requireOwnFormat(path: string): void {
       database.close();
     }
   });
-  if (format !== STORE_FORMAT && (format !== 0 || tables !== 0))
-    throw new StoreError(`${path} ${describeOtherFormat(format)}`);
+  if (format === 0 && tables !== 0) throw new StoreError(`${path} is not a store of Skep. Move it away.`);
+  knownVersion(format, STORE_FORMAT, path);
 }
 
 function rowOf(row: Record<string, unknown>): Row {

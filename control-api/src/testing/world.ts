@@ -11,7 +11,7 @@ import {
 import { type ControlApi, type ControlApiOptions, createControlApi } from '../control-api.ts';
 import type { FileComponents } from '../http/handler-types.ts';
 import type { LaunchRequest } from '../ports/launcher.ts';
-import { MemoryStore } from '../stores/memory.ts';
+import { CheckedStore } from './checked-store.ts';
 import { MemoryLauncher } from './memory-launcher.ts';
 import { createVirtualHost } from './virtual-host.ts';
 
@@ -25,7 +25,7 @@ export async function createWorld(
   files: FileComponents = {},
 ) {
   const virtual = createVirtualHost(seed);
-  const store = new MemoryStore();
+  const store = new CheckedStore();
   const launcher = new MemoryLauncher();
   launcher.wallTime = () => virtual.host.clock.wallTime();
   const errors: string[] = [];

@@ -13,14 +13,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { bundleFiles } from '@skep/contract';
+import { bundleFiles, type Format, parseStored } from '@skep/contract';
 import { HISTORY_FILE } from '@skep/contract/study/history';
-import type * as z from 'zod';
 import type { RunData } from '../statistics/results.ts';
 
-/** Results are missing or damaged, or belong to another study. */
+/** Results are missing, or belong to another study. */
 export class ResultsError extends Error {
-  readonly code: 'not-found' | 'damaged' | 'different-studies' | 'no-data';
+  readonly code: 'not-found' | 'different-studies' | 'no-data';
 
   constructor(code: ResultsError['code'], message: string) {
     super(message);
@@ -76,12 +75,12 @@ export function takeAndRemove(draft: string, path: string): void {
   }
 }
 
-/** Returns undefined if the file is missing or does not match the schema. */
-export function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {
+/** Returns undefined if the file is missing. Throws `UnreadableData`. */
+export function readJson<T>(path: string, format: Format<T>): T | undefined {
   try {
-    return schema.safeParse(JSON.parse(readFileSync(path, 'utf8'))).data;
+    return parseStored(format, readFileSync(path, 'utf8'), path);
   } catch (error) {
-    if (error instanceof SyntaxError || hasCode(error, 'ENOENT', 'ENOTDIR')) return undefined;
+    if (hasCode(error, 'ENOENT', 'ENOTDIR')) return undefined;
     throw error;
   }
 }

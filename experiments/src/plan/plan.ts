@@ -7,6 +7,7 @@ import {
   type ScenarioIssue,
   type ScenarioPlan,
   type StudyManifest,
+  savedScenario,
   scenarioIssues,
   studyFields,
   type Variant,
@@ -44,6 +45,8 @@ export interface StudyOptions {
   readonly isHunt?: boolean;
   /** Set for a run on a lasting cluster. See `optionsForCluster`. */
   readonly target?: RunTarget | undefined;
+  /** Set if `version` has saved the scenario with its results. The plan is then good only for a report. */
+  readonly isSaved?: true;
   /** Further rules for each variant, such as those of a runner. */
   readonly check?: (plan: ScenarioPlan, variant: string) => readonly ScenarioIssue[];
 }
@@ -168,7 +171,13 @@ function planAsWritten(text: string, options: StudyOptions, added: readonly Sett
 
 /** Plans the study of a manifest again. Throws `ScenarioError`. */
 export function planOfManifest(manifest: StudyManifest): StudyPlan {
-  return { ...planStudy(manifest.scenario, { ...manifest, version: manifest.versions.skep }), manifest };
+  const options = { ...manifest, version: manifest.versions.skep, isSaved: true as const };
+  return { ...planStudy(manifest.scenario, options), manifest };
+}
+
+/** Throws `ScenarioError` if another version of Skep has begun a study that this one cannot run as it is written. */
+export function requireRunnable(manifest: StudyManifest, version: string): void {
+  if (manifest.versions.skep !== version) planStudy(manifest.scenario, { ...manifest, version });
 }
 
 /** Returns the plan of a scenario's first variant. Throws `ScenarioError`. */
@@ -221,7 +230,7 @@ interface CheckedVariant {
 function checkVariant(
   source: ScenarioSource,
   choice: Choice,
-  { check, target }: StudyOptions,
+  { check, target, version, isSaved }: StudyOptions,
 ): CheckedVariant {
   const issues: ScenarioIssue[] = [];
   let { value } = source;
@@ -237,6 +246,7 @@ function checkVariant(
       issues.push({ path: setting.path, message: error.message });
     }
   }
+  if (isSaved) value = savedScenario(version, value);
   const parse = (fields: unknown, next?: ScenarioPlan['next']) => {
     const { data, error } = Scenario.safeParse(withIdleClients(fields));
     if (error) return { found: scenarioIssues(error) };

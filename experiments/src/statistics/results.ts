@@ -78,6 +78,7 @@ export function resultsOfRun(scenario: string, record: RunRecord, readData?: Dat
     target,
     ...(image && { image }),
     version: versions.skep,
+    isSaved: true,
   });
   return resultsOfStudy(study, [{ run: study.runs[0]!, record }], readData);
 }

@@ -63,7 +63,7 @@ function readEvidence(record: RunRecord, bundle: string, metrics: readonly Parse
     const rows = existsSync(path) ? parseTable(path) : [];
     // A figure from a part of the rows could look better than the truth.
     if (rows.length < count)
-      throw new ResultsError('damaged', `${path} is missing, or lacks some of its rows.`);
+      throw new ResultsError('no-data', `${path} is missing, or lacks some of its rows.`);
     return rows;
   };
   const { nodes = { endMs: 0, maxAgeMs: 0, histories: [] }, faults } = record;

@@ -3,6 +3,7 @@
  * the state `running` before it creates a cluster, and a final state only after the cluster is gone. After a
  * crash, it therefore knows every cluster that it must delete.
  */
+
 import { setMaxListeners } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,6 +22,7 @@ import { SerialQueue, sleep } from '@skep/host/timing';
 import { performRun, type RunListener, runOnCluster } from '../bundle/perform-run.ts';
 import { Subject } from '../cluster/subject.ts';
 import type { PlannedRun } from '../plan/plan.ts';
+import { requireRunnable } from '../plan/plan.ts';
 import type { Shortage } from '../record/audit.ts';
 import type { ExperimentProgress } from '../run/experiment.ts';
 import { analyse } from '../statistics/analyse.ts';
@@ -112,7 +114,7 @@ export class RunQueue {
   }
 
   async start(): Promise<void> {
-    for (const job of await this.#parts.store.load(this.#options.onError)) this.jobs.set(job.id, job);
+    for (const job of await this.#parts.store.load()) this.jobs.set(job.id, job);
     this.#recovered = this.#untilStop(this.#recover());
   }
 
@@ -290,7 +292,9 @@ export class RunQueue {
     const folder = await store.folder(job.id);
     const planned = folder.study.runs[run.number - 1]!;
     // The bundle already exists if the control API stopped just after the run.
-    const record = folder.recordOf(planned) ?? (await this.#attempt(active, folder, planned, onInterrupted));
+    const saved = folder.recordOf(planned);
+    if (saved === undefined) requireRunnable(folder.study.manifest, this.#options.version);
+    const record = saved ?? (await this.#attempt(active, folder, planned, onInterrupted));
     markMeasured(active);
     const isLast = job.runs.every(
       (each) => hasEnded(each) || this.#findActive(each)?.state.name === 'measured',

@@ -82,12 +82,32 @@ it('keeps every attempt, and never replaces a failure by a pass', () => {
   expect(readdirSync(join(folder.path, 'attempts'))).toHaveLength(2);
 });
 
-it('does not count a damaged bundle', () => {
+it('does not count an incomplete bundle', () => {
   const folder = open();
-  writeFileSync(join(save(folder, 0, 'passed').path!, 'run.json'), '{"verdict":"passed"');
-  rmSync(join(save(folder, 1, 'passed').path!, 'samples.ndjson'));
+  rmSync(join(save(folder, 0, 'passed').path!, 'samples.ndjson'));
   expect(verdicts(folder)).toEqual([]);
   save(folder, 0, 'passed');
+  expect(verdicts(folder)).toEqual(['passed']);
+});
+
+it.each([
+  ['{"verdict":"passed"', /run.json is damaged/],
+  ['{"format":2}', /run.json has the format 2/],
+])('names the record %s, instead of calling its run missing', (text, message) => {
+  const folder = open();
+  const path = join(save(folder, 0, 'passed').path!, 'run.json');
+  writeFileSync(path, text);
+  expect(() => verdicts(folder)).toThrow(message);
+  expect(readFileSync(path, 'utf8')).toBe(text);
+});
+
+it('counts a run whose record has a field of a later release', () => {
+  const folder = open();
+  const { path, record } = save(folder, 0, 'passed');
+  writeFileSync(
+    join(path!, 'run.json'),
+    JSON.stringify({ ...record, versions: { ...record.versions, node: '26' }, later: 1 }),
+  );
   expect(verdicts(folder)).toEqual(['passed']);
 });
 

@@ -4,7 +4,14 @@
  */
 import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { bundleFiles, RunRecord, StudyManifest, studyFiles } from '@skep/contract';
+import {
+  bundleFiles,
+  type RunRecord,
+  runRecordFormat,
+  StudyManifest,
+  studyFiles,
+  studyManifestFormat,
+} from '@skep/contract';
 import { toCsv } from '../basics/csv.ts';
 import { BundleWriter, isSameBundle, placeBundle } from '../bundle/bundle-writer.ts';
 import {
@@ -27,7 +34,7 @@ import { type FinishedRun, resultsOfRun, resultsOfStudy, type StudyResults } fro
 import { rowsOf } from '../statistics/table.ts';
 import { countsInStudy } from '../statistics/values.ts';
 
-/** Methods throw the system's error if the disk fails. */
+/** Methods throw the system's error if the disk fails, and `UnreadableData` for a newer or damaged file. */
 export class StudyFolder {
   readonly path: string;
   readonly study: StudyPlan;
@@ -40,7 +47,7 @@ export class StudyFolder {
   /** Reads an existing folder. Throws `ResultsError` or `ScenarioError`. */
   static read(path: string): StudyFolder {
     const manifest = manifestIn(path);
-    if (manifest === undefined) throw unreadable(path, studyFiles.manifest);
+    if (manifest === undefined) throw missing(path, studyFiles.manifest);
     return new StudyFolder(path, planOfManifest(manifest));
   }
 
@@ -84,11 +91,11 @@ export class StudyFolder {
     return record?.interrupted ? undefined : record;
   }
 
-  /** Returns undefined if the run's bundle is missing, incomplete or damaged. */
+  /** Returns undefined if the run's bundle is missing or incomplete. */
   savedRecordOf(run: PlannedRun): RunRecord | undefined {
     const bundle = this.bundleOf(run);
     if (!Object.values(bundleFiles).every((file) => existsSync(join(bundle, file)))) return undefined;
-    const record = readJson(join(bundle, bundleFiles.run), RunRecord);
+    const record = readJson(join(bundle, bundleFiles.run), runRecordFormat);
     return record?.seed === run.seed ? record : undefined;
   }
 
@@ -216,9 +223,9 @@ export function readResults(
 
 /** Throws `ResultsError` if the folder is not a bundle. */
 export function readBundle(path: string): { scenario: string; record: RunRecord } {
-  const record = readJson(join(path, bundleFiles.run), RunRecord);
-  if (record === undefined) throw unreadable(path, bundleFiles.run);
-  if (!existsSync(join(path, bundleFiles.scenario))) throw unreadable(path, bundleFiles.scenario);
+  const record = readJson(join(path, bundleFiles.run), runRecordFormat);
+  if (record === undefined) throw missing(path, bundleFiles.run);
+  if (!existsSync(join(path, bundleFiles.scenario))) throw missing(path, bundleFiles.scenario);
   return { scenario: readFileSync(join(path, bundleFiles.scenario), 'utf8'), record };
 }
 
@@ -228,13 +235,11 @@ export function recordFinding(path: string, finding: string): void {
   replaceFile(join(path, studyFiles.report), renderReport(readResults(path)));
 }
 
-function unreadable(path: string, file: string): ResultsError {
-  return existsSync(join(path, file))
-    ? new ResultsError('damaged', `${join(path, file)} is damaged, or another version of Skep wrote it.`)
-    : new ResultsError('not-found', `${path} has no ${file}. Name a folder that skep run wrote.`);
+function missing(path: string, file: string): ResultsError {
+  return new ResultsError('not-found', `${path} has no ${file}. Name a folder that skep run wrote.`);
 }
 
-const manifestIn = (path: string) => readJson(join(path, studyFiles.manifest), StudyManifest);
+const manifestIn = (path: string) => readJson(join(path, studyFiles.manifest), studyManifestFormat);
 
 /** A plan whose `code` is not yet known matches any code. */
 function holds(path: string, study: StudyPlan): boolean {

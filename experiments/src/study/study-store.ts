@@ -2,12 +2,21 @@
  * The studies of a control API on disk. `jobs/ID.json` holds the states of a study's runs, and `results/ID/`
  * is an ordinary study folder.
  */
-import { createReadStream, mkdirSync, readdirSync } from 'node:fs';
+import { createReadStream, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
-import { NewStudy, type Page, type PageQuery, RunView, StudyView } from '@skep/contract';
+import {
+  type KeepUnknownFields,
+  NewStudy,
+  type Page,
+  type PageQuery,
+  parseStored,
+  RunView,
+  StudyView,
+  unknownFieldsOf,
+} from '@skep/contract';
 import * as z from 'zod';
-import { finalName, jsonText, readJson, remove, replaceFile } from '../bundle/files.ts';
+import { finalName, jsonText, remove, replaceFile } from '../bundle/files.ts';
 import type { StudyPlan } from '../plan/plan.ts';
 import { StudyFolder } from './study-folder.ts';
 
@@ -23,29 +32,36 @@ export interface Archive {
 const Job = StudyView.omit({ state: true }).extend({ request: NewStudy, runs: z.array(RunView) });
 /** A study that the control API has accepted. */
 export type Job = z.infer<typeof Job>;
+const jobFormat = {
+  schema: Job,
+  remedy: 'Move it away to give up that study. Its finished runs stay in the folder `results`.',
+};
 
 /** Methods reject if the disk or the archive fails. */
 export class StudyStore {
   readonly #directory: string;
   readonly #archive: Archive | undefined;
   readonly #folders = new Map<string, Promise<StudyFolder>>();
+  readonly #unknownFields = new Map<string, KeepUnknownFields | undefined>();
 
   constructor(directory: string, archive?: Archive) {
     this.#directory = directory;
     this.#archive = archive;
   }
 
-  /** Returns the jobs, oldest first. Reports and skips damaged ones. */
-  async load(onError: (message: string) => void): Promise<Job[]> {
+  /** Returns the jobs, oldest first. Rejects with `UnreadableData`, because a new study could otherwise take the id of a skipped one. */
+  async load(): Promise<Job[]> {
     const folder = join(this.#directory, 'jobs');
     mkdirSync(folder, { recursive: true });
     await this.#archive?.restore('jobs');
     const jobs = readdirSync(folder)
       .filter((name) => name.endsWith('.json'))
-      .flatMap((name) => {
-        const job = readJson(join(folder, name), Job);
-        if (job === undefined) onError(`skipping the damaged file ${join(folder, name)}`);
-        return job ?? [];
+      .map((name) => {
+        const path = join(folder, name);
+        const text = readFileSync(path, 'utf8');
+        const job = parseStored(jobFormat, text, path);
+        this.#unknownFields.set(job.id, unknownFieldsOf(JSON.parse(text), job));
+        return job;
       });
     return jobs.sort((one, other) => one.createdAtMs - other.createdAtMs);
   }
@@ -66,7 +82,7 @@ export class StudyStore {
 
   /** Calls for the same job must not overlap. */
   async save(job: Job): Promise<void> {
-    replaceFile(join(this.#directory, fileOf(job)), jsonText(job));
+    replaceFile(join(this.#directory, fileOf(job)), jsonText(this.#unknownFields.get(job.id)?.(job) ?? job));
     await this.#archive?.upload(fileOf(job));
   }
 
@@ -77,6 +93,7 @@ export class StudyStore {
       remove(join(this.#directory, path));
     }
     this.#folders.delete(job.id);
+    this.#unknownFields.delete(job.id);
   }
 
   /** Copies the files of a folder to the archive, without its subfolders. */

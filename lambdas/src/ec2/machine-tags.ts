@@ -1,6 +1,6 @@
 /** Converts between a machine's identity and its instance tags. The tags are set at launch. */
 import type { Tag } from '@aws-sdk/client-ec2';
-import { MachineToken, tagKeys } from '@skep/contract';
+import { knownVersion, MachineToken, tagKeys } from '@skep/contract';
 import type { RunParameters } from './instances.ts';
 
 export function tagsOf(
@@ -23,9 +23,10 @@ export function tagsOf(
   return Object.entries(values).flatMap(([Key, Value]) => (Value === undefined ? [] : [{ Key, Value }]));
 }
 
-/** Returns undefined if the tags do not identify a machine. */
+/** Returns undefined if the tags do not identify a machine. Throws `UnreadableData`. */
 export function machineOf(tags: readonly Tag[]): MachineToken | undefined {
   const tag = (key: string) => tags.find(({ Key }) => Key === key)?.Value;
+  knownVersion(tag(tagKeys.format), 1, `The instance ${tag('Name')}`);
   const read = MachineToken.safeParse({
     clusterUid: tag(tagKeys.uid),
     slot: tag(tagKeys.slot),

@@ -15,8 +15,10 @@
  * The volume of a slot has a row with the same rule. Deploy asks for it only after writing `creating`, and teardown waits for such calls.
  * That row only prevents a second volume while EBS does not list the first. The volume's tags say whose disk it is.
  */
+
 import { type MachineToken, Revision, tableKeys } from '@skep/contract';
 import type { Json, Store, Write } from '@skep/control-api';
+import { readNameRow } from '@skep/control-api';
 import * as z from 'zod';
 
 /** Launch parameters fixed at the first call. EC2 rejects a retry that has different parameters. */
@@ -62,8 +64,6 @@ export const DiskRow = z.discriminatedUnion('state', [
   z.object({ state: z.literal('none') }),
 ]);
 export type DiskRow = z.infer<typeof DiskRow>;
-
-const NameRow = z.object({ uid: z.string() });
 
 /** A launch row and its version, for compare-and-set. */
 export interface VersionedRow<Row = LaunchRow> {
@@ -153,10 +153,7 @@ export class LaunchAgreements {
   /** The control API's clusters. A closed one stays in the list until the control API has deleted it. */
   async clusters(): Promise<{ name: string; uid: string }[]> {
     const rows = await this.#store.list(tableKeys.names);
-    return rows.map(({ key, value }) => ({
-      name: key.slice(tableKeys.names.length),
-      ...NameRow.parse(value),
-    }));
+    return rows.map((row) => ({ name: row.key.slice(tableKeys.names.length), uid: readNameRow(row).uid }));
   }
 
   /** The control API's clusters, without the closed ones. */

@@ -1,4 +1,5 @@
 /** Entry point of the `lifecycle` function, which CloudFormation calls. See lifecycle.ts. */
+
 import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
 import { CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import {
@@ -6,6 +7,7 @@ import {
   CreateLogStreamCommand,
   PutLogEventsCommand,
 } from '@aws-sdk/client-cloudwatch-logs';
+import { EC2Client } from '@aws-sdk/client-ec2';
 import { ElasticLoadBalancingV2Client } from '@aws-sdk/client-elastic-load-balancing-v2';
 import { IAMClient } from '@aws-sdk/client-iam';
 import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
@@ -32,6 +34,7 @@ export async function handler(event: unknown, context: LambdaContext): Promise<v
     autoScaling: new AutoScalingClient(),
     balancing: new ElasticLoadBalancingV2Client(),
     cloudFormation: new CloudFormationClient(),
+    ec2: new EC2Client(),
     iam: new IAMClient(),
     logs,
     s3: new S3Client(),

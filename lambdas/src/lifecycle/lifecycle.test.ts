@@ -5,7 +5,7 @@ import type { Http, HttpInit } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 import { describe, expect, it } from 'vitest';
 import { serveLifecycle } from './lifecycle.ts';
-import type { LifecycleEvent } from './request.ts';
+import { type LifecycleEvent, NOT_CREATED } from './request.ts';
 import { type StackClients, type StackParts, stackParts } from './stack-parts.ts';
 
 const properties = {
@@ -252,14 +252,21 @@ describe('the cluster resource', () => {
     });
   });
 
-  it('deletes nothing if the properties are invalid', async () => {
-    const { calls, answer } = await serve(
-      { RequestType: 'Delete', ResourceProperties: { Kind: 'hive' } },
-      () => serving,
-    );
-    expect(calls).toEqual([]);
-    expect(answer.Status).toBe('SUCCESS');
-  });
+  it.each([
+    [{ Kind: 'hive' }, NOT_CREATED, 'SUCCESS'],
+    [{ Kind: 'hive' }, uid, 'ClusterRunning is damaged'],
+    [{ ...properties, Format: '3' }, uid, 'ClusterRunning has the format 3'],
+  ])(
+    'answers the deletion of %j with the id %s by "%s"',
+    async (ResourceProperties, PhysicalResourceId, expected) => {
+      const { calls, answer } = await serve(
+        { RequestType: 'Delete', ResourceProperties, PhysicalResourceId },
+        () => serving,
+      );
+      expect(calls).toEqual([]);
+      expect(answer.Reason ?? answer.Status).toContain(expected);
+    },
+  );
 
   it('fails on creation if the properties are invalid', async () => {
     const { answer } = await serve({ ResourceProperties: { ...properties, Spec: '{' } }, () => serving);
@@ -267,7 +274,7 @@ describe('the cluster resource', () => {
     const other = await serve({ ResourceProperties: { Kind: 'hive' } }, () => serving);
     expect(other.answer).toMatchObject({
       Status: 'FAILED',
-      Reason: expect.stringContaining('invalid resource properties'),
+      Reason: expect.stringContaining('is damaged (Kind:'),
     });
   });
 });
@@ -469,6 +476,50 @@ describe('the check of an update', () => {
     expect(await change(before, after, false)).toContain(expected);
     expect(await change(after, before, true)).toBe('SUCCESS');
   });
+});
+
+describe('the check of an upgrade', () => {
+  const x86 = { Output: 'Architecture', Value: 'amd64' };
+  const arm = { ...x86, Value: 'arm64' };
+  const type = (Value: string) => ({ nodeInstanceType: { Output: 'NodeInstanceType', Value } });
+  const byDefault = { Architecture: x86, Defaults: { architecture: x86, ...type('t3.small') } };
+  const onArm = { Architecture: arm, Defaults: type('t4g.small') };
+  const none = { instances: [], volumes: [] };
+
+  it.each([
+    [{}, byDefault, none, "set the construct's property architecture to arm64."],
+    [{}, { ...byDefault, Given: [] }, none, 'add --set architecture=arm64'],
+    [{ Defaults: { architecture: arm } }, byDefault, none, 'has the architecture arm64, but the default'],
+    [onArm, { ...onArm, Defaults: type('t5g.small') }, none, 'property nodeInstanceType to t4g.small'],
+    [{}, onArm, none, 'SUCCESS'],
+    // The user removes the property, or sets another value.
+    [onArm, byDefault, none, 'SUCCESS'],
+    [{}, { Architecture: x86, Defaults: type('t3.small') }, none, 'SUCCESS'],
+    [{}, onArm, { ...none, instances: ['i-1'] }, '`skep aws migrate --stack bees --region eu-north-1`'],
+    [
+      {},
+      byDefault,
+      { ...none, volumes: [{ id: 'vol-1', uid, slot: 'db-1' }] },
+      'to arm64. The nodes of this stack',
+    ],
+  ])(
+    'answers a change from %j to %j, with the old resources %j, by "%s"',
+    async (before, after, old, expected) => {
+      const deployed = { Kind: 'update-check', Fixed: { deploymentName: 'Bees' } };
+      const parts = {
+        isRollingBack: async () => false,
+        outputsByKey: async () =>
+          new Map(Object.entries({ Architecture: 'arm64', NodeInstanceType: 't4g.small' })),
+        oldResources: async () => old,
+      };
+      const event = {
+        OldResourceProperties: { ...deployed, ...before },
+        ResourceProperties: { ...deployed, ...after },
+      };
+      const { answer } = await serve({ RequestType: 'Update', ...event }, () => undefined, { parts });
+      expect(answer.Reason ?? answer.Status).toContain(expected);
+    },
+  );
 });
 
 it.each([

@@ -2,11 +2,10 @@
  * CloudFormation's protocol for custom resources. The folder `resources` has a handler for each kind. A missing response blocks
  * the stack until CloudFormation times out, so we respond even after an error.
  */
-import { ClusterUid, LifecycleProperties } from '@skep/contract';
+import { ClusterUid, type LifecycleProperties } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Http } from '@skep/host';
 import { backoffMs, sleep } from '@skep/host/timing';
-import * as z from 'zod';
 import { awsRetry } from '../retry.ts';
 import {
   type Attributes,
@@ -18,6 +17,7 @@ import {
   type Resource,
   type ResourceComponents,
   type ResourceRequest,
+  readProperties,
   whenPermitted,
 } from './request.ts';
 import { cluster } from './resources/cluster.ts';
@@ -96,8 +96,7 @@ export async function serveLifecycle(
 /** Resolves with undefined if another invocation goes on with the request, and will respond to it. */
 async function apply(request: ResourceRequest & LifecycleComponents): Promise<Attributes | undefined> {
   const { clock, event } = request;
-  const { data, error: invalid } = LifecycleProperties.safeParse(event.ResourceProperties);
-  if (invalid) throw new Error(`invalid resource properties: ${z.prettifyError(invalid)}`);
+  const data = readProperties(event);
   const resource = resources[data.Kind] as Resource<Kind>;
   try {
     if ('ExpiresAt' in data && data.ExpiresAt !== undefined && Date.parse(data.ExpiresAt) <= clock.wallTime())
@@ -120,15 +119,21 @@ async function apply(request: ResourceRequest & LifecycleComponents): Promise<At
 
 async function remove(request: ResourceRequest): Promise<Attributes> {
   const { event, parts } = request;
-  const { data } = LifecycleProperties.safeParse(event.ResourceProperties);
-  const resource = data && (resources[data.Kind] as Resource<Kind>);
-  // A resource with invalid properties was never created.
-  if (resource?.remove === undefined) return {};
   const id = event.PhysicalResourceId;
+  let data: LifecycleProperties;
+  try {
+    data = readProperties(event);
+  } catch (error) {
+    // These properties have made the creation fail at once. Any other resource may have machines, which need their teardown.
+    if (id === NOT_CREATED) return {};
+    throw error;
+  }
+  const resource = resources[data.Kind] as Resource<Kind>;
+  if (resource.remove === undefined) return {};
   const wasCreated = id === defaultId(event) || ClusterUid.safeParse(id).success;
   // With `--no-rollback`, CloudFormation deletes a failed attempt after a later one has succeeded. That one now owns everything.
   if (wasCreated || !(await whenPermitted(request, () => parts.hasFinishedUpdate(event.StackId))))
-    await resource.remove(request, data!);
+    await resource.remove(request, data);
   return {};
 }
 

@@ -3,6 +3,8 @@ import {
   type Disk,
   describeDisks,
   type LifecycleProperties,
+  lifecycleFormat,
+  readStored,
   TeardownAnswer,
   type TeardownRequest,
 } from '@skep/contract';
@@ -71,6 +73,14 @@ const CALL_WAIT_MS = 60_000;
 /** Max time for new IAM permissions to take effect. */
 const PERMISSIONS_WAIT_MS = 120_000;
 
+/** Reads the event's properties, or those that its update replaces. Throws `UnreadableData`. */
+export function readProperties(
+  event: LifecycleEvent,
+  stored = event.ResourceProperties,
+): LifecycleProperties {
+  return readStored(lifecycleFormat, stored, `The resource ${event.LogicalResourceId}`);
+}
+
 export async function isRollback({ parts, event }: ResourceRequest): Promise<boolean> {
   return event.RequestType === 'Update' && (await parts.isRollingBack(event.StackId).catch(() => false));
 }
@@ -96,7 +106,11 @@ export function call<Answer extends z.ZodType>(
 /** Retries an action that is denied, because the function's new IAM permissions take time to propagate. */
 export function whenPermitted<T>(request: ResourceRequest, action: () => Promise<T>): Promise<T> {
   const deadlineMs = Math.min(request.deadlineMs, request.clock.now() + PERMISSIONS_WAIT_MS);
-  return retrying({ ...request, deadlineMs }, (error) => error.name.startsWith('AccessDenied'), action);
+  return retrying(
+    { ...request, deadlineMs },
+    (error) => /^(AccessDenied|UnauthorizedOperation)/.test(error.name),
+    action,
+  );
 }
 
 async function retrying<T>(

@@ -1,4 +1,5 @@
 /** The parts of a stack that CloudFormation cannot manage alone, because they must outlive the stack or a rollback, or expire. */
+
 import { type AutoScalingClient, UpdateAutoScalingGroupCommand } from '@aws-sdk/client-auto-scaling';
 import { type CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
 import {
@@ -7,6 +8,7 @@ import {
   DeleteLogGroupCommand,
   PutRetentionPolicyCommand,
 } from '@aws-sdk/client-cloudwatch-logs';
+import type { EC2Client } from '@aws-sdk/client-ec2';
 import {
   DescribeLoadBalancersCommand,
   type ElasticLoadBalancingV2Client,
@@ -14,11 +16,13 @@ import {
 import { CreateServiceLinkedRoleCommand, type IAMClient } from '@aws-sdk/client-iam';
 import { PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import { type Declaration, declarationKey, tagKeys } from '@skep/contract';
+import { findOldResources } from '@skep/control-api/migrations/format-1/aws';
 
 export interface StackClients {
   readonly autoScaling: AutoScalingClient;
   readonly balancing: ElasticLoadBalancingV2Client;
   readonly cloudFormation: CloudFormationClient;
+  readonly ec2: EC2Client;
   readonly iam: IAMClient;
   readonly logs: CloudWatchLogsClient;
   readonly s3: S3Client;
@@ -26,7 +30,7 @@ export interface StackClients {
 
 const LOG_RETENTION_DAYS = 14;
 
-export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs, s3 }: StackClients) {
+export function stackParts({ autoScaling, balancing, cloudFormation, ec2, iam, logs, s3 }: StackClients) {
   async function describeStack(stackId: string) {
     const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stackId }));
     return Stacks[0];
@@ -66,6 +70,13 @@ export function stackParts({ autoScaling, balancing, cloudFormation, iam, logs, 
       const { Outputs = [] } = (await describeStack(stackId)) ?? {};
       return new Map(Outputs.map(({ Description = '', OutputValue }) => [Description, OutputValue]));
     },
+
+    async outputsByKey(stackId: string): Promise<ReadonlyMap<string | undefined, string | undefined>> {
+      const { Outputs = [] } = (await describeStack(stackId)) ?? {};
+      return new Map(Outputs.map(({ OutputKey, OutputValue }) => [OutputKey, OutputValue]));
+    },
+
+    oldResources: (deployment: string) => findOldResources(ec2, deployment),
 
     /** Reuses the group that a failed deployment has left. */
     async createLogGroup(logGroupName: string, deployment: string): Promise<void> {

@@ -2,13 +2,13 @@
 
 import { clusterKindOf, rulesOf, tableKeys } from '@skep/contract';
 import type { Store } from '@skep/control-api';
+import { readNameRow } from '@skep/control-api';
 import type { AboutRow } from '@skep/control-api/decisions';
 import type { Clock } from '@skep/host';
 import * as z from 'zod';
 import { isControlApiUp } from './watchdog.ts';
 
 /** The fields that we read from the control API's rows (control-api/src/decisions/rows.ts). */
-const Name = z.object({ uid: z.string() });
 const Heartbeat = z.object({ health: z.record(z.string(), z.number()) });
 const Lease = z.object({ untilMs: z.number() });
 
@@ -21,8 +21,8 @@ export async function metricsLine(clock: Clock, store: Store, deployment: string
   // Without the control API, nobody knows the health of the nodes. A gap in the graph says that.
   const health = isUp ? Heartbeat.parse((await store.get(tableKeys.heartbeat))?.value).health : {};
   const values = { ControlApiDown: isUp ? 0 : 1, ClustersWithoutLeader: 0, Nodes: 0, ...health };
-  for (const { value } of await store.list('name/')) {
-    const { uid } = Name.parse(value);
+  for (const row of await store.list('name/')) {
+    const { uid } = readNameRow(row);
     const about = (await store.get(`cluster/${uid}/about/one`))?.value as AboutRow | undefined;
     if (about?.state !== 'active') continue;
     const lease = Lease.safeParse((await store.get(`cluster/${uid}/lease/one`))?.value).data;

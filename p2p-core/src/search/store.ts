@@ -35,6 +35,7 @@ const ROWS_PER_COMMIT = 100;
 const MAX_INDEXED_PREFIX = 3;
 const MAX_COMPLETIONS = 16;
 
+const FORMAT = 1;
 const schema = [
   `CREATE TABLE torrents (id INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE, change INTEGER NOT NULL UNIQUE,
      announcedAt INTEGER, length INTEGER, fileCount INTEGER, name TEXT, fileNames TEXT)`,
@@ -45,7 +46,7 @@ const schema = [
   'CREATE TABLE cursors (partner TEXT PRIMARY KEY, store TEXT, after INTEGER) WITHOUT ROWID',
   'CREATE TABLE blocked (hash BLOB PRIMARY KEY) WITHOUT ROWID',
   'CREATE TABLE sweep (at INTEGER)',
-  'PRAGMA user_version = 1',
+  `PRAGMA user_version = ${FORMAT}`,
 ];
 
 export interface IndexStoreOptions {
@@ -69,7 +70,7 @@ export interface Cursor extends Position {
 }
 
 /**
- * Opens or creates a store. Replaces a file that is damaged or not a database, because partners and seeds can
+ * Opens or creates a store. Replaces a file that is damaged, newer or not a database, because partners and seeds can
  * supply the rows again. If a call meets damage later, the next start replaces the file. Rejects with HostError, as all of the store's methods do if the disk fails.
  */
 export async function openIndexStore(
@@ -96,7 +97,10 @@ async function openChecked(host: Host, path: string, options: IndexStoreOptions)
     const isSmall = Number(size!.bytes) <= (options.maxCheckedBytes ?? 16 * 2 ** 20);
     if (isMarked || (isSmall && database.read('PRAGMA quick_check(1)')[0]!.quick_check !== 'ok'))
       throw new HostError('damaged', `${path} is damaged. Check the disk.`);
-    if (database.read('PRAGMA user_version')[0]!.user_version === 0)
+    const format = database.read('PRAGMA user_version')[0]!.user_version;
+    if (format !== 0 && format !== FORMAT)
+      throw new HostError('damaged', `${path} has the format ${format}.`);
+    if (format === 0)
       await database.write([
         ...schema.map((sql) => [sql] as const),
         ['INSERT INTO sweep VALUES (?)', Math.floor(host.clock.wallTime())],

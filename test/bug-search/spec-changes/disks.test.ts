@@ -307,15 +307,15 @@ describe('after the loss of the store', () => {
   });
 });
 
-it('refuses a store of another format, and leaves it as it is', async () => {
+it('refuses a store of a later format, and leaves it as it is', async () => {
   const { lab } = await start();
   const rows = await lab.world.store.list('');
-  const older = rows.map((row) =>
-    row.key === 'name/lab' ? { ...row, value: { ...Object(row.value), format: 1 } } : row,
+  const newer = rows.map((row) =>
+    row.key === 'name/lab' ? { ...row, value: { ...Object(row.value), format: 3 } } : row,
   );
-  await expect(lab.restoreStore(older)).rejects.toThrow(/name\/lab has the format 1.*has not changed it/);
+  await expect(lab.restoreStore(newer)).rejects.toThrow(/name\/lab has the format 3.*has not changed it/);
   expect([(await lab.world.store.list('')).map(({ value }) => value), lab.living().size]).toEqual([
-    older.map(({ value }) => value),
+    newer.map(({ value }) => value),
     2,
   ]);
 });

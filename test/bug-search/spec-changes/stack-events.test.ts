@@ -173,6 +173,8 @@ async function openStack(Kind: Kind) {
         deleteLogGroup: async () => void account.delete('logs'),
         createServiceLinkedRole: async () => account.size < account.add('role').size,
         startGroup: async () => undefined,
+        outputsByKey: async () => new Map(),
+        oldResources: async () => ({ instances: [], volumes: [] }),
         hasBalancer: async () => true,
       },
       writeLog: async (_, line) => void stack.log.push(line),

@@ -5,6 +5,7 @@ import { connectCommand } from './connect.ts';
 import { costCommand } from './cost.ts';
 import { deployCommand } from './deploy.ts';
 import { destroyCommand } from './destroy.ts';
+import { migrateCommand } from './migrate.ts';
 import { awsUpCommand } from './up.ts';
 
 export function awsCommand(perform: Perform): Command {
@@ -14,5 +15,6 @@ export function awsCommand(perform: Perform): Command {
     .addCommand(connectCommand(perform))
     .addCommand(awsUpCommand(perform))
     .addCommand(buildCommand(perform))
+    .addCommand(migrateCommand(perform))
     .addCommand(destroyCommand(perform));
 }

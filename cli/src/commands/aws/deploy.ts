@@ -32,6 +32,7 @@ import { nativeArchitecture } from '../../runners/aws/deploy-options.ts';
 import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
 import { describeKept, openDisks } from '../../runners/aws/disks.ts';
 import { checkZones, withStackOptions } from '../../runners/aws/flags.ts';
+import { canDescribeCluster, requireMigration } from '../../runners/aws/format-1.ts';
 import { describeDeployment, firstPlan, type Plan, planUpdate, withDisks } from '../../runners/aws/plan.ts';
 import { pushedDigest, pushToEcr, repositoryOf } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
@@ -110,6 +111,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   await requireAccount(context, deployment, needs);
   const declared = hasCluster ? (givenName ?? stack.toLowerCase()) : undefined;
   const existing = await account.stack(stack);
+  await requireMigration(deployment, existing);
   const current = existing?.cluster;
   const replace = current === declared ? undefined : current;
   const own = defined({ spec: specPath, controlInstanceType, instanceTypes: instanceType, replace });
@@ -125,7 +127,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   // A build takes minutes, so the CDK app checks the options first.
   const checked = await synthesize(contexts.forCheck);
   let plan = firstPlan(declaredSpec);
-  if (existing?.bucket !== undefined) {
+  if (canDescribeCluster(existing)) {
     const { template } = localBuild ? await synthesize(await contexts.forPlan(), true) : checked;
     plan = await planUpdate(template!, target, declaredSpec);
   }

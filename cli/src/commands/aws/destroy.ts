@@ -14,6 +14,7 @@ import { resolveDeployment, type TargetDeployment } from '../../runners/aws/depl
 import { forgetDeployment } from '../../runners/aws/deployments.ts';
 import { describeKept, openDisks } from '../../runners/aws/disks.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
+import { hasFormat1, migrationRefusal, oldResourcesOf } from '../../runners/aws/format-1.ts';
 import { deletePushedImages } from '../../runners/aws/pushed-images.ts';
 import { destroyStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { StackFlags } from '../../runners/interface/flags.ts';
@@ -73,6 +74,15 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<void> {
       `There is no stack ${stack} in ${region} (account ${identity.account}). Check --stack, --region and --profile.`,
     );
   }
+  if (
+    hasFormat1(found) &&
+    !flags.deleteDisks &&
+    disks.length + (await oldResourcesOf(deployment, found.deployment)).volumes.length > 0
+  )
+    throw migrationRefusal(
+      deployment,
+      'Its destruction would delete the disks of its programs, which needs --delete-disks.',
+    );
   const deletesDisks = flags.deleteDisks === true || found.diskPolicy === 'Delete';
   if (disks.length > 0) {
     const reason = flags.deleteDisks ? '' : ', as the removal policy of the stack says';

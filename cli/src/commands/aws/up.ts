@@ -1,5 +1,5 @@
 /** `skep aws up` starts the cluster that a stack declares. An unchanged `cdk deploy` would do nothing. */
-import { Declaration, declarationKey } from '@skep/contract';
+import { Declaration, declarationKey, parseStored } from '@skep/contract';
 import { Command } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -67,5 +67,6 @@ async function readDeclaration(account: AwsAccount, Bucket: string, cluster: str
   const { Body } = await account.ask((abortSignal) =>
     new S3Client(account.settings).send(request, { abortSignal }),
   );
-  return Declaration.parse(JSON.parse(await Body!.transformToString()));
+  const format = { schema: Declaration, remedy: 'Deploy a change of the spec, which writes it again.' };
+  return parseStored(format, await Body!.transformToString(), `s3://${Bucket}/${declarationKey(cluster)}`);
 }

@@ -67,7 +67,7 @@ export function downCommand(perform: Perform): Command {
 
 async function down(context: Context, flags: DownFlags): Promise<void> {
   const { host, interrupts, output, env } = context;
-  const connection = await connect(context, flags).catch((error) => {
+  const connection = await connect(context, flags, { mayUpgrade: true }).catch((error) => {
     if (!flags.deleteDisks || !(error instanceof CliError) || error.code !== 'unreachable') throw error;
     const advice = `To delete the disks of a stopped cluster, run \`skep disks delete --all --cluster ${flags.cluster || 'NAME'}\`.`;
     throw new CliError(error.code, error.exitCode, `No control API is running. ${advice}`);

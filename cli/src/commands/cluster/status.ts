@@ -19,7 +19,7 @@ import { sleep } from '@skep/host/timing';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { formatBytes } from '../../basics/terminal/format.ts';
+import { formatBytes, printable } from '../../basics/terminal/format.ts';
 import {
   activeFaults,
   describeAbsent,
@@ -69,11 +69,14 @@ export function statusCommand(perform: Perform): Command {
           return [];
         });
         const page = await pageAddress(connection, clusters[0]?.name);
+        const { version, build } = await api.health({});
         const verdicts = clusters.map(verdictOn);
         const unknown = describeUnknownMachines(disks);
         context.output.result({
           api: url,
           page: readOnlyAddress(page),
+          version,
+          build,
           clusters: clusters.map((each, index) => ({
             ...each,
             isWell: verdicts[index]!.isWell,
@@ -87,6 +90,7 @@ export function statusCommand(perform: Perform): Command {
           context.output.line('No clusters. Create one with `skep up`.');
         context.output.line(`control API  ${url}`);
         context.output.line(`dashboard    ${page}`);
+        context.output.line(printable(`version      ${version}${build ? `, build ${build}` : ''}`));
         const nowMs = context.host.clock.wallTime();
         const lines = clusters.flatMap((cluster, index) => [
           ...describeCluster(cluster, healing[index]!),

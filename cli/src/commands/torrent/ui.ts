@@ -10,7 +10,7 @@ import { writePrivately } from '../../basics/private-files.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
-import { ensureDaemon, isWanted, stopDaemon } from '../../operations/daemon/daemon.ts';
+import { daemonStartOf, ensureDaemon, isWanted, stopDaemon } from '../../operations/daemon/daemon.ts';
 import { bootstrapNodes, type NodeFlags } from '../../operations/torrent/open-node.ts';
 import { warnOfProxy } from '../../operations/torrent/proxy-warning.ts';
 import { withLimitOptions, withNetworkOptions } from './torrent-options.ts';
@@ -85,7 +85,7 @@ async function start(
   const { host, env, output, interrupts } = context;
   warnOfProxy(context);
   const choice = setsNetwork || !isWanted(directory) ? seedboxChoice(env, flags) : undefined;
-  const { url, token } = await ensureDaemon(directory, choice, host.clock, interrupts.signal);
+  const { url, token } = await ensureDaemon(directory, choice, daemonStartOf(context, true));
   const api = apiClient(host, url, token, interrupts.signal, directory);
   const saved = await api.getSeedboxSettings({});
   const body = {

@@ -111,7 +111,7 @@ export async function up(context: Context, specPath: string | undefined, flags: 
     // Other computers lack this folder. The same file in another clone must not look like a change there.
     if (!runnerAbilities[runner]?.isLocal && spec.directory === dirname(specPath)) delete spec.directory;
   }
-  const target = given ?? (await connectOrStart(context, flags));
+  const target = given ?? (await connectOrStart(context, flags, { mayUpgrade: !flags.dryRun }));
   const project = specPath !== undefined && runnerAbilities[runner]?.isLocal ? dirname(specPath) : undefined;
   await applyAndReport(context, target, {
     spec,

@@ -11,7 +11,7 @@ import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { isWanted, readRunner, restartDaemon, usableDaemon } from './daemon.ts';
+import { currentDaemon, daemonStartOf, isWanted, readRunner, restartDaemon } from './daemon.ts';
 
 export interface ApiFlags {
   readonly api?: string;
@@ -55,23 +55,32 @@ export function clusterCommand(name: string, help = ''): Command {
   return withApiOptions(command);
 }
 
-/** Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. */
-export async function connect(context: Context, flags: ApiFlags): Promise<Connection> {
-  const { url, token, wholeApi } = await connectToInspect(context, flags);
+/** Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. See `DaemonStart` for `mayUpgrade`. */
+export async function connect(
+  context: Context,
+  flags: ApiFlags,
+  { mayUpgrade = false } = {},
+): Promise<Connection> {
+  const { url, token, wholeApi } = await connectToInspect(context, flags, { mayUpgrade });
   return { api: await wholeApi(), url, token };
 }
 
 /** Like `connect`, but quicker, because its client has only a few endpoints. */
-export async function connectToInspect(context: Context, flags: ApiFlags): Promise<Inspection> {
+export async function connectToInspect(
+  context: Context,
+  flags: ApiFlags,
+  { mayUpgrade = false } = {},
+): Promise<Inspection> {
   const { host, env, interrupts, output } = context;
   const directory = stateDirectory(env);
-  let own = await usableDaemon(directory, host.clock);
+  const start = daemonStartOf(context, mayUpgrade);
+  let own = flags.api === undefined ? await currentDaemon(directory, start) : readDaemonRecord(directory);
   if (own === undefined && isWanted(directory) && flags.api === undefined) {
     const isTunnel = readRunner(directory)?.kubernetes !== undefined;
     output.note(
       `skep: The ${isTunnel ? 'tunnel to Kubernetes' : 'control API'} is not running. Restarting it.`,
     );
-    own = await restartDaemon(directory, host.clock, interrupts.signal);
+    own = await restartDaemon(directory, start);
   }
   const known = [...(own === undefined ? [] : [own]), ...readSharedApis(directory)];
   const connectTo = (url: string, token: string | undefined) =>

@@ -3,7 +3,8 @@
  * cluster. Its URL and token are in the state directory, where only the user can read them.
  * On Kubernetes, the control API runs in a pod, and the daemon is the tunnel to it.
  */
-import { spawn } from 'node:child_process';
+
+import { spawn, spawnSync } from 'node:child_process';
 import {
   closeSync,
   existsSync,
@@ -21,20 +22,48 @@ import type { ApiClient } from '@skep/contract';
 import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { sleep } from '@skep/host/timing';
+import { version } from '@skep/host/version';
 import * as z from 'zod';
 import { startControlApi, stopControlApi } from '../../api/control-api-process.ts';
 import { recordDiskPlace } from '../../api/disk-places.ts';
-import { Address, addressFile, type DaemonRecord, readDaemonRecord, tokenFile } from '../../api/records.ts';
+import {
+  addressFile,
+  type DaemonRecord,
+  readAddress,
+  readDaemonRecord,
+  tokenFile,
+} from '../../api/records.ts';
 import { RunnerChoice, runnerEnvironment } from '../../api/runner-choice.ts';
 import { supervise } from '../../api/supervise.ts';
-import { type CliError, usageError } from '../../basics/failure.ts';
-import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/private-files.ts';
+import type { Context } from '../../basics/context.ts';
+import { type CliError, notFoundError, usageError } from '../../basics/failure.ts';
+import {
+  newToken,
+  readOrEmpty,
+  readProcessRecord,
+  readRecord,
+  writePrivately,
+} from '../../basics/private-files.ts';
 import { builtFile } from '../../basics/programs.ts';
-import { describeTarget } from '../../runners/kubernetes/target.ts';
+import { describeTarget, upgradeCommand } from '../../runners/kubernetes/target.ts';
 import { endSilentTunnels, openTunnel, responds } from '../../runners/kubernetes/tunnel.ts';
+import { format1Refusal, hasFormat1 } from './format-1.ts';
 import { keepReserve, reserveFile } from './reserve.ts';
 
 const Identity = z.object({ pid: z.int(), startTime: z.string() });
+
+export interface DaemonStart {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** Gets each line about a migration. */
+  readonly onNote?: (line: string) => void;
+  /** Lets the command replace a local control API that has the format 1, which restarts all nodes. */
+  readonly mayUpgrade?: boolean;
+}
+
+export function daemonStartOf({ host, interrupts, output }: Context, mayUpgrade = false): DaemonStart {
+  return { clock: host.clock, signal: interrupts.signal, onNote: (line) => output.note(line), mayUpgrade };
+}
 
 /**
  * Returns the running daemon, or starts one with the saved state and runner. Rejects with `CliError` if the
@@ -43,29 +72,66 @@ const Identity = z.object({ pid: z.int(), startTime: z.string() });
 export async function ensureDaemon(
   directory: string,
   requested: RunnerChoice | undefined,
-  clock: Clock,
-  signal: AbortSignal,
+  start: DaemonStart,
   prepare?: () => Promise<void>,
 ): Promise<DaemonRecord> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  return locked(directory, clock, signal, async () => {
+  return locked(directory, start.clock, start.signal, async () => {
     const saved = readRunner(directory);
-    if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, saved))
+    const running = await usableDaemon(directory, start.clock);
+    const isOld = running !== undefined && (await hasFormat1(running));
+    // A control API that starts anyway can take another image of Skep.
+    const mayChangeImage = saved?.image !== undefined && (running === undefined || isOld);
+    const allowed = mayChangeImage ? { ...saved, image: requested?.image ?? saved.image } : saved;
+    if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, allowed))
       throw otherRunner(saved);
     await prepare?.();
     keepReserve(directory);
-    const runner = saved ?? requested ?? { name: 'process' };
-    return (await usableDaemon(directory, clock)) ?? startDaemon(directory, runner, clock, signal);
+    if (running !== undefined && !isOld) return running;
+    const runner = allowed ?? requested ?? { name: 'process' };
+    if (running !== undefined) await retireFormat1(directory, running, runner, start);
+    return startDaemon(directory, runner, start);
   });
 }
 
 /** Like `readDaemonRecord`, but first ends a tunnel that no longer reaches its pod. */
-export async function usableDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
+async function usableDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
   const record = readDaemonRecord(directory);
   if (record === undefined || !readRunner(directory)?.kubernetes || (await responds(record.url)))
     return record;
   await stopControlApi(record.process, clock, AbortSignal.abort());
   return undefined;
+}
+
+/** Returns the daemon if it runs and this version can use it. With `mayUpgrade`, it replaces one of format 1. Rejects with `CliError`. */
+export async function currentDaemon(
+  directory: string,
+  start: DaemonStart,
+): Promise<DaemonRecord | undefined> {
+  const record = await usableDaemon(directory, start.clock);
+  return record && (await hasFormat1(record)) ? ensureDaemon(directory, undefined, start) : record;
+}
+
+/** Stops a control API of format 1, so that the next one migrates its store. Its nodes run until that one stops them. */
+async function retireFormat1(
+  directory: string,
+  old: DaemonRecord,
+  { name, image, dockerHost, kubernetes }: RunnerChoice,
+  { clock, signal, onNote, mayUpgrade }: DaemonStart,
+): Promise<void> {
+  if (kubernetes) throw format1Refusal(upgradeCommand(kubernetes));
+  if (!mayUpgrade) throw format1Refusal();
+  // Without its image, the new control API would not start, and the nodes would end themselves.
+  const engine = dockerHost === undefined ? [] : ['--host', dockerHost];
+  if (name === 'docker' && spawnSync('docker', [...engine, 'image', 'inspect', image!]).status !== 0)
+    throw notFoundError(
+      `The upgrade needs the image ${image}. Nothing was changed. Build it with \`docker build -t ${image} .\` in Skep's folder.`,
+    );
+  onNote?.('Replacing the control API of an earlier Skep.');
+  // The old supervisor would start the old control API again.
+  const supervisor = readSupervisor(directory);
+  if (supervisor !== undefined) await stopControlApi(supervisor, clock, AbortSignal.abort());
+  await stopControlApi(old.process, clock, signal);
 }
 
 /** Whether the daemon was started and has not been stopped on purpose. */
@@ -77,28 +143,36 @@ export const isWanted = (directory: string): boolean => existsSync(addressFile(d
  */
 export async function restartDaemon(
   directory: string,
-  clock: Clock,
-  signal: AbortSignal,
+  start: DaemonStart,
 ): Promise<DaemonRecord | undefined> {
   if (!isWanted(directory)) return undefined;
-  return locked(directory, clock, signal, async () => {
+  return locked(directory, start.clock, start.signal, async () => {
     if (!isWanted(directory)) return undefined;
     const runner = readRunner(directory) ?? { name: 'process' };
-    return readDaemonRecord(directory) ?? startDaemon(directory, runner, clock, signal);
+    return readDaemonRecord(directory) ?? startDaemon(directory, runner, start);
   });
 }
 
-async function startDaemon(directory: string, runner: RunnerChoice, clock: Clock, signal: AbortSignal) {
-  const { url, token, process } = runner.kubernetes
-    ? await startTunnel(directory, runner, clock, signal)
-    : await startLocally(directory, runner);
-  writePrivately(addressFile(directory), JSON.stringify({ url, ...process }));
+async function startDaemon(
+  directory: string,
+  runner: RunnerChoice,
+  start: DaemonStart,
+): Promise<DaemonRecord> {
+  const record: DaemonRecord = runner.kubernetes
+    ? await startTunnel(directory, runner, start)
+    : await startLocally(directory, runner, start);
+  writePrivately(
+    addressFile(directory),
+    JSON.stringify({ url: record.url, ...record.process, version: record.version }),
+  );
   ensureSupervisor(directory);
-  return { url, token, process };
+  if (runner.kubernetes && (await hasFormat1(record)))
+    throw format1Refusal(upgradeCommand(runner.kubernetes));
+  return record;
 }
 
-async function startTunnel(directory: string, runner: RunnerChoice, clock: Clock, signal: AbortSignal) {
-  const { url } = readRecord(addressFile(directory), Address) ?? {};
+async function startTunnel(directory: string, runner: RunnerChoice, { clock, signal }: DaemonStart) {
+  const { url } = readAddress(addressFile(directory)) ?? {};
   const options = { url, logFile: logFile(directory), exitWithParent: false };
   const tunnel = await openTunnel(runner.kubernetes!, options, clock, signal).catch((error) => {
     // After `helm uninstall`, the saved settings would only block other runners.
@@ -113,7 +187,11 @@ async function startTunnel(directory: string, runner: RunnerChoice, clock: Clock
   return tunnel;
 }
 
-async function startLocally(directory: string, runner: RunnerChoice): Promise<DaemonRecord> {
+async function startLocally(
+  directory: string,
+  runner: RunnerChoice,
+  { onNote }: DaemonStart,
+): Promise<DaemonRecord> {
   writePrivately(runnerFile(directory), JSON.stringify(runner));
   const token = ensureToken(directory);
   const api = await startControlApi({
@@ -124,8 +202,9 @@ async function startLocally(directory: string, runner: RunnerChoice): Promise<Da
     logFile: logFile(directory),
     exitWithParent: false,
     runner: runnerEnvironment(runner),
+    onNote,
   });
-  return { url: api.url, token, process: api.process };
+  return { url: api.url, token, process: api.process, version };
 }
 
 /** Restarts the daemon after each crash, until it is stopped on purpose. Rejects when `signal` aborts. */
@@ -133,7 +212,7 @@ export function superviseDaemon(directory: string, clock: Clock, signal: AbortSi
   const daemon = {
     isWanted: () => isWanted(directory),
     isRunning: () => readDaemonRecord(directory) !== undefined,
-    restart: () => restartDaemon(directory, clock, signal),
+    restart: () => restartDaemon(directory, { clock, signal }),
     onError: (message: string) => console.error(`${new Date(clock.wallTime()).toISOString()} ${message}`),
   };
   const tunnel = () => readRunner(directory)?.kubernetes && readDaemonRecord(directory);
@@ -162,7 +241,7 @@ export function becomeSupervisor(directory: string): void {
 }
 
 function readSupervisor(directory: string): ProcessIdentity | undefined {
-  const known = readRecord(supervisorFile(directory), Identity);
+  const known = readProcessRecord(supervisorFile(directory), Identity);
   return known !== undefined && isAlive(known) ? known : undefined;
 }
 
@@ -215,7 +294,7 @@ export function releaseDaemon(
 function isClaimed(directory: string): boolean {
   for (const name of readdirSync(claimsFolder(directory))) {
     const path = join(claimsFolder(directory), name);
-    const owner = readRecord(path, Identity);
+    const owner = readProcessRecord(path, Identity);
     if (owner === undefined) continue;
     if (isAlive(owner)) return true;
     rmSync(path, { force: true });
@@ -248,7 +327,10 @@ function forgetDaemon(directory: string): void {
 
 /** Returns the daemon's runner settings. There are none after `stopDaemon`, or if its first start has failed. */
 export function readRunner(directory: string): RunnerChoice | undefined {
-  return isWanted(directory) ? readRecord(runnerFile(directory), RunnerChoice) : undefined;
+  const remedy = 'Delete it, and run `skep up` with the --runner and the options that your clusters have.';
+  const saved = isWanted(directory) ? readRecord(runnerFile(directory), RunnerChoice, remedy) : undefined;
+  // The default image belongs to the version of Skep, and is no choice of the user's.
+  return /^skep:\d+\.\d+\.\d+$/.test(saved?.image ?? '') ? { ...saved!, image: `skep:${version}` } : saved;
 }
 
 function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerChoice): CliError {
@@ -307,7 +389,7 @@ async function locked<T>(
 }
 
 function isAbandoned(path: string, clock: Clock): boolean {
-  const holder = readRecord(path, Identity);
+  const holder = readProcessRecord(path, Identity);
   if (holder !== undefined) return !isAlive(holder);
   // The owner may have created the lock file but not written it yet, so only an old file is abandoned.
   const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY;

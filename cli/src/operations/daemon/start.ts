@@ -7,7 +7,7 @@ import { stateDirectory } from '../../basics/state-directory.ts';
 import type { RunnerFlags } from '../../runners/interface/flags.ts';
 import { chosenRunner, hasKubernetesFlags } from '../../runners/registry.ts';
 import { type ApiFlags, type Connection, connect } from './connect.ts';
-import { claimDaemon, ensureDaemon, releaseDaemon } from './daemon.ts';
+import { claimDaemon, daemonStartOf, ensureDaemon, releaseDaemon } from './daemon.ts';
 
 export interface Target {
   readonly connection: Connection;
@@ -21,6 +21,7 @@ export interface Target {
 export async function connectOrStart(
   context: Context,
   flags: ApiFlags & RunnerFlags & { readonly content?: readonly string[] },
+  { mayUpgrade = false } = {},
 ): Promise<Target> {
   const { host, interrupts, env } = context;
   if (flags.api !== undefined || flags.tokenFile !== undefined) {
@@ -44,7 +45,7 @@ export async function connectOrStart(
   const requested =
     runner === undefined ? undefined : await chosen.clusters.settings(context, flags, content);
   claimDaemon(directory);
-  const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal, async () => {
+  const daemon = await ensureDaemon(directory, requested, daemonStartOf(context, mayUpgrade), async () => {
     if (requested !== undefined) await chosen.clusters.install?.(context, flags, requested);
   });
   const { url, token } = daemon;

@@ -12,7 +12,7 @@ import {
   Targets,
   type Trial,
 } from '@skep/experiments/hunt';
-import { version } from '@skep/host/version';
+import { fullVersion } from '@skep/host/version';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
@@ -53,7 +53,7 @@ export async function assignHunt(context: Context, file: string, given: HuntFlag
   refuseStackFlags(flags, runner);
   const { seed = '1', out = absolutePath('runs'), for: forMs = Infinity } = flags;
   const { runs = forMs === Infinity ? DEFAULT_RUNS : Infinity } = flags;
-  const options = { seed: RUN_SEED, runner: runner.name, image: flags.image, version };
+  const options = { seed: RUN_SEED, runner: runner.name, image: flags.image, version: fullVersion };
   const study = await loadStudy(context, file, {
     ...options,
     isHunt: true,

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { MAX_REASON_LENGTH, type RunRecord, runsProgram, type ScenarioPlan } from '@skep/contract';
 import { runOnCluster } from '@skep/experiments/study';
-import { version } from '@skep/host/version';
+import { fullVersion } from '@skep/host/version';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { obstacleNotes } from '../../api/refusals.ts';
 import { sendPacks } from '../../api/upload.ts';
@@ -47,7 +47,7 @@ export async function runKeeping(
       {
         seed,
         runner: flags.runner!,
-        version,
+        version: fullVersion,
         cluster,
         keeps: true,
         slowMachines,

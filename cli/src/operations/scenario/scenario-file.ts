@@ -36,7 +36,7 @@ import {
   type StudyPlan,
 } from '@skep/experiments';
 import type { Host } from '@skep/host';
-import { version } from '@skep/host/version';
+import { fullVersion } from '@skep/host/version';
 import { syntaxErrorIn } from '@skep/node-agent/strategy';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -63,7 +63,7 @@ export async function planFile(host: Host, path: string, options: FileOptions): 
   const whole = await inlineScripts(await inlineClusters(text, read), read);
   const study = planStudy(await inlineStrategies(whole, read, options.vary), {
     ...options,
-    version,
+    version: fullVersion,
     check: (plan, variant) => [
       ...unknownRunners(plan),
       ...brokenStrategies(plan),

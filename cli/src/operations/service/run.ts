@@ -12,7 +12,13 @@ import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { until } from '../../basics/timing.ts';
-import { becomeSupervisor, ensureDaemon, stopDaemon, superviseDaemon } from '../daemon/daemon.ts';
+import {
+  becomeSupervisor,
+  daemonStartOf,
+  ensureDaemon,
+  stopDaemon,
+  superviseDaemon,
+} from '../daemon/daemon.ts';
 import { publicPorts, type Service } from './settings.ts';
 
 const TIMEOUT_MS = 120_000;
@@ -35,7 +41,7 @@ export async function runService(context: Context, service: Service, choice: Run
   await stopDaemon(directory, clock, hurry);
   becomeSupervisor(directory);
   try {
-    const { url, token } = await ensureDaemon(directory, choice, clock, signal);
+    const { url, token } = await ensureDaemon(directory, choice, daemonStartOf(context));
     if (service.kind === 'ring')
       await ensureRing(context, apiClient(host, url, token, signal, directory), service);
     const status = `Control API at ${url}, state in ${directory}`;

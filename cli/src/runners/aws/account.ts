@@ -164,8 +164,8 @@ export class AwsAccount {
     return SecretString ?? '';
   }
 
-  /** The instances of an Auto Scaling group that are in service. */
-  async instancesOf(group: string): Promise<string[]> {
+  /** The instances of an Auto Scaling group. */
+  async instancesOf(group: string, { onlyInService = true } = {}): Promise<string[]> {
     const { AutoScalingClient, DescribeAutoScalingGroupsCommand } = await import(
       '@aws-sdk/client-auto-scaling'
     );
@@ -176,7 +176,7 @@ export class AwsAccount {
       ),
     );
     return AutoScalingGroups.flatMap(({ Instances = [] }) => Instances)
-      .filter((instance) => instance.LifecycleState === 'InService')
+      .filter((instance) => !onlyInService || instance.LifecycleState === 'InService')
       .flatMap((instance) => instance.InstanceId ?? []);
   }
 

@@ -22,9 +22,13 @@ export function rememberDeployment(stateDirectory: string, deployment: Deploymen
   writePrivately(file(stateDirectory, deployment.stack), JSON.stringify(deployment));
 }
 
-/** Returns undefined if the stack has no valid record. */
+/** Returns undefined if the stack has no record. Throws `UnreadableData`. */
 export function recallDeployment(stateDirectory: string, stack: string): Deployment | undefined {
-  return readRecord(file(stateDirectory, stack), Deployment);
+  return readRecord(
+    file(stateDirectory, stack),
+    Deployment,
+    'Delete it, and name the stack’s region with --region.',
+  );
 }
 
 export function forgetDeployment(stateDirectory: string, stack: string): void {

@@ -25,6 +25,8 @@ export const StackOutputs = z.object({
   AdminTokenSecret: text,
   /** Name of the Auto Scaling group that runs the control API's single instance. */
   ControlGroup: text,
+  /** Name of the DynamoDB table. */
+  Table: text.optional(),
   /** Skep's image, as `registry/repository@digest`. */
   Image: text.optional(),
   /** Hash of the source code that the image is built from. A deployment with a prebuilt image has none. */

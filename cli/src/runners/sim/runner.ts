@@ -1,6 +1,6 @@
 import { runnerAbilities } from '@skep/contract';
 import type { RunSize } from '@skep/experiments';
-import { version } from '@skep/host/version';
+import { fullVersion } from '@skep/host/version';
 import { builtFile } from '../../basics/programs.ts';
 import { localPlatform } from '../interface/platform.ts';
 import type { RunEstimate, Runner } from '../interface/runner.ts';
@@ -36,7 +36,7 @@ export const simRunner: Runner = {
       return runInSim(plan, {
         ...listener,
         seed,
-        version,
+        version: fullVersion,
         signal: interrupts.signal,
         onProgress: (progress) => listener.onProgress(progress, progress.virtualMs),
       });

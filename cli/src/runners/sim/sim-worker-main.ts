@@ -1,6 +1,6 @@
 /** A child process that simulates one run after another for `SimWorker`. */
 import type { SimRequest, SimUpdate } from '@skep/experiments/study';
-import { version } from '@skep/host/version';
+import { fullVersion } from '@skep/host/version';
 import { runInSim } from '@skep/sim';
 
 // A terminal or a scheduler signals the whole group. If this process ended first, it would look like a crash.
@@ -26,7 +26,7 @@ async function simulate({ plan, seed, fleet }: SimRequest, signal: AbortSignal):
   const record = await runInSim(plan, {
     seed,
     fleet,
-    version,
+    version: fullVersion,
     signal,
     onEvent: (event) => batch.events.push(event),
     onSample: (sample) => batch.samples.push(sample),

@@ -5,7 +5,15 @@ import {
   paginateDescribeVolumes,
   type Volume,
 } from '@aws-sdk/client-ec2';
-import { type Approved, Disk, type DiskFilter, type DiskStore, inNodeOrder, tagKeys } from '@skep/contract';
+import {
+  type Approved,
+  Disk,
+  type DiskFilter,
+  type DiskStore,
+  inNodeOrder,
+  knownVersion,
+  tagKeys,
+} from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { slotPorts } from '../../ports/launcher.ts';
 
@@ -57,9 +65,10 @@ export class EbsDisks implements DiskStore {
   }
 }
 
-/** Reads a volume's tags. A name that it lacks is empty. */
+/** Reads a volume's tags. A name that it lacks is empty. Throws `UnreadableData`. */
 export function diskOf({ VolumeId, State, Tags = [], Attachments = [], ...volume }: Volume): EbsDisk {
   const tag = (key: string) => Tags.find(({ Key }) => Key === key)?.Value ?? '';
+  knownVersion(tag(tagKeys.format) || undefined, 1, `The volume ${VolumeId}`);
   const machine = Attachments.find((attachment) => attachment.State !== 'detached')?.InstanceId;
   const host = tag(tagKeys.address);
   const createdBy = tag(tagKeys.uid);

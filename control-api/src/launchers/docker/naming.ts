@@ -2,12 +2,14 @@
  * Names and labels of a cluster's Docker objects. A container's name depends only on its machine. Docker
  * rejects duplicate names, which guarantees at most one container per token.
  */
-import { type Disk, type DiskAssignment, type DiskFilter, runsProgram } from '@skep/contract';
+import { type Disk, type DiskAssignment, type DiskFilter, knownVersion, runsProgram } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import type { Compute } from '@skep/host';
 import { type MachineRef, machineRef } from '../../ports/launcher.ts';
 
 export const labels = {
+  /** The version of the meaning of these labels. The first version has no such label. */
+  format: 'skep.format',
   /** The control API that owns the object. Several control APIs can share one engine. */
   owner: 'skep.control-api',
   cluster: 'skep.cluster',
@@ -61,10 +63,11 @@ export function diskLabels(
   };
 }
 
-/** Reads `diskLabels`. Undefined for another kind of volume. */
+/** Reads `diskLabels`. Undefined for another kind of volume. Throws `UnreadableData`. */
 export function diskNamesOf(
   from: Labels,
 ): Pick<Disk, 'deployment' | 'cluster' | 'slot' | 'createdBy'> | undefined {
+  knownVersion(from[labels.format], 1, `The volume of ${from[labels.slot]}`);
   const createdBy = from[labels.createdBy];
   if (createdBy === undefined) return undefined;
   return {
@@ -99,8 +102,9 @@ export function machineLabels(owner: string, machine: MachineRef): Labels {
   };
 }
 
-/** Returns the machine that the labels identify, or undefined if they are missing or inconsistent. */
+/** Returns the machine that the labels identify, or undefined if they are missing or inconsistent. Throws `UnreadableData`. */
 export function machineOf(compute: Pick<Compute, 'hash'>, from: Labels): MachineRef | undefined {
+  knownVersion(from[labels.format], 1, `The machine of ${from[labels.slot]}`);
   const clusterUid = from[labels.cluster];
   const slot = from[labels.slot];
   const generation = Number(from[labels.generation]);

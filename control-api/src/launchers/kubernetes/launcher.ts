@@ -100,13 +100,13 @@ const SHORT_LINE_BYTES = 16;
 export class KubernetesLauncher implements Launcher {
   readonly abilities = runnerAbilities.kubernetes;
   readonly maxConcurrency = launchLimits.podsAtOnce;
+  readonly api: KubernetesApi;
   readonly secretStore: SecretStore;
   readonly disks: ClaimStore;
   readonly restorer: DiskRestorer;
   readonly #host: Host;
   readonly #options: KubernetesLauncherOptions;
   readonly #fenceMs: number;
-  readonly #api: KubernetesApi;
   readonly #pods: PodWatch;
   readonly #claims: Claims;
   readonly #watched = new WatchedMachines<Watched>();
@@ -121,13 +121,13 @@ export class KubernetesLauncher implements Launcher {
     this.#host = components.host;
     this.#options = options;
     this.#fenceMs = options.fenceMs ?? DEFAULT_FENCE_MS;
-    this.#api = new KubernetesApi(components.host.clock, options);
-    this.secretStore = kubernetesSecretStore(this.#api);
-    this.disks = new ClaimStore({ api: this.#api, clock: components.host.clock }, options.release);
-    this.#claims = new Claims({ api: this.#api, store: this.disks, random: components.host.random }, options);
+    this.api = new KubernetesApi(components.host.clock, options);
+    this.secretStore = kubernetesSecretStore(this.api);
+    this.disks = new ClaimStore({ api: this.api, clock: components.host.clock }, options.release);
+    this.#claims = new Claims({ api: this.api, store: this.disks, random: components.host.random }, options);
     this.restorer = this.#claims;
     this.#pods = new PodWatch(
-      { clock: components.host.clock, api: this.#api },
+      { clock: components.host.clock, api: this.api },
       { release: options.release, onChange: (token, pod) => this.#reportIfOver(token, pod) },
     );
   }
@@ -135,7 +135,7 @@ export class KubernetesLauncher implements Launcher {
   /** Finds the release and its pods. Idempotent. Rejects with Kubernetes' reason if a right is missing. */
   async start(): Promise<void> {
     const { release } = this.#options;
-    this.#ownerUid ??= (await this.#api.get<Secret>(`secrets/${release}`))?.metadata.uid;
+    this.#ownerUid ??= (await this.api.get<Secret>(`secrets/${release}`))?.metadata.uid;
     if (this.#ownerUid === undefined)
       throw new KubernetesError(`The secret ${release} is missing. Install the Helm chart again.`);
     await this.#pods.start();
@@ -170,10 +170,10 @@ export class KubernetesLauncher implements Launcher {
     const { machine, disk } = request;
     const name = containerName(machine);
     await this.start();
-    const secret = await this.#api.get<Secret>(`secrets/${name}`);
+    const secret = await this.api.get<Secret>(`secrets/${name}`);
     if (secret !== undefined && secret.data === undefined) throw calledOffError(machine);
     if (!secret && this.#options.testNetwork) await this.#requireNetwork(request);
-    const readPod = () => this.#api.get<Pod>(`pods/${name}`);
+    const readPod = () => this.api.get<Pod>(`pods/${name}`);
     // An interrupted launch may have left its pod, which then has the claim already.
     const isNew = !secret && !(disk && (await readPod()));
     const claimName = isNew && disk ? await this.#claims.provide(request) : undefined;
@@ -209,14 +209,14 @@ export class KubernetesLauncher implements Launcher {
     const names: string[] = [];
     const remove = async () => {
       const selector = `${labels.cluster}=${request.machine.clusterUid},${labels.slot}=${NETWORK_TEST}`;
-      await this.#api.delete(`pods?labelSelector=${selector}&gracePeriodSeconds=0`);
+      await this.api.delete(`pods?labelSelector=${selector}&gracePeriodSeconds=0`);
       for (const name of names) await this.#pods.until(name, (pod) => !pod, this.#fenceMs);
     };
     const start = async (peer?: string) => {
       const pod = networkTestPod(this.#options, request, this.#ownerUid!, this.#pods.silentNodes(), peer);
       const { name } = pod.metadata;
       names.push(name);
-      if (!this.#pods.get(name)) await this.#api.create('pods', pod);
+      if (!this.#pods.get(name)) await this.api.create('pods', pod);
       await this.#awaitStart(name, remove);
       return this.#pods.get(name)?.status.podIP;
     };
@@ -243,7 +243,7 @@ export class KubernetesLauncher implements Launcher {
   /** A group's image keeps its own user, unless a policy of the namespace refuses such a pod. */
   async #createPod(request: PodRequest, keepsUser = !!request.config.image): Promise<Pod | undefined> {
     const manifest = podOf(this.#options, request, this.#ownerUid!, this.#pods.silentNodes(), keepsUser);
-    return this.#api.create<Pod>('pods', manifest).catch((error: KubernetesError) => {
+    return this.api.create<Pod>('pods', manifest).catch((error: KubernetesError) => {
       // A quota can be full for a moment, and must not change the user of one node.
       if (!keepsUser || !isRefusal(error) || error.message.includes('quota')) throw error;
       return this.#createPod(request, false);
@@ -321,7 +321,7 @@ export class KubernetesLauncher implements Launcher {
     const claim = trace.claim && (await this.#claims.isMountable(trace.claim)) ? trace.claim : undefined;
     if (!this.#pods.get(name) && !this.#pods.hasSeenEnd(name)) {
       const manifest = endCheckPod(this.#options, machine, this.#ownerUid!, { ...trace, claim });
-      await this.#api.create('pods', manifest).catch((error: KubernetesError) => {
+      await this.api.create('pods', manifest).catch((error: KubernetesError) => {
         if (!isRefusal(error)) throw error;
         throw new EndUnconfirmed(`Skep cannot start the pod that checks this: ${withAdvice(error.message)}`);
       });
@@ -339,13 +339,13 @@ export class KubernetesLauncher implements Launcher {
 
   async #removeEndCheck(machine: MachineRef): Promise<void> {
     const name = endCheckName(machine);
-    if (this.#pods.get(name)) await this.#api.delete(`pods/${name}?gracePeriodSeconds=0`);
+    if (this.#pods.get(name)) await this.api.delete(`pods/${name}?gracePeriodSeconds=0`);
   }
 
   async #stop(machine: MachineRef, graceMs: number): Promise<void> {
     const name = containerName(machine);
     await this.start();
-    const pod = await this.#api.get<Pod>(`pods/${name}`);
+    const pod = await this.api.get<Pod>(`pods/${name}`);
     // An agent that has started has its secret. Without a secret, no pod of this name can start.
     if (!pod?.status.podIP) {
       await this.#createSecret(machine).catch((error: KubernetesError) => {
@@ -389,7 +389,7 @@ export class KubernetesLauncher implements Launcher {
   async #requestDeletion(machine: MachineRef, graceSeconds: number): Promise<void> {
     const watched = this.#watched.get(machine.token);
     if (watched !== undefined) watched.isStopping = true;
-    await this.#api.delete(`pods/${containerName(machine)}?gracePeriodSeconds=${graceSeconds}`);
+    await this.api.delete(`pods/${containerName(machine)}?gracePeriodSeconds=${graceSeconds}`);
   }
 
   kill(machine: MachineRef): Promise<void> {
@@ -424,7 +424,7 @@ export class KubernetesLauncher implements Launcher {
       if (this.#host.clock.now() - watched.failingSinceMs < this.#fenceMs) throw delayed;
       // The slot's replacement waits for this fault, so more retries on a dead Kubernetes node would block healing.
       watched.isStopping = true;
-      await this.#api.delete(`pods/${name}?gracePeriodSeconds=1`).catch(() => {
+      await this.api.delete(`pods/${name}?gracePeriodSeconds=1`).catch(() => {
         watched.isStopping = false;
         throw delayed;
       });
@@ -439,7 +439,7 @@ export class KubernetesLauncher implements Launcher {
     // The agent comes first, or it would report a killed program as failed.
     for (const container of ['agent', 'program']) {
       if (pod && containersOf(pod).some((each) => each.name === container && each.state.running))
-        await this.#api.exec(name, container, [BUSYBOX, 'kill', `-${signal}`, '-1']);
+        await this.api.exec(name, container, [BUSYBOX, 'kill', `-${signal}`, '-1']);
     }
   }
 
@@ -458,7 +458,7 @@ export class KubernetesLauncher implements Launcher {
 
   async images(clusterUid: string) {
     const path = `pods?labelSelector=${labels.cluster}=${clusterUid}`;
-    return (await this.#api.get<{ items: Pod[] }>(path))!.items.flatMap(imagesOf);
+    return (await this.api.get<{ items: Pod[] }>(path))!.items.flatMap(imagesOf);
   }
 
   watch(onExit: (exit: MachineExit) => void): () => void {
@@ -473,20 +473,20 @@ export class KubernetesLauncher implements Launcher {
 
   async forget(clusterUid: string): Promise<void> {
     const selector = `labelSelector=${labels.owner}=${this.#options.release},${labels.cluster}=${clusterUid}`;
-    await this.#api.delete(`pods?${selector}&gracePeriodSeconds=0`);
-    await this.#api.delete(`secrets?${selector}`);
+    await this.api.delete(`pods?${selector}&gracePeriodSeconds=0`);
+    await this.api.delete(`secrets?${selector}`);
     this.#networkTests.delete(clusterUid);
   }
 
   /** Without `stringData`, creates a tombstone. Does nothing if the secret exists. */
   async #createSecret(machine: MachineRef, stringData?: object): Promise<void> {
     const metadata = metadataOf(this.#options, machine, this.#ownerUid!);
-    await this.#api.create('secrets', { metadata, stringData });
+    await this.api.create('secrets', { metadata, stringData });
   }
 
   #readLog(name: string, lines: number, follow = false): Promise<string> {
     const path = `pods/${name}/log?container=agent&tailLines=${lines}&follow=${follow}`;
-    return this.#api.text(path).catch((error: KubernetesError) => {
+    return this.api.text(path).catch((error: KubernetesError) => {
       // The pod does not exist, or its agent has not started.
       if (error.status === 404 || error.status === 400) return '';
       return `The log is not available. ${error.message}\n`;

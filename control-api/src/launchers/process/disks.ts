@@ -7,24 +7,40 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type Approved, Disk, type DiskFilter, type DiskStore } from '@skep/contract';
-import { defined, jsonOf } from '@skep/contract/unknown-values';
+import {
+  type Approved,
+  Disk,
+  type DiskFilter,
+  type DiskStore,
+  type Format,
+  parseStored,
+} from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { isAlive } from '@skep/host/process-identity';
+import * as z from 'zod';
 import { diskFor, type LaunchRequest, newDiskId, withSlotHost } from '../../ports/launcher.ts';
 import { type DataPlaces, entries, type MachineName, ProcessDirectories } from './directories.ts';
 
-const DiskFile = Disk.pick({
-  deployment: true,
-  cluster: true,
-  slot: true,
-  createdAtMs: true,
-  createdBy: true,
-  address: true,
-  project: true,
-});
+const diskFormat = {
+  schema: Disk.pick({
+    deployment: true,
+    cluster: true,
+    slot: true,
+    createdAtMs: true,
+    createdBy: true,
+    address: true,
+    project: true,
+  }),
+  remedy: 'Restore it, or move its folder away. The disk’s files are in that folder.',
+};
+const machineFormat = {
+  schema: z.object({ clusterUid: z.string(), slot: z.string(), generation: z.int(), attempt: z.int() }),
+  remedy: 'Make sure that no program uses this disk, and delete the file.',
+};
 /** `disk.json` gets this name first, so that no launch takes a disk whose deletion has begun. */
 const DELETING = 'deleting.json';
 
+/** The methods throw `UnreadableData` for a newer or damaged file. */
 export class ProcessDisks implements DiskStore {
   readonly #root: string;
   readonly #machines: ProcessDirectories;
@@ -43,14 +59,13 @@ export class ProcessDisks implements DiskStore {
   }
 
   #read(id: string): Disk | undefined {
-    const own = this.#json(id, 'disk.json');
-    const file = own ?? this.#json(id, DELETING);
-    if (file === undefined) return undefined;
-    const known = DiskFile.parse(file);
+    const own = this.#json(id, 'disk.json', diskFormat);
+    const known = own ?? this.#json(id, DELETING, diskFormat);
+    if (known === undefined) return undefined;
     const latest = this.#latestMachine(id);
     const claim = latest && this.#machines.readClaim(latest);
     const machine = typeof claim === 'object' && isAlive(claim) ? String(claim.pid) : undefined;
-    const places = this.#placesOf({ id, slot: known.slot });
+    const places = this.placesOf({ id, slot: known.slot });
     const folder = [places.ofUser, places.own].find((path) => existsSync(path));
     const unlessDeleting = machine === undefined ? 'unused' : 'in-use';
     return defined({
@@ -70,11 +85,10 @@ export class ProcessDisks implements DiskStore {
     const { slot } = machine;
     const found = diskFor(request, await this.list({ cluster: config.cluster, slot }));
     const id = found?.id ?? newDiskId(request);
-    const places = this.#placesOf({ id, slot });
+    const places = this.placesOf({ id, slot });
     if (found === undefined) {
       await mkdir(places.own, { recursive: true, mode: 0o700 });
-      await this.#write(id, 'disk.json', {
-        deployment: dirname(this.#root),
+      await this.record(id, {
         cluster: config.cluster,
         slot,
         createdAtMs: nowMs,
@@ -87,12 +101,17 @@ export class ProcessDisks implements DiskStore {
     return places;
   }
 
+  /** Says whose disk a folder is. */
+  record(id: string, names: Omit<z.infer<typeof diskFormat.schema>, 'deployment'>): Promise<void> {
+    return this.#write(id, 'disk.json', { deployment: dirname(this.#root), ...names });
+  }
+
   async delete(disk: Approved<Disk>): Promise<void> {
     const folder = join(this.#root, disk.id);
     if (existsSync(join(folder, 'disk.json')))
       await rename(join(folder, 'disk.json'), join(folder, DELETING));
     // The record goes last, so that an interrupted deletion stays in the list.
-    for (const path of [...Object.values(this.#placesOf(disk)), folder])
+    for (const path of [...Object.values(this.placesOf(disk)), folder])
       await rm(path, { recursive: true, force: true });
   }
 
@@ -100,22 +119,22 @@ export class ProcessDisks implements DiskStore {
   async unlinkAll(clusterUid: string): Promise<void> {
     for (const disk of await this.list())
       if (this.#latestMachine(disk.id)?.clusterUid === clusterUid)
-        await rm(this.#placesOf(disk).link, { force: true });
+        await rm(this.placesOf(disk).link, { force: true });
   }
 
   /** The paths depend only on the disk, because a program may keep them in its data. A reboot may empty /tmp, and only root can switch users. */
-  #placesOf({ id, slot }: Pick<Disk, 'id' | 'slot'>): DataPlaces {
+  placesOf({ id, slot }: Pick<Disk, 'id' | 'slot'>): DataPlaces {
     const name = `skep-${id.slice(-8)}-${slot}`;
     return { own: join(this.#root, id, 'data'), link: `/tmp/${name}`, ofUser: `/var/lib/${name}` };
   }
 
   #latestMachine(id: string): MachineName | undefined {
-    return this.#json(id, 'machine.json') as MachineName | undefined;
+    return this.#json(id, 'machine.json', machineFormat);
   }
 
-  #json(id: string, name: string): unknown {
+  #json<T>(id: string, name: string, format: Format<T>): T | undefined {
     const path = join(this.#root, id, name);
-    return existsSync(path) ? jsonOf(readFileSync(path, 'utf8')) : undefined;
+    return existsSync(path) ? parseStored(format, readFileSync(path, 'utf8'), path) : undefined;
   }
 
   async #write(id: string, name: string, value: object): Promise<void> {

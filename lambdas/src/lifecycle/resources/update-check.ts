@@ -7,7 +7,14 @@ import {
   planStackUpdate,
 } from '@skep/contract';
 import type * as z from 'zod';
-import { type PropertiesOf, type Resource, type ResourceRequest, whenPermitted } from '../request.ts';
+import {
+  type PropertiesOf,
+  type Resource,
+  type ResourceRequest,
+  readProperties,
+  whenPermitted,
+} from '../request.ts';
+import { checkUpgrade } from './upgrade-check.ts';
 
 type Settings = PropertiesOf<'update-check'>;
 
@@ -31,9 +38,11 @@ async function checkNewConstruct(request: ResourceRequest, { Constructs, Fixed }
   }
 }
 
-async function checkChanges({ parts, functions, event }: ResourceRequest, after: Settings): Promise<void> {
-  const before = event.OldResourceProperties as Settings;
+async function checkChanges(request: ResourceRequest, after: Settings): Promise<void> {
+  const { parts, functions, event } = request;
+  const before = readProperties(event, event.OldResourceProperties) as Settings;
   checkUpdate(before, after);
+  await checkUpgrade(request, before, after);
   if (before.Declared === undefined || after.Declared === undefined || before.Cluster !== after.Cluster)
     return;
   const describe = async () => {

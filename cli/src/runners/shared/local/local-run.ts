@@ -4,7 +4,7 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ApiClient, countsByRole, peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { runOnCluster } from '@skep/experiments/study';
-import { version } from '@skep/host/version';
+import { fullVersion } from '@skep/host/version';
 import { obstacleNotes } from '../../../api/refusals.ts';
 import { sendPacks } from '../../../api/upload.ts';
 import type { Context } from '../../../basics/context.ts';
@@ -69,7 +69,7 @@ async function runInSession(
     const record = await runOnCluster(
       plan,
       { host, api: { ...session.api, getCluster }, listener: { ...listener, onProgress } },
-      { seed, runner: runner.name, version, cluster: 'run', scratch, signal, onVerdict },
+      { seed, runner: runner.name, version: fullVersion, cluster: 'run', scratch, signal, onVerdict },
     );
     if (record.verdict === 'inconclusive' && bundle !== undefined)
       await copyFile(session.logFile, join(bundle, 'control-api.log')).catch(() => undefined);

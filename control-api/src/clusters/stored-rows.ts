@@ -1,0 +1,33 @@
+/** Reads the rows of clusters. The row `name/<name>` has the format of all rows of its cluster. */
+import { ClusterUid, knownVersion, readStored } from '@skep/contract';
+import * as z from 'zod';
+import { type TableName, type Tables, tableSchemas } from '../decisions/rows.ts';
+import { type Row, STORE_FORMAT, StoreError } from '../ports/store.ts';
+
+const remedy =
+  'Restore the store from a backup, or start with an empty one. The disks of programs stay in both cases.';
+const placeOf = ({ key }: Pick<Row, 'key'>) => `The store's row ${key}`;
+
+export const isTable = (name: string): name is TableName => Object.hasOwn(tableSchemas, name);
+
+/** Throws `UnreadableData`. */
+export function readRow<T extends TableName>(table: T, row: Pick<Row, 'key' | 'value'>): Tables[T] {
+  const schema = tableSchemas[table] as z.ZodType;
+  return readStored({ schema, versionOf: () => undefined, remedy }, row.value, placeOf(row)) as Tables[T];
+}
+
+/** Reads a row `name/<name>`, whose cluster may still need its migration. Throws `UnreadableData`. */
+export function readNameRow(row: Row): { uid: string; format: number } {
+  const format = knownVersion(Object(row.value).format, STORE_FORMAT, placeOf(row));
+  const schema = z.object({ uid: ClusterUid });
+  return { ...readStored({ schema, versionOf: () => undefined, remedy }, row.value, placeOf(row)), format };
+}
+
+/** The uid in a row `name/<name>`. Throws unless the cluster has the current format. */
+export function currentUidOf(row: Row): string {
+  const { uid, format } = readNameRow(row);
+  if (format === STORE_FORMAT) return uid;
+  throw new StoreError(
+    `${placeOf(row)} still has the format ${format}. The control API migrates it at its start, so wait for that.`,
+  );
+}
