@@ -35,7 +35,9 @@ jobs:
       image: node:24-bookworm
       options: --privileged --init --volume /var/lib/docker --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
+      # The tests of upgrades run earlier releases from the history.
       - uses: actions/checkout@v5
+        with: { fetch-depth: 0 }
       - uses: actions/setup-go@v6
         with: { go-version-file: examples/gossipsub/go.mod, cache: false }
       - uses: mamba-org/setup-micromamba@v2

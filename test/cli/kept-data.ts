@@ -49,7 +49,7 @@ export function openProject({ deploy, skep, image, spec }: DiskRunner) {
 
 const members = ['db-1', 'db-2', 'db-3'];
 /** The members use node names, because the address of a pod changes. */
-const ETCD = `[ "$VERSION" != bad ] && exec etcd --name $SKEP_SLOT --data-dir $SKEP_DATA/etcd
+export const ETCD = `[ "$VERSION" != bad ] && exec etcd --name $SKEP_SLOT --data-dir $SKEP_DATA/etcd
   --initial-cluster ${members.map((name) => `${name}=http://${name}:2380`)}
   --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://$SKEP_SLOT:2380
   --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://$SKEP_SLOT:2379`.replaceAll(
