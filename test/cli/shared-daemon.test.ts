@@ -1,4 +1,5 @@
 /** Commands that share the daemon must not stop it under each other. */
+import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { startCli } from 'skep/testing';
@@ -33,4 +34,14 @@ it('keeps the daemon for a `skep up` that has not created its cluster yet', asyn
   next.child.kill('SIGCONT');
   expect(await next.finished).toMatchObject({ code: 0 });
   expect(await down('new')).toMatchObject({ controlApiStopped: true });
+}, 120_000);
+
+it('gives the daemon none of the caller’s locks', async () => {
+  const { at, skep } = studyBench();
+  onTestFinished(async () => void (await startCli(['down'], at('state')).finished));
+  const holdingLock = ['bash', '-c', 'exec 200>"$0" && flock 200 && "$@"', at('lock')];
+  const up = startCli(['up', '--bootstrap', '1', '--peers', '0'], at('state'), {}, holdingLock);
+  expect(await up.finished).toMatchObject({ code: 0 });
+  expect(spawnSync('flock', ['--nonblock', at('lock'), 'true']).status).toBe(0);
+  expect(await skep('status')).toMatchObject({ code: 0 });
 }, 120_000);

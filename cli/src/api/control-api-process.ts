@@ -13,6 +13,7 @@ import { sleep } from '@skep/host/timing';
 import * as z from 'zod';
 import { type ExitCode, exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
+import { withoutInheritedFiles } from '../basics/inherited-files.ts';
 import { builtFile } from '../basics/programs.ts';
 
 export interface ControlApiLaunch {
@@ -51,11 +52,13 @@ export async function startControlApi(
 ): Promise<ControlApiProcess> {
   const log = openSync(launch.logFile, 'a', 0o600);
   // V8 would let its space for new objects grow to about 100 MB.
-  const child = spawn(process.execPath, ['--max-semi-space-size=2', program], {
-    detached: true,
-    stdio: [launch.exitWithParent ? 'pipe' : 'ignore', 'pipe', log],
-    env: { ...process.env, ...environmentOf(launch) },
-  });
+  const child = withoutInheritedFiles([launch.exitWithParent ? 'pipe' : 'ignore', 'pipe', log], (stdio) =>
+    spawn(process.execPath, ['--max-semi-space-size=2', program], {
+      detached: true,
+      stdio,
+      env: { ...process.env, ...environmentOf(launch) },
+    }),
+  );
   closeSync(log);
   // Ignore write errors if the process has died. The exit event reports that.
   child.stdin?.on('error', () => undefined);

@@ -37,6 +37,7 @@ import { RunnerChoice, runnerEnvironment } from '../../api/runner-choice.ts';
 import { supervise } from '../../api/supervise.ts';
 import type { Context } from '../../basics/context.ts';
 import { type CliError, notFoundError, usageError } from '../../basics/failure.ts';
+import { withoutInheritedFiles } from '../../basics/inherited-files.ts';
 import {
   newToken,
   readOrEmpty,
@@ -223,10 +224,9 @@ export function superviseDaemon(directory: string, clock: Clock, signal: AbortSi
 function ensureSupervisor(directory: string): void {
   if (readSupervisor(directory) !== undefined) return;
   const log = openSync(logFile(directory), 'a', 0o600);
-  const child = spawn(process.execPath, [builtFile('supervisor.mjs'), directory], {
-    detached: true,
-    stdio: ['ignore', 'ignore', log],
-  });
+  const child = withoutInheritedFiles(['ignore', 'ignore', log], (stdio) =>
+    spawn(process.execPath, [builtFile('supervisor.mjs'), directory], { detached: true, stdio }),
+  );
   closeSync(log);
   // Ignore a failed start. Without the supervisor, the next command restarts a crashed daemon.
   child.on('error', () => undefined);

@@ -1,5 +1,6 @@
 /** Makes the control API's pod reachable at a loopback port, with `kubectl port-forward`. */
-import { type StdioOptions, spawn } from 'node:child_process';
+
+import { spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
@@ -8,6 +9,7 @@ import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { freePort } from '../../basics/free-port.ts';
+import { withoutInheritedFiles } from '../../basics/inherited-files.ts';
 import { until } from '../../basics/timing.ts';
 import { awaitControlApi } from './pod-status.ts';
 import { call, directTo, RELEASE } from './target.ts';
@@ -44,8 +46,9 @@ export async function openTunnel(
   const command = ['kubectl', ...args, 'port-forward', '--address=127.0.0.1', pod, `${port}:${POD_PORT}`];
   const log = openSync(logFile, 'a', 0o600);
   const shell = ['-c', exitWithParent ? UNTIL_INPUT_CLOSES : 'exec "$@"', 'sh', ...command];
-  const stdio: StdioOptions = [exitWithParent ? 'pipe' : 'ignore', 'ignore', log];
-  const child = spawn('/bin/sh', shell, { env, detached: true, stdio });
+  const child = withoutInheritedFiles([exitWithParent ? 'pipe' : 'ignore', 'ignore', log], (stdio) =>
+    spawn('/bin/sh', shell, { env, detached: true, stdio }),
+  );
   closeSync(log);
   child.unref();
   const process = identifyProcess(child.pid!);
