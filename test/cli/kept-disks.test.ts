@@ -57,6 +57,14 @@ it('a stopped member of etcd stays stopped for as long as it has its disk', () =
   });
 });
 
+it('a cluster whose nodes are all stopped is not called well', async () => {
+  const { skep, specIn } = newState();
+  await skep('up', specIn('one', { db }));
+  await skep('nodes', 'stop', 'db-1');
+  expect(JSON.parse((await skep('status', '--json')).stdout).clusters).toMatchObject([{ isWell: false }]);
+  expect((await skep('status')).stdout).toContain('Cluster lab is stopped');
+});
+
 it('Ctrl-C in the first `skep up` only ends the waiting', async () => {
   const { place, specIn, starts } = newState();
   const slow = { command: 'exec sleep 1d', ready: { command: 'false', within: '1h' } };

@@ -144,6 +144,8 @@ function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: Cl
   ];
   if (changes.length > 0)
     return { isWell: false, text: `Cluster ${name} is changing: ${changes.join('; ')}.` };
+  if (nodes.length > 0 && nodes.every(({ stop }) => stop))
+    return { isWell: false, text: `Cluster ${name} is stopped: all its nodes are stopped on request.` };
   const stopped = say(slotsOf(nodes.filter(({ stop }) => stop)), 'stopped on request');
   const remarks = nodes.length === 0 ? ['it has no nodes'] : stopped;
   return { isWell: true, text: `Cluster ${name} is well${remarks.map((each) => `, and ${each}`).join('')}.` };
