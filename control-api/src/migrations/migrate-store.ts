@@ -8,7 +8,7 @@
  * 4. Write the new rows, which depend only on the copy. They give each slot a new machine.
  * 5. Raise the format in the name row.
  */
-import { type Address, type Fields, UnreadableData } from '@skep/contract';
+import { type Address, type Fields, tableKeys, UnreadableData } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { countOf } from '@skep/contract/words';
 import type { Clock } from '@skep/host';
@@ -51,7 +51,19 @@ export async function migrateStore(components: MigrationComponents): Promise<voi
   const migrations = [];
   for (const row of names)
     if (readNameRow(row).format < STORE_FORMAT) migrations.push(await prepare(components, row));
+  await migrateVolumeRows(components.store);
   for (const migrate of migrations) await migrate();
+}
+
+/** In format 1, the Lambda functions kept the id of each volume in a row, which may outlast its cluster. Only the tags record a disk now. */
+async function migrateVolumeRows(store: Store): Promise<void> {
+  for (const { key, version, value } of await store.list(tableKeys.disks())) {
+    if (Object(value).state !== 'created') continue;
+    await commit(store, [
+      { key: COPY + key, expectedVersion: (await store.get(COPY + key))?.version ?? 0, put: value },
+      { key, expectedVersion: version, put: { state: 'none' } },
+    ]);
+  }
 }
 
 /** Converts a cluster in memory. Returns the function that makes the changes. */

@@ -16,9 +16,8 @@
  * That row only prevents a second volume while EBS does not list the first. The volume's tags say whose disk it is.
  */
 
-import { type MachineToken, Revision, tableKeys } from '@skep/contract';
-import type { Json, Store, Write } from '@skep/control-api';
-import { readNameRow } from '@skep/control-api';
+import { type MachineToken, Revision, readStored, tableKeys } from '@skep/contract';
+import { type Json, readNameRow, type Store, type Write } from '@skep/control-api';
 import * as z from 'zod';
 
 /** Launch parameters fixed at the first call. EC2 rejects a retry that has different parameters. */
@@ -74,7 +73,11 @@ export interface VersionedRow<Row = LaunchRow> {
 /** Safety margin for EC2's listing delay, clock skew and aborted calls that still take effect. */
 export const MARGIN_MS = 30_000;
 
-/** Reads and writes launch rows. Methods throw `StoreError`, or `ZodError` for a malformed row. */
+function readRow<T>(schema: z.ZodType<T>, key: string, value: Json): T {
+  return readStored({ schema, remedy: 'Restore the table from a backup.' }, value, `The table's row ${key}`);
+}
+
+/** Reads and writes launch rows. Methods throw `StoreError`, or `UnreadableData`. */
 export class LaunchAgreements {
   readonly #store: Store;
 
@@ -85,13 +88,15 @@ export class LaunchAgreements {
   /** `key` is `tableKeys.launch(machine)`. */
   async read(key: string): Promise<VersionedRow | undefined> {
     const row = await this.#store.get(key);
-    return row && { row: LaunchRow.parse(row.value), version: row.version };
+    return row && { row: readRow(LaunchRow, key, row.value), version: row.version };
   }
 
   /** Returns the rows of one cluster, or of the whole deployment, by key. */
   async list(clusterUid?: string): Promise<ReadonlyMap<string, VersionedRow>> {
     const rows = await this.#store.list(tableKeys.launches(clusterUid));
-    return new Map(rows.map(({ key, value, version }) => [key, { row: LaunchRow.parse(value), version }]));
+    return new Map(
+      rows.map(({ key, value, version }) => [key, { row: readRow(LaunchRow, key, value), version }]),
+    );
   }
 
   /** Returns false on a version conflict. */
@@ -110,13 +115,15 @@ export class LaunchAgreements {
   /** `key` is `tableKeys.disk(slot)`. A missing row reads as `none`. */
   async readDisk(key: string): Promise<VersionedRow<DiskRow>> {
     const { value = { state: 'none' }, version = 0 } = (await this.#store.get(key)) ?? {};
-    return { row: DiskRow.parse(value), version };
+    return { row: readRow(DiskRow, key, value), version };
   }
 
   /** Like `list`, for the rows of disks. */
   async listDisks(clusterUid?: string): Promise<ReadonlyMap<string, VersionedRow<DiskRow>>> {
     const rows = await this.#store.list(tableKeys.disks(clusterUid));
-    return new Map(rows.map(({ key, value, version }) => [key, { row: DiskRow.parse(value), version }]));
+    return new Map(
+      rows.map(({ key, value, version }) => [key, { row: readRow(DiskRow, key, value), version }]),
+    );
   }
 
   /**
