@@ -1,4 +1,7 @@
-/** `npm run docs`: rewrites the generated sections of docs/reference, and each copy of Skep's version. It keeps all other text. */
+/**
+ * `npm run docs`: rewrites the generated sections of docs/reference, and each copy of Skep's version. It
+ * keeps all other text.
+ */
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Skep's version is that of `host/package.json`. npm, pip, Helm and the docs need their own copies, which `npm run docs` writes. */
+/**
+ * Skep's version is that of `host/package.json`. npm, pip, Helm and the docs need their own copies, which
+ * `npm run docs` writes.
+ */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { version } from '@skep/host/version';

@@ -499,7 +499,10 @@ export class Cluster extends Construct implements ec2.IConnectable {
     for (const each of others) each.node.addDependency(check);
   }
 
-  /** The costly settings that the user has left to Skep. A later version must not change them by its own defaults. */
+  /**
+   * The costly settings that the user has left to Skep. A later version must not change them by its own
+   * defaults.
+   */
   #defaults({ architecture, nodeInstanceType }: ClusterProps, spec: ClusterSpec | undefined) {
     const settingOf = (key: string, Value: string) => {
       const produce = () => {

@@ -87,7 +87,7 @@ function processRunner(host: Host, { env }: RunnerOptions): Runner {
       },
     },
   );
-  const adoptDisks = adoptProcessDisks(host.clock, join(directory, 'machines'));
+  const adoptDisks = adoptProcessDisks(join(directory, 'machines'));
   return { launcher, adoptDisks, secretStore: localSecrets(env), start: async () => undefined };
 }
 

@@ -54,6 +54,7 @@ it('`skep aws migrate` brings all keys of etcd along, and a deployment refuses b
       const machines = user.machines();
       volumes = volumeIds();
       expect(await deployAgain()).toMatch(/skep aws migrate.*exit 5$/s);
+      expect(await skep('disks', '--runner', 'aws')).toMatchObject({ code: 5 });
       expect(await skep('aws', 'destroy', '--yes')).toMatchObject({ code: 5 });
       const context = [`spec=${specPath}`, architecture, 'expiresAt=2100-01-01T00:00:00Z'].flatMap((each) => [
         '--context',

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { runCli } from 'skep/testing';
+import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { expectEtcdToSurviveUpgrade } from '../compatibility/etcd-upgrade.ts';
 import { FORMAT_1, FORMAT_2, runRelease } from '../compatibility/releases.ts';
@@ -35,7 +35,7 @@ it('`skep up` brings all keys of etcd along, and other commands say so before', 
     deploy: (...args) => skep('up', ...args),
     deployOld: (spec) => skepOld('up', spec),
     async prepare() {
-      for (const args of [['status'], ['up', '--dry-run']])
+      for (const args of [['status'], ['disks'], ['up', '--dry-run']])
         expect(await skep(...args)).toMatchObject({
           code: 5,
           stderr: expect.stringMatching(/format 1.*`skep up`/),
@@ -64,6 +64,26 @@ it.each([FORMAT_1, FORMAT_2])(
       );
       expect(stdout).toMatch(/^xx+\n1\n$/);
     }
+  },
+);
+
+it.each(['SIGINT', 'SIGKILL'] as const)(
+  '`skep up` completes a migration after a %s of the command',
+  async (signal) => {
+    const { folder, spec, skep, skepOld } = newState();
+    // The program ignores SIGTERM, so the migration waits for it.
+    const db = {
+      command: 'trap "" TERM; printf x >>$SKEP_DATA/starts; echo ready; exec sleep 1d',
+      ready: { log: 'ready' },
+      stopGracePeriod: '3s',
+    };
+    writeFileSync(spec, JSON.stringify({ name: 'lab', groups: { db } }));
+    expect(await skepOld('up', spec)).toMatchObject({ code: 0 });
+    const { child, finished } = startCli(['up', spec], join(folder, 'state'));
+    child.stderr!.on('data', (text) => text.includes('Stopping its machines') && child.kill(signal));
+    expect((await finished).code).not.toBe(0);
+    expect(await skep('up', spec)).toMatchObject({ code: 0 });
+    expect((await skep('exec', 'db-1', 'cat $SKEP_DATA/starts')).stdout).toMatch(/^xx+$/);
   },
 );
 

@@ -1,6 +1,6 @@
 /** Commands that share the daemon must not stop it under each other. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { startCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
@@ -45,3 +45,20 @@ it('gives the daemon none of the caller’s locks', async () => {
   expect(spawnSync('flock', ['--nonblock', at('lock'), 'true']).status).toBe(0);
   expect(await skep('status')).toMatchObject({ code: 0 });
 }, 120_000);
+
+it.each([
+  ['runner.json', '{', /runner.json is damaged.*Delete it/],
+  ['control-api.json', '{"format":2}', /control-api.json has the format 2/],
+  [
+    'control-api/control-api.sqlite',
+    'x'.repeat(5_000),
+    /control-api.sqlite: file is not a database. Restore/,
+  ],
+])('names the unreadable file %s, and leaves it as it is', async (name, text, message) => {
+  const { at, skep } = studyBench();
+  mkdirSync(at('state/control-api'), { recursive: true });
+  writeFileSync(at('state/control-api.json'), '{"url":"http://127.0.0.1:1","pid":2,"startTime":"gone"}');
+  writeFileSync(at(`state/${name}`), text);
+  expect(await skep('up')).toMatchObject({ code: 7, stderr: expect.stringMatching(message) });
+  expect(readFileSync(at(`state/${name}`), 'utf8')).toBe(text);
+});

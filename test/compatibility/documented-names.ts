@@ -2,7 +2,10 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** `root` is a checkout. The reference is generated from the code, so it has all commands, fields, endpoints and events. */
+/**
+ * `root` is a checkout. The reference is generated from the code, so it has all commands, fields, endpoints
+ * and events.
+ */
 export function documentedNames(root: string): string[] {
   const read = (...patterns: string[]) =>
     globSync(patterns, { cwd: root })

@@ -1,4 +1,7 @@
-/** The real release of format 1 runs three members of etcd, and this version takes them over. The tests of all runners share this. */
+/**
+ * The real release of format 1 runs three members of etcd, and this version takes them over. The tests of all
+ * runners share this.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Finished } from 'skep/testing';
@@ -10,7 +13,10 @@ export interface UpgradeSteps extends DiskRunner {
   deployOld(spec: string): Promise<Finished>;
   /** Runs another command of the old release that reaches the cluster. */
   skepOld(...args: string[]): Promise<Finished>;
-  /** The steps before the first deployment that succeeds. It gets a function that deploys the spec, and returns the output. */
+  /**
+   * The steps before the first deployment that succeeds. It gets a function that deploys the spec, and
+   * returns the output.
+   */
   prepare?(deploy: () => Promise<string>): Promise<void>;
 }
 
@@ -19,7 +25,8 @@ const members = ['db-1', 'db-2', 'db-3'];
 /** Returns the output of the deployment that has upgraded. */
 export async function expectEtcdToSurviveUpgrade(steps: UpgradeSteps): Promise<string> {
   const { folder, build, apply, cluster, disks, run } = openProject(steps);
-  // The old release has no `SKEP_INCARNATION`, so the two write different keys. Each member publishes the keys of its own copy.
+  // The old release has no `SKEP_INCARNATION`, so the two write different keys. Each member publishes the
+  // keys of its own copy.
   const report = `until etcdctl put key-$SKEP_SLOT-\${SKEP_INCARNATION:+new} x; do sleep 1; done; touch /tmp/wrote
 while sleep 1; do echo '{"tags": {"keys": "'$(etcdctl get key- --prefix --keys-only --consistency=s | xargs)'"}}'; done`;
   const db = {

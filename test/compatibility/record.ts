@@ -57,7 +57,10 @@ const log = (text) => (process.env.SKEP_STATE_DIRECTORY && appendFileSync('${wor
 JSON.parse = (text, ...rest) => parse(log(text), ...rest);
 JSON.stringify = (...given) => log(stringify(...given));`;
 
-/** `swarm` has a torrent. `lab` has peers, programs, a removed node and a replaced one. The power is cut in the middle of its update. */
+/**
+ * `swarm` has a torrent. `lab` has peers, programs, a removed node and a replaced one. The power is cut in
+ * the middle of its update.
+ */
 async function recordCluster(): Promise<void> {
   const spec = (count: number, VERSION: string, minReady: string) => {
     const db = {
@@ -99,7 +102,10 @@ async function recordCluster(): Promise<void> {
     await skep(['down', ...(release === FORMAT_1 ? [name] : ['--cluster', name, '--delete-disks']), '--yes']);
 }
 
-/** Saves the longest message of each kind, for each kind of node. The release's own schemas tell the kinds apart. */
+/**
+ * Saves the longest message of each kind, for each kind of node. The release's own schemas tell the kinds
+ * apart.
+ */
 async function recordMessages(): Promise<void> {
   const contract = await import(join(checkout, 'contract/src/index.ts'));
   const texts = new Set(readFileSync(join(work, 'json'), 'utf8').split('\n'));
@@ -116,7 +122,10 @@ async function recordMessages(): Promise<void> {
   save('messages.json', Object.fromEntries(messages));
 }
 
-/** No local runner has restores, so the release's control API runs in its own test bench. One node does not stop. */
+/**
+ * No local runner has restores, so the release's control API runs in its own test bench. One node does not
+ * stop.
+ */
 async function recordRestore(): Promise<void> {
   const { Lab, params } = await import(join(checkout, 'test/bug-search/spec-changes/lab.ts'));
   const lab = await Lab.open('kubernetes');

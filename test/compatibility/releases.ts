@@ -23,7 +23,10 @@ export const releases = [FORMAT_1, FORMAT_2];
 export const fixture = (release: string, ...path: string[]): string =>
   join(import.meta.dirname, 'fixtures', release, ...path);
 
-/** Returns a folder with the release's sources, which shares this checkout's dependencies. Later calls reuse it. */
+/**
+ * Returns a folder with the release's sources, which shares this checkout's dependencies. Later calls reuse
+ * it.
+ */
 export function checkoutOf(release: string): string {
   const folder = join(tmpdir(), `skep-release-${release}-${root.replace(/\W+/g, '-')}`);
   if (existsSync(folder)) return folder;

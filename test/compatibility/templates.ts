@@ -6,7 +6,10 @@ interface Template {
 const lastingTypes =
   /^(AWS::(DynamoDB::\w*Table|S3::Bucket|SecretsManager::Secret|EC2::(VPC|Subnet|SecurityGroup|EIP)|ECR::Repository)|Custom::Skep.*)$/;
 
-/** The types of a template's lasting resources, and the properties of Skep's own. References become plain text, as in an event. */
+/**
+ * The types of a template's lasting resources, and the properties of Skep's own. References become plain
+ * text, as in an event.
+ */
 export function lastingResources({ Resources }: Template) {
   const resolve = (_: string, value: unknown) =>
     /^(Ref$|Fn::)/.test(Object.keys(Object(value))[0] ?? '') && typeof value === 'object'

@@ -29,6 +29,8 @@ export interface ControlApiLaunch {
   readonly runner: Readonly<Record<string, string>>;
   /** Directory that the last agent removes if both the command and the control API are killed. */
   readonly ephemeralRoot?: string;
+  /** Kills a control API that is not ready yet. A migration is safe to interrupt. */
+  readonly signal?: AbortSignal;
   /** Gets each line about a migration of the store. */
   readonly onNote?: ((line: string) => void) | undefined;
 }
@@ -112,7 +114,7 @@ function lastErrorLine(logFile: string): string {
 /** Waits for the JSON line with the URL, which the control API prints when it is ready. */
 function readyLine(
   child: ChildProcess,
-  { logFile, onNote }: ControlApiLaunch,
+  { logFile, onNote, signal: interrupt }: ControlApiLaunch,
 ): Promise<z.infer<typeof Ready>> {
   return new Promise((resolve, reject) => {
     const fail = (what: string, status: ExitCode = exitCodes.failed) => {
@@ -126,6 +128,10 @@ function readyLine(
     const timer = setTimeout(() => fail(`was not ready within ${READY_MS / 1000} s`), READY_MS);
     child.once('error', (error) => fail(`could not be started (${error.message})`));
     child.once('exit', ended);
+    interrupt?.addEventListener('abort', () => {
+      clearTimeout(timer);
+      reject(interrupt.reason);
+    });
     createInterface({ input: child.stdout! }).on('line', (line) => {
       // A migration takes as long as its programs need to stop, and its disks need to be copied.
       clearTimeout(timer);

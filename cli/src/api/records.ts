@@ -33,7 +33,7 @@ export function readAddress(path: string): z.infer<typeof Address> | undefined {
   return readRecord(
     path,
     Address,
-    'End the control API if it still runs, and delete this file. Its clusters stay.',
+    'Delete it, and run `skep up` with the --runner and the options that your clusters have.',
   );
 }
 

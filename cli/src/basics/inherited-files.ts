@@ -1,4 +1,7 @@
-/** A process that outlives the command must not hold the caller's pipes and locks. The caller would wait for it. */
+/**
+ * A process that outlives the command must not hold the caller's pipes and locks. The caller would wait for
+ * it.
+ */
 import { closeSync, existsSync, openSync, readdirSync } from 'node:fs';
 import { readOrEmpty } from './private-files.ts';
 
@@ -8,8 +11,8 @@ const FILES = '/proc/self/fdinfo';
 type Stdio = 'ignore' | 'pipe' | number;
 
 /**
- * Calls `start` with the `stdio` for such a process. Node protects only the first 16 descriptors from a child, and has no way to close
- * the others. So this puts /dev/null in their places.
+ * Calls `start` with the `stdio` for such a process. Node protects only the first 16 descriptors from a
+ * child, and has no way to close the others. So this puts /dev/null in their places.
  */
 export function withoutInheritedFiles<T>(
   standard: readonly [Stdio, Stdio, Stdio],

@@ -16,7 +16,10 @@ export function writePrivately(path: string, text: string): void {
   renameSync(draft, path);
 }
 
-/** Returns undefined only if the JSON file does not exist. Throws `UnreadableData`, with `remedy` if the file is damaged. */
+/**
+ * Returns undefined only if the JSON file does not exist. Throws `UnreadableData`, with `remedy` if the file
+ * is damaged.
+ */
 export function readRecord<T>(path: string, schema: z.ZodType<T>, remedy: string): T | undefined {
   try {
     return parseStored({ schema, remedy }, readFileSync(path, 'utf8'), path);
@@ -26,7 +29,10 @@ export function readRecord<T>(path: string, schema: z.ZodType<T>, remedy: string
   }
 }
 
-/** Reads a file that matters only while its writer runs, such as a lock. Returns undefined also for a damaged one, which a crash can leave. */
+/**
+ * Reads a file that matters only while its writer runs, such as a lock. Returns undefined also for a damaged
+ * one, which a crash can leave.
+ */
 export function readProcessRecord<T>(path: string, schema: z.ZodType<T>): T | undefined {
   try {
     return readRecord(path, schema, '');

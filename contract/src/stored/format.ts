@@ -1,6 +1,6 @@
 /**
- * The one way to read what Skep has stored: find its version, apply the migrations in order, and validate the result.
- * docs/explanation/stored-formats.md has the rules for changing a format.
+ * The one way to read what Skep has stored: find its version, apply the migrations in order, and validate the
+ * result. docs/explanation/stored-formats.md has the rules for changing a format.
  */
 import type * as z from 'zod';
 import { jsonOf } from '../unknown-values.ts';
@@ -20,7 +20,10 @@ export interface Format<T> {
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** The data exists, but this version of Skep cannot use it. The caller must neither change it nor treat it as missing. */
+/**
+ * The data exists, but this version of Skep cannot use it. The caller must neither change it nor treat it as
+ * missing.
+ */
 export class UnreadableData extends Error {
   override readonly name = 'UnreadableData';
   readonly code: 'newer-format' | 'damaged';
@@ -53,7 +56,10 @@ export function parseStored<T>(format: Format<T>, text: string, place: string): 
   return readStored(format, data, place);
 }
 
-/** Returns a stored version as a number. Labels and tags have it as text. Throws `UnreadableData` if it is above `latest`. */
+/**
+ * Returns a stored version as a number. Labels and tags have it as text. Throws `UnreadableData` if it is
+ * above `latest`.
+ */
 export function knownVersion(found: unknown, latest: number, place: string): number {
   const version = Number(found ?? 1);
   if (!Number.isInteger(version))

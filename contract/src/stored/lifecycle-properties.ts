@@ -1,4 +1,7 @@
-/** CloudFormation stores the properties of each custom resource, and sends them again to whichever release is deployed by then. */
+/**
+ * CloudFormation stores the properties of each custom resource, and sends them again to whichever release is
+ * deployed by then.
+ */
 import { LifecycleProperties } from '../aws/lambdas.ts';
 import type { Format } from './format.ts';
 
@@ -8,7 +11,8 @@ export const lifecycleFormat: Format<LifecycleProperties> = {
   schema: LifecycleProperties,
   version: LIFECYCLE_FORMAT,
   versionOf: ({ Format }) => Format,
-  // The cluster of 4efb16c0 lacks these two. Only its deletion can reach a later release, and that needs no bucket.
+  // The cluster of 4efb16c0 lacks these two. Only its deletion can reach a later release, and that needs no
+  // bucket.
   migrations: { 1: (properties) => ({ DiskPolicy: 'Retain', Bucket: '', ...properties }) },
   remedy: 'Deploy the stack again with the version of Skep that has created it.',
 };

@@ -3,7 +3,10 @@ import { BUNDLE_FORMAT, RunRecord } from '../study/bundle.ts';
 import { StudyManifest } from '../study/study.ts';
 import type { Fields, Format } from './format.ts';
 
-/** Both 4efb16c0 and 0cddb55c wrote this version and the format 1, although only the first had the action `upgrade`. */
+/**
+ * Both 4efb16c0 and 0cddb55c wrote this version and the format 1, although only the first had the action
+ * `upgrade`.
+ */
 const FIRST_VERSION = '0.1.0';
 
 export const runRecordFormat: Format<RunRecord> = {
@@ -17,7 +20,7 @@ export const runRecordFormat: Format<RunRecord> = {
     }),
   },
   remedy:
-    'Restore it. In a study, you can also delete the run’s folder, so that `skep run` repeats that run.',
+    'Restore it. In a study, you can also move the run’s folder away. The build of Skep that has begun the study can then repeat that run.',
 };
 
 const withoutUpgradeKind = (fault: Fields) =>
@@ -30,8 +33,9 @@ export const studyManifestFormat: Format<StudyManifest> = {
 };
 
 /**
- * Converts the fields of a scenario that this version of Skep has saved, so that today's schema reads them. The result is good only
- * for a report, which takes the timeline from the events. A run would lack the actions that no longer exist.
+ * Converts the fields of a scenario that this version of Skep has saved, so that today's schema reads them.
+ * The result is good only for a report, which takes the timeline from the events. A run would lack the
+ * actions that no longer exist.
  */
 export function savedScenario(version: string, scenario: unknown): unknown {
   if (version !== FIRST_VERSION) return scenario;

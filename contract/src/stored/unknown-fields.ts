@@ -1,6 +1,7 @@
 /**
- * A later release may add fields to what it stores. An earlier one must neither fail on them nor drop them, because the user
- * may go back and forth. Many stored values have the strict schemas of the files that people write, so this works with those too.
+ * A later release may add fields to what it stores. An earlier one must neither fail on them nor drop them,
+ * because the user may go back and forth. Many stored values have the strict schemas of the files that people
+ * write, so this works with those too.
  */
 import type * as z from 'zod';
 
@@ -8,7 +9,8 @@ type Path = readonly PropertyKey[];
 
 /** Like `safeParse`, but a strict object may have further fields. The result lacks them. */
 export function parseIgnoringUnknownFields<T>(schema: z.ZodType<T>, data: unknown): z.ZodSafeParseResult<T> {
-  // Most schemas read one small file, for which zod would need longer to compile code than to interpret the schema.
+  // Most schemas read one small file, for which zod would need longer to compile code than to interpret the
+  // schema.
   const result = schema.safeParse(data, { jitless: true });
   const paths = result.success ? [] : unknownPaths(result.error.issues);
   if (paths.length === 0) return result;
@@ -38,8 +40,8 @@ export type KeepUnknownFields = (next: object) => object;
 /**
  * Compares a stored object with what its schema has read. Returns undefined if it has no unknown fields.
  *
- * An unknown field inside a known one lasts only as long as that is unchanged. For example, a new spec must not inherit a
- * setting of the old one that this release cannot even show.
+ * An unknown field inside a known one lasts only as long as that is unchanged. For example, a new spec must
+ * not inherit a setting of the old one that this release cannot even show.
  */
 export function unknownFieldsOf(stored: unknown, read: object): KeepUnknownFields | undefined {
   const fields = Object.entries(Object(stored))

@@ -169,7 +169,10 @@ export class ClusterRecord implements ClusterState {
     return { key, expectedVersion, put: (this.#unknownFields.get(key)?.(value) ?? value) as Json };
   }
 
-  /** Replaces the whole copy with rows read from the store. Throws `UnreadableData`, and then keeps the old copy. */
+  /**
+   * Replaces the whole copy with rows read from the store. Throws `UnreadableData`, and then keeps the old
+   * copy.
+   */
   load(rows: readonly Row[]): void {
     const known = rows.flatMap((row) => {
       const [table = '', ...id] = row.key.slice(ClusterRecord.prefix(this.uid).length).split('/');

@@ -16,6 +16,7 @@ import {
   inNodeOrder,
   planDisks,
   rulesOf,
+  UnreadableData,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
@@ -247,7 +248,10 @@ export async function asRequest<T>(call: () => Promise<T>): Promise<T> {
     return await call();
   } catch (error) {
     if (error instanceof DataLossRefused || error instanceof ProblemError) throw error;
-    const detail = `The runner has failed with its disks (${messageOf(error)}). Try again.`;
+    const detail =
+      error instanceof UnreadableData
+        ? error.message
+        : `The runner has failed with its disks (${messageOf(error)}). Try again.`;
     throw new ProblemError({ code: 'disks-unavailable', detail }, { cause: error });
   }
 }

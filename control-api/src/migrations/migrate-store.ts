@@ -1,7 +1,8 @@
 /**
  * Brings each cluster of a store to the current format, before the control API starts.
  *
- * A cluster does not fit into one commit, so the steps are ordered such that a crash at any point only repeats them:
+ * A cluster does not fit into one commit, so the steps are ordered such that a crash at any point only
+ * repeats them:
  * 1. Copy its rows to `copy/format-1/`. The copy of the name row comes last, and says that the copy is whole.
  * 2. Stop its machines, whose agents could not talk to this control API.
  * 3. Let the runner adopt its disks.
@@ -55,7 +56,10 @@ export async function migrateStore(components: MigrationComponents): Promise<voi
   for (const migrate of migrations) await migrate();
 }
 
-/** In format 1, the Lambda functions kept the id of each volume in a row, which may outlast its cluster. Only the tags record a disk now. */
+/**
+ * In format 1, the Lambda functions kept the id of each volume in a row, which may outlast its cluster. Only
+ * the tags record a disk now.
+ */
 async function migrateVolumeRows(store: Store): Promise<void> {
   for (const { key, version, value } of await store.list(tableKeys.disks())) {
     if (Object(value).state !== 'created') continue;
@@ -93,7 +97,7 @@ async function prepare(components: MigrationComponents, nameRow: Row): Promise<(
       const listen = (record.slots.get(slot) ?? record.removedSlots.get(slot))?.addresses?.listen;
       return { slot, address: listen?.host === undefined ? undefined : (listen as Address) };
     });
-    await adoptDisks({ name, uid, disks });
+    await adoptDisks({ name, uid, createdAtMs: record.about.createdAtMs, disks });
     await replaceRows(store, prefix, rows);
     const put = { ...Object(nameRow.value), format: STORE_FORMAT };
     await commit(store, [{ key: nameRow.key, expectedVersion: nameRow.version, put }]);

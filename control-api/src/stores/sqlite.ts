@@ -40,8 +40,9 @@ export class SqliteStore implements Store, Journal {
   readonly #subscribers = new Subscribers();
 
   /**
-   * Opens or creates the file. Throws `UnreadableData` if it is newer, and `StoreError` on any other failure, for example if the file is in use. A temporary store survives
-   * a crash of its process, but not a power cut.
+   * Opens or creates the file. Throws `UnreadableData` if it is newer, and `StoreError` on any other failure,
+   * for example if the file is in use. A temporary store survives a crash of its process, but not a power
+   * cut.
    */
   constructor(path: string, { isTemporary = false } = {}) {
     requireKnownFormat(path);
@@ -172,14 +173,20 @@ function rowOf(row: Record<string, unknown>): Row {
   };
 }
 
+const hints: readonly [RegExp, string][] = [
+  [/locked|busy/, ' (is another control API running on this state directory?)'],
+  [
+    /malformed|not a database/,
+    '. Restore the file from a backup, or move it away to start with an empty store',
+  ],
+];
+
 function attempt<T>(what: string, action: () => T): T {
   try {
     return action();
   } catch (error) {
     const reason = messageOf(error);
-    const hint = /locked|busy/.test(reason)
-      ? ' (is another control API running on this state directory?)'
-      : '';
+    const [, hint = ''] = hints.find(([pattern]) => pattern.test(reason)) ?? [];
     throw new StoreError(`${what}: ${reason}${hint}`, { cause: error });
   }
 }

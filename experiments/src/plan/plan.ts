@@ -175,7 +175,10 @@ export function planOfManifest(manifest: StudyManifest): StudyPlan {
   return { ...planStudy(manifest.scenario, options), manifest };
 }
 
-/** Throws `ScenarioError` if another version of Skep has begun a study that this one cannot run as it is written. */
+/**
+ * Throws `ScenarioError` if another version of Skep has begun a study that this one cannot run as it is
+ * written.
+ */
 export function requireRunnable(manifest: StudyManifest, version: string): void {
   if (manifest.versions.skep !== version) planStudy(manifest.scenario, { ...manifest, version });
 }

@@ -49,7 +49,10 @@ export class StudyStore {
     this.#archive = archive;
   }
 
-  /** Returns the jobs, oldest first. Rejects with `UnreadableData`, because a new study could otherwise take the id of a skipped one. */
+  /**
+   * Returns the jobs, oldest first. Rejects with `UnreadableData`, because a new study could otherwise take
+   * the id of a skipped one.
+   */
   async load(): Promise<Job[]> {
     const folder = join(this.#directory, 'jobs');
     mkdirSync(folder, { recursive: true });

@@ -124,7 +124,8 @@ async function remove(request: ResourceRequest): Promise<Attributes> {
   try {
     data = readProperties(event);
   } catch (error) {
-    // These properties have made the creation fail at once. Any other resource may have machines, which need their teardown.
+    // These properties have made the creation fail at once. Any other resource may have machines, which need
+    // their teardown.
     if (id === NOT_CREATED) return {};
     throw error;
   }

@@ -70,8 +70,9 @@ export interface Cursor extends Position {
 }
 
 /**
- * Opens or creates a store. Replaces a file that is damaged, newer or not a database, because partners and seeds can
- * supply the rows again. If a call meets damage later, the next start replaces the file. Rejects with HostError, as all of the store's methods do if the disk fails.
+ * Opens or creates a store. Replaces a file that is damaged, newer or not a database, because partners and
+ * seeds can supply the rows again. If a call meets damage later, the next start replaces the file. Rejects
+ * with HostError, as all of the store's methods do if the disk fails.
  */
 export async function openIndexStore(
   host: Host,

@@ -1,4 +1,7 @@
-/** `skep aws migrate` prepares a stack of format 1 for a deployment of this version. The new control API migrates the table itself. */
+/**
+ * `skep aws migrate` prepares a stack of format 1 for a deployment of this version. The new control API
+ * migrates the table itself.
+ */
 import { countOf } from '@skep/contract/words';
 import { Command } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';

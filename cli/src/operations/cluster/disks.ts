@@ -53,6 +53,8 @@ export async function findDisks(context: Context, flags: DiskFlags): Promise<Dis
 
 function withoutApi({ output }: Context, error: unknown): undefined {
   if (!(error instanceof CliError) || error.exitCode === exitCodes.usage) throw error;
+  // The runner lists the disks of an older format only after their migration.
+  if (error.code === 'older-format') throw error;
   if (error.code !== 'unreachable') output.note(`skep: ${error.message}`);
 }
 

@@ -55,7 +55,10 @@ export function clusterCommand(name: string, help = ''): Command {
   return withApiOptions(command);
 }
 
-/** Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. See `DaemonStart` for `mayUpgrade`. */
+/**
+ * Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. See
+ * `DaemonStart` for `mayUpgrade`.
+ */
 export async function connect(
   context: Context,
   flags: ApiFlags,

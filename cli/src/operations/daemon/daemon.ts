@@ -104,7 +104,10 @@ async function usableDaemon(directory: string, clock: Clock): Promise<DaemonReco
   return undefined;
 }
 
-/** Returns the daemon if it runs and this version can use it. With `mayUpgrade`, it replaces one of format 1. Rejects with `CliError`. */
+/**
+ * Returns the daemon if it runs and this version can use it. With `mayUpgrade`, it replaces one of format 1.
+ * Rejects with `CliError`.
+ */
 export async function currentDaemon(
   directory: string,
   start: DaemonStart,
@@ -113,7 +116,10 @@ export async function currentDaemon(
   return record && (await hasFormat1(record)) ? ensureDaemon(directory, undefined, start) : record;
 }
 
-/** Stops a control API of format 1, so that the next one migrates its store. Its nodes run until that one stops them. */
+/**
+ * Stops a control API of format 1, so that the next one migrates its store. Its nodes run until that one
+ * stops them.
+ */
 async function retireFormat1(
   directory: string,
   old: DaemonRecord,
@@ -191,12 +197,18 @@ async function startTunnel(directory: string, runner: RunnerChoice, { clock, sig
 async function startLocally(
   directory: string,
   runner: RunnerChoice,
-  { onNote }: DaemonStart,
+  { clock, signal, onNote }: DaemonStart,
 ): Promise<DaemonRecord> {
   writePrivately(runnerFile(directory), JSON.stringify(runner));
   const token = ensureToken(directory);
+  const stateDirectory = join(directory, 'control-api');
+  // A command that was killed during a long start has left its control API without a record, and with the
+  // store's lock.
+  const unrecorded = readProcessRecord(join(stateDirectory, 'owner.json'), Identity);
+  if (unrecorded !== undefined) await stopControlApi(unrecorded, clock, signal);
   const api = await startControlApi({
-    stateDirectory: join(directory, 'control-api'),
+    stateDirectory,
+    signal,
     // 0 picks a free port. But if clusters exist, the control API reuses the port that their agents know.
     port: runner.apiPort ?? 0,
     adminTokenFile: tokenFile(directory),

@@ -1,11 +1,17 @@
-/** The control API of 4efb16c0 has another REST API and an older store. No command can use it, so they replace it or say how. */
+/**
+ * The control API of 4efb16c0 has another REST API and an older store. No command can use it, so they replace
+ * it or say how.
+ */
 import type { DaemonRecord } from '../../api/records.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 
 const PROBE_MS = 10_000;
 
-/** Two releases call themselves 0.1.0, and only the later one lists disks. A control API that does not answer counts as current. */
+/**
+ * Two releases call themselves 0.1.0, and only the later one lists disks. A control API that does not answer
+ * counts as current.
+ */
 export async function hasFormat1({ url, token, version }: DaemonRecord): Promise<boolean> {
   if (version !== undefined) return false;
   const request = {
@@ -24,10 +30,11 @@ export async function hasFormat1({ url, token, version }: DaemonRecord): Promise
 export function format1Refusal(helmUpgrade?: string): CliError {
   const remedy = helmUpgrade
     ? `To upgrade it, run \`${helmUpgrade}\`, where IMAGE is this version's image.`
-    : 'To upgrade it, run `skep up`. To upgrade it and stop its cluster, run `skep down`.';
+    : '`skep up` upgrades it, and so does `skep down`.';
   return new CliError(
     'older-format',
     exitCodes.refused,
-    `The control API is from an earlier Skep, with the format 1. Nothing was changed. ${remedy} That restarts all nodes, and keeps their disks. See docs/how-to/upgrade-skep.md.`,
+    `The control API is from an earlier Skep, with the format 1. Nothing was changed. ${remedy} ` +
+      'The upgrade stops all nodes, and keeps their disks. There is no way back, so read docs/how-to/upgrade-skep.md first.',
   );
 }

@@ -101,7 +101,9 @@ export const awsRunner: Runner = {
   runs: remoteRuns(AWS_OVERHEAD_MS, launchMs, sessionOf),
   connect: sessionOf,
   async disks(context, flags) {
-    const { account } = await resolveDeployment(context, { ...flags, stack: flags.stack ?? DEFAULT_STACK });
+    const target = await resolveDeployment(context, { ...flags, stack: flags.stack ?? DEFAULT_STACK });
+    const { account, stack } = target;
+    await (await import('./format-1.ts')).requireMigration(target, await account.stack(stack));
     return (await import('./disks.ts')).openDisks(account, flags.stack);
   },
   reservation: async (size) => ({ cpus: (await import('./cost/run-price.ts')).vcpusOfRun(size) }),

@@ -102,7 +102,10 @@ export function machineLabels(owner: string, machine: MachineRef): Labels {
   };
 }
 
-/** Returns the machine that the labels identify, or undefined if they are missing or inconsistent. Throws `UnreadableData`. */
+/**
+ * Returns the machine that the labels identify, or undefined if they are missing or inconsistent. Throws
+ * `UnreadableData`.
+ */
 export function machineOf(compute: Pick<Compute, 'hash'>, from: Labels): MachineRef | undefined {
   knownVersion(from[labels.format], 1, `The machine of ${from[labels.slot]}`);
   const clusterUid = from[labels.cluster];

@@ -1,6 +1,7 @@
 /**
- * In format 1, the tag `skep:cluster` had the name of the deployment, and granted the functions their access. Today's functions may not
- * touch such resources, so `skep aws migrate` does this part with the user's own rights.
+ * In format 1, the tag `skep:cluster` had the name of the deployment, and granted the functions their access.
+ * Today's functions may not touch such resources, so `skep aws migrate` does this part with the user's own
+ * rights.
  */
 import {
   CreateTagsCommand,
@@ -51,7 +52,10 @@ export async function findOldResources(client: EC2Client, deployment: string): P
   };
 }
 
-/** Gives each volume today's tags, with one call. The volume of a cluster that the table no longer has gets the cluster `earlier-UID`. */
+/**
+ * Gives each volume today's tags, with one call. The volume of a cluster that the table no longer has gets
+ * the cluster `earlier-UID`.
+ */
 export async function adoptVolumes(
   { ec2, store }: { ec2: EC2Client; store: Store },
   deployment: string,
@@ -78,8 +82,9 @@ export async function adoptVolumes(
 }
 
 /**
- * The watchdog function would launch old machines again once the control API is silent. A heartbeat from the future keeps it quiet,
- * until the new control API writes a real one. Resolves with false if a control API has written one at the same time.
+ * The watchdog function would launch old machines again once the control API is silent. A heartbeat from the
+ * future keeps it quiet, until the new control API writes a real one. Resolves with false if a control API
+ * has written one at the same time.
  */
 export async function silenceWatchdog(store: Store): Promise<boolean> {
   const key = tableKeys.heartbeat;

@@ -1,6 +1,7 @@
 /**
- * Docker cannot change the labels of a volume, so each disk is copied to a new one. The old volume stays until its cluster is
- * stopped. No machine gets the new one before the migration has ended, so a repeated copy overwrites nothing of value.
+ * Docker cannot change the labels of a volume, so each disk is copied to a new one. The old volume stays
+ * until its cluster is stopped. No machine gets the new one before the migration has ended, so a repeated
+ * copy overwrites nothing of value.
  */
 import { defined } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';

@@ -2,16 +2,15 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Clock } from '@skep/host';
 import { Namespaces } from '@skep/linux/namespaces';
 import { ProcessDirectories } from '../../launchers/process/directories.ts';
 import { ProcessDisks } from '../../launchers/process/disks.ts';
 import type { AdoptDisks } from './old-disks.ts';
 
-export function adoptProcessDisks(clock: Clock, machinesDirectory: string): AdoptDisks {
+export function adoptProcessDisks(machinesDirectory: string): AdoptDisks {
   const directories = new ProcessDirectories(machinesDirectory);
   const store = new ProcessDisks(machinesDirectory);
-  return async ({ name, uid, disks }) => {
+  return async ({ name, uid, createdAtMs, disks }) => {
     // The new agents would otherwise run in the shared process of the old build.
     await new Namespaces([]).forget(directories.network(uid));
     for (const { slot, address } of disks) {
@@ -22,7 +21,7 @@ export function adoptProcessDisks(clock: Clock, machinesDirectory: string): Adop
       if (![old, own, ofUser].some((path) => existsSync(path))) continue;
       await mkdir(dirname(own), { recursive: true, mode: 0o700 });
       if (existsSync(old)) await rename(old, own);
-      await store.record(id, { cluster: name, slot, createdAtMs: clock.wallTime(), createdBy: uid, address });
+      await store.record(id, { cluster: name, slot, createdAtMs, createdBy: uid, address });
     }
   };
 }

@@ -1,4 +1,7 @@
-/** Converts the rows of one cluster from format 1 (4efb16c0) to format 2. This is pure. It passes on the fields that it does not name. */
+/**
+ * Converts the rows of one cluster from format 1 (4efb16c0) to format 2. This is pure. It passes on the
+ * fields that it does not name.
+ */
 import { type Abilities, type Fields, isProgram, numberOf, OTHERS, prefixOf, roleOf } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { type Format1Spec, format1Sizes, fromFormat1Spec } from './spec.ts';
@@ -81,8 +84,8 @@ function runSettingsOf({ ephemeral, watches, usageMetrics, capture, entryLog }: 
 }
 
 /**
- * Format 2 has no settings for single nodes. Such a node gets a version of the spec for itself, because its old program might
- * not read the data of the new one. The current spec moves behind those versions.
+ * Format 2 has no settings for single nodes. Such a node gets a version of the spec for itself, because its
+ * old program might not read the data of the new one. The current spec moves behind those versions.
  */
 function versionsOf(about: About, earlier: ReadonlyMap<number, Format1Spec>, slots: readonly Slot[]) {
   const specs = new Map(earlier);

@@ -1,4 +1,7 @@
-/** Converts a cluster's spec of 4efb16c0. That release counted programs as peers, and stored all defaults and a run's settings in the spec. */
+/**
+ * Converts a cluster's spec of 4efb16c0. That release counted programs as peers, and stored all defaults and
+ * a run's settings in the spec.
+ */
 import { type Fields, type GroupLayout, isProgram } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 

@@ -15,8 +15,8 @@ export interface Format1Update extends Omit<UpdateView, 'starting' | 'toAdd'> {
 }
 
 /**
- * A running update ends as cancelled, because the migration replaces the machines that it watches. Each node keeps its version of the
- * spec, so the next `skep up` or deployment resumes the work.
+ * A running update ends as cancelled, because the migration replaces the machines that it watches. Each node
+ * keeps its version of the spec, so the next `skep up` or deployment resumes the work.
  */
 export function fromFormat1Update(old: Format1Update, groupOf: (slot: string) => string): Fields {
   const { id, startedAtMs, changedAtMs, takesOutdated, request, warnings, log, failure, message } = old;

@@ -40,7 +40,10 @@ async function changedDefaults(
   });
 }
 
-/** Today's functions have no access to the machines and the disks of format 1. They would stay behind, and cost money. */
+/**
+ * Today's functions have no access to the machines and the disks of format 1. They would stay behind, and
+ * cost money.
+ */
 async function migration(request: ResourceRequest, before: Settings, after: Settings): Promise<string[]> {
   // Only the step from 0.1.0 to a later version can meet them.
   if (before.Defaults !== undefined || after.Defaults === undefined) return [];
