@@ -1,6 +1,8 @@
 /** Tests `skep aws connect` with moto and a real control API. fake-tunnel.js replaces Session Manager. */
+
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { version } from '@skep/host/version';
 import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createOutputsStack } from './outputs-stack.ts';
@@ -64,7 +66,8 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
     expect(readFileSync(connection.tokenFile, 'utf8').trim()).toBe(token);
 
     const status = await runCli(['status', '--json'], state);
-    const empty = { api: connection.api, page: connection.page, clusters: [], disks: [] };
+    const release = { version, build: expect.stringMatching(/^[0-9a-f]{12}$/) };
+    const empty = { api: connection.api, page: connection.page, ...release, clusters: [], disks: [] };
     expect(JSON.parse(status.stdout)).toEqual(empty);
     const byHand = ['status', '--json', '--api', connection.api, '--token-file', connection.tokenFile];
     expect(JSON.parse((await runCli(byHand, join(directory, 'elsewhere'))).stdout)).toEqual(empty);
