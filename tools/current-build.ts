@@ -35,7 +35,7 @@ const sourcePatterns = [
   // npm's hidden lockfile represents all dependencies.
   'node_modules/.package-lock.json',
 ];
-/** How long to keep old builds. `keepBuild` in the command resets the age of a build that is in use. */
+/** How long to keep a build that no process uses, so that `skep upgrade --back` can return to it. */
 const KEPT_MS = 7 * 24 * 3_600_000;
 
 /** Returns the folder of the build, after a new build if a source has changed. Rejects if that build fails. */
@@ -68,13 +68,18 @@ async function rebuild(): Promise<string> {
   // Use the start time, so that a file edited during the build triggers another build.
   utimesSync(draft, startedAt, startedAt);
   renameSync(draft, recordFile);
-  removeOldBuilds();
+  await removeOldBuilds();
   return folder;
 }
 
-function removeOldBuilds(): void {
+/** Each process of a build has the path of one of its files in its command line. */
+async function removeOldBuilds(): Promise<void> {
+  const { allCommandLines } = await import('@skep/host/process-identity');
+  const commandLines = allCommandLines();
   for (const name of readdirSync(dist)) {
     const path = join(dist, name);
+    if (commandLines.some((line) => line.includes(`/dist/${name}/`)))
+      utimesSync(path, new Date(), new Date());
     // Another build may be renaming or removing the file.
     const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
     if (Date.now() - modifiedMs > KEPT_MS) rmSync(path, { recursive: true, force: true });

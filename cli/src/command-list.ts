@@ -67,6 +67,11 @@ export const commandGroups: Readonly<Record<string, Readonly<Record<string, Comm
       description: 'Show or cancel a rolling update',
       load: async () => (await import('./commands/cluster/update.ts')).updateCommand,
     },
+    upgrade: {
+      usage: '[options]',
+      description: 'Bring the control API to this version of Skep, or go back, while programs keep running',
+      load: async () => (await import('./commands/cluster/upgrade.ts')).upgradeCommand,
+    },
     kill: {
       usage: '[options] <nodes>',
       description: 'Kill nodes without warning, so that the cluster must detect the failure',

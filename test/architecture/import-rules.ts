@@ -115,7 +115,7 @@ const cliLayers = [
   ['commands'],
   ['study', 'hunt', 'demo', 'service', 'container', 'playground'].map((name) => `operations/${name}`),
   ['operations/run', 'operations/cluster'],
-  ['operations/assignment', 'operations/watch'],
+  ['operations/assignment', 'operations/watch', 'operations/upgrade'],
   ['operations/scenario', 'operations/daemon', 'operations/torrent'],
   ['runners/registry', 'runners/exec-lines'],
   ['sim', 'process', 'docker', 'kubernetes', 'aws'].map((name) => `runners/${name}`),

@@ -6,6 +6,7 @@ import { HostError, type HttpInit } from '@skep/host';
 import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
 import { readDaemonRecord } from './records.ts';
+import { explainVersion } from './versions.ts';
 
 export interface ApiTarget {
   readonly url: string;
@@ -47,7 +48,7 @@ export function clientOptions<Raw>(
       );
     }
   };
-  return { baseUrl, fetch, ...(token === undefined ? {} : { token }) };
+  return { baseUrl, fetch, explainVersion, ...(token === undefined ? {} : { token }) };
 }
 
 /**

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { isAlive, type ProcessIdentity } from '@skep/host/process-identity';
 import * as z from 'zod';
-import { readOrEmpty, readRecord } from '../basics/private-files.ts';
+import { readOrEmpty, readProcessRecord, readRecord } from '../basics/private-files.ts';
 
 export interface DaemonRecord {
   readonly url: string;
@@ -18,9 +18,14 @@ export const Address = z.object({
   pid: z.int().min(2),
   startTime: z.string().min(1),
   version: z.string().optional(),
+  build: z.string().optional(),
+  /** The folder of that build. A restart after a crash uses it, so that only an upgrade changes the version. */
+  folder: z.string().optional(),
 });
 
 export const addressFile = (directory: string): string => join(directory, 'control-api.json');
+
+export const logFile = (directory: string): string => join(directory, 'control-api.log');
 
 export const tokenFile = (directory: string): string => join(directory, 'admin-token');
 
@@ -37,11 +42,17 @@ export function readAddress(path: string): z.infer<typeof Address> | undefined {
   );
 }
 
+const Identity = z.object({ pid: z.int(), startTime: z.string() });
+
+/** Reads a file that names a process, which may have ended. */
+export const readIdentity = (path: string): ProcessIdentity | undefined => readProcessRecord(path, Identity);
+
 /** Reads the two files that describe a control API. Returns undefined if their process is not running. */
 export function readRunningApi(addressPath: string, tokenPath: string): DaemonRecord | undefined {
   const address = readAddress(addressPath);
   const token = readOrEmpty(tokenPath).trim();
   if (address === undefined || token === '') return undefined;
-  const { url, version, ...identity } = address;
+  const { url, version, pid, startTime } = address;
+  const identity = { pid, startTime };
   return isAlive(identity) ? { url, token, process: identity, version } : undefined;
 }

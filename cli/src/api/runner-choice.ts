@@ -23,6 +23,15 @@ export const RunnerChoice = z.strictObject({
 });
 export type RunnerChoice = z.infer<typeof RunnerChoice>;
 
+/** Each version of Skep has its own default image. */
+export const isDefaultImage = (image: string | undefined): boolean =>
+  /^skep:\d+\.\d+\.\d+$/.test(image ?? '');
+
+/** Gives the settings the default image of this version, unless the user has chosen another. */
+export function withImageOf(version: string, choice: RunnerChoice): RunnerChoice {
+  return isDefaultImage(choice.image) ? { ...choice, image: `skep:${version}` } : choice;
+}
+
 /** The environment variables that pass the settings to the control API. */
 export function runnerEnvironment({
   name,

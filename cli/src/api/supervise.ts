@@ -2,7 +2,6 @@
 import type { Clock } from '@skep/host';
 import { type Backoff, backoffMs, sleep } from '@skep/host/timing';
 import { describeFailure } from '../basics/failure.ts';
-import { keepBuild } from '../basics/programs.ts';
 
 export interface Supervised {
   /** False once the control API has been stopped on purpose. */
@@ -25,7 +24,6 @@ export async function supervise(api: Supervised, clock: Clock, signal: AbortSign
   let startedMs = clock.now();
 
   while (api.isWanted()) {
-    keepBuild(new Date(clock.wallTime()));
     if (!api.isRunning()) {
       crashes = clock.now() - startedMs > STABLE_MS ? 1 : crashes + 1;
       // Restart immediately after the first crash, then back off exponentially.

@@ -1,5 +1,4 @@
 /** The build that this command runs from. tools/build.ts puts all programs and pages in one folder. */
-import { utimesSync } from 'node:fs';
 import { join, sep } from 'node:path';
 
 /** Returns the path of a file in the build, such as `control-api.mjs`. */
@@ -12,15 +11,6 @@ export const isInstalled = import.meta.dirname.split(sep).includes('node_modules
 export const modulesFolder = isInstalled
   ? join(import.meta.dirname.split(`${sep}node_modules${sep}`)[0]!, 'node_modules')
   : builtFile('../../../node_modules');
-
-/** Updates the build's modification time, so that a clone does not delete it while it is in use. */
-export function keepBuild(now: Date): void {
-  try {
-    utimesSync(import.meta.dirname, now, now);
-  } catch {
-    // A service may run from a folder that its account cannot change.
-  }
-}
 
 /** The root of a clone. This source file and the built command are both three folders below it. */
 export const cloneRoot = join(import.meta.dirname, '../../../');

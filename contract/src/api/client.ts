@@ -1,6 +1,8 @@
 /** Typed clients, derived from endpoint tables. */
 import type * as z from 'zod';
+import { type ParseOptions, type Parser, parseIgnoringUnknownParts } from '../stored/unknown-fields.ts';
 import { jsonOf } from '../unknown-values.ts';
+import { version } from '../versions.ts';
 import { ApiError } from './api-error.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { Problem } from './problem.ts';
@@ -63,19 +65,11 @@ export interface ApiClientOptions<Raw = Response> {
   readonly token?: string;
   readonly fetch: Fetch<Raw>;
   readonly parsing?: ParseOptions;
-}
-
-/** With `jitless`, zod compiles no code for a schema. That saves time if a process parses only a few answers. */
-interface ParseOptions {
-  readonly jitless?: boolean;
-}
-
-/** The part of a schema that the client needs. */
-export interface Parser<T = unknown> {
-  safeParse(
-    json: unknown,
-    options?: ParseOptions,
-  ): { readonly success: true; readonly data: T } | { readonly success: false };
+  /**
+   * Returns the sentences that name both versions of Skep, and the remedy. The client adds them to each error that another
+   * version of the control API can cause.
+   */
+  readonly explainVersion?: (ofControlApi: string) => string;
 }
 
 /** The part of an `Endpoint` that the client needs. */
@@ -97,9 +91,41 @@ export function createClient<
 ): ClientOf<E, Raw> {
   const methods = Object.entries(endpoints).map(([name, endpoint]) => [
     name,
-    (input: LooseInput) => call(options, endpoint, problem, input),
+    (input: LooseInput) =>
+      call(options, endpoint, problem, input).catch(async (error) => {
+        throw await withVersions(error, options);
+      }),
   ]);
   return Object.fromEntries(methods) as ClientOf<E, Raw>;
+}
+
+const HEALTH_TIMEOUT_MS = 5_000;
+
+/** Whether the control API lacks the endpoint or a field of the request, or has sent an answer that this client cannot read. */
+function mayBeOfOtherVersion({ status, problem }: ApiError): boolean {
+  if (problem === undefined) return status < 500;
+  const isUnknownPath = status === 404 && problem.detail.startsWith('Unknown path');
+  return isUnknownPath || status === 405 || problem.issues !== undefined;
+}
+
+async function withVersions(
+  error: unknown,
+  { baseUrl, fetch, explainVersion }: ApiClientOptions<BasicResponse>,
+): Promise<unknown> {
+  if (explainVersion === undefined || !(error instanceof ApiError) || !mayBeOfOtherVersion(error))
+    return error;
+  const health = await fetch(`${baseUrl}/healthz`, {
+    method: 'GET',
+    headers: {},
+    timeoutMs: HEALTH_TIMEOUT_MS,
+  })
+    .then((response) => response.text())
+    .catch(() => '');
+  const theirs = Object(jsonOf(health)).version;
+  if (typeof theirs !== 'string' || theirs === version) return error;
+  const detail = `${error.message.replace(/\.$/, '')}. ${explainVersion(theirs)}`;
+  // Callers print the invalid fields in place of the message, but here the version is the more likely cause.
+  return new ApiError(error.status, detail, error.problem && { ...error.problem, detail, issues: undefined });
 }
 
 interface LooseInput extends CallOptions {
@@ -164,12 +190,9 @@ export function parseAnswer<T>(
   options?: ParseOptions,
 ): T {
   if (status >= 300) throw apiErrorOf(status, text, problem);
-  const parsed = endpoint.response.safeParse(jsonOf(text), options);
+  const parsed = parseIgnoringUnknownParts(endpoint.response, jsonOf(text), options);
   if (parsed.success) return parsed.data;
-  throw new ApiError(
-    status,
-    `${endpoint.method} ${endpoint.path} returned an unexpected response: check that the client and the control API have the same version`,
-  );
+  throw new ApiError(status, `${endpoint.method} ${endpoint.path} returned an unexpected response`);
 }
 
 function pathOf(template: string, input: LooseInput): string {
@@ -184,11 +207,14 @@ function pathOf(template: string, input: LooseInput): string {
 }
 
 function apiErrorOf(status: number, text: string, parser: Parser<Problem>): ApiError {
-  const problem = parser.safeParse(jsonOf(text));
-  return problem.success
-    ? new ApiError(status, problem.data.detail, problem.data)
-    : new ApiError(
-        status,
-        `the server returned status ${status} and does not appear to be a Skep control API`,
-      );
+  const json = jsonOf(text);
+  const problem = parser.safeParse(json);
+  if (problem.success) return new ApiError(status, problem.data.detail, problem.data);
+  // A later release may have further codes.
+  const { type, detail } = Object(json);
+  if (String(type).startsWith('urn:skep:problem:')) return new ApiError(status, String(detail));
+  return new ApiError(
+    status,
+    `the server returned status ${status} and does not appear to be a Skep control API`,
+  );
 }

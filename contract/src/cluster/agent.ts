@@ -140,7 +140,7 @@ export type AgentConfig = z.infer<typeof AgentConfig>;
 
 /** The agent saves its token before it sends this request, so it can retry if the response is lost. */
 export const JoinRequest = z
-  .strictObject({
+  .object({
     machine: MachineId,
     attempt: z.int().min(1),
     joinSecret: z.string().regex(/^[0-9a-f]{64}$/),
@@ -178,7 +178,7 @@ export const AgentEvent = z
 export type AgentEvent = z.infer<typeof AgentEvent>;
 
 export const Report = z
-  .strictObject({
+  .object({
     machine: MachineId,
     attempt: z.int().min(1),
     state: z.enum(['joined', 'serving', 'stopping']),
@@ -195,7 +195,7 @@ export const Report = z
     traffic: NodeTraffic.optional(),
     instance: InstanceCounters.optional(),
     ring: z
-      .strictObject({
+      .object({
         role: z.enum(['follower', 'candidate', 'leader']),
         term: z.int().min(0),
         configurationVersion: z.int().min(0),

@@ -12,6 +12,7 @@ import { InstanceCounters } from './instance.ts';
 import { OTHERS } from './members.ts';
 import { Owner, RunSettings } from './owner.ts';
 import { MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
+import { AgentVersion } from './protocol.ts';
 import { PublicSwarm } from './public-fields.ts';
 import { UpdateView } from './redeployment.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
@@ -177,7 +178,7 @@ export const ClusterSpec = z
       .min(1_000)
       .optional()
       .describe(
-        'An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. Lasting clusters on AWS and Kubernetes have no limit.',
+        'An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. In a lasting cluster, programs have no limit by default, and on AWS and Kubernetes no node has one.',
       ),
     redeploymentsPerSlot: z
       .int()
@@ -280,6 +281,7 @@ export const NodeView = z
       ),
     placement: MachinePlacement.optional(),
     revision: Revision.optional(),
+    agent: AgentVersion.optional().describe('Missing until the machine has joined.'),
     specVersion: z
       .int()
       .optional()
@@ -343,7 +345,11 @@ export const ClusterView = z
     owner: Owner.optional(),
     run: RunSettings.optional(),
     shaping: Shaping.optional().describe('The value of the spec, or else the runner’s choice at the start.'),
-    orphanMs: z.int().describe('The value of the spec, or else the runner’s default.'),
+    orphanMs: z
+      .int()
+      .describe(
+        'The value of the spec, or else the runner’s default. That default does not end the programs of a lasting cluster.',
+      ),
     pullsImages: z.literal(true).optional().describe('Set if a group’s new image needs no new machines.'),
     createdAtMs: z.number(),
     lease: LeaseView,
@@ -362,6 +368,18 @@ export const ClusterView = z
       .describe(
         'Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.',
       ),
+    olderAgents: z
+      .array(SlotName)
+      .optional()
+      .describe(
+        'The programs whose machines have an earlier version or build of Skep than a new machine gets. They are not outdated, ' +
+          'so only an update that selects them replaces them.',
+      ),
+    format: z
+      .int()
+      .optional()
+      .describe('The format of the cluster’s rows in the store, if its spec has raised that above 2.'),
+    oldestVersion: z.string().optional().describe('With `format`: the first version of Skep that reads it.'),
     newerAmi: z
       .object({ id: z.string(), slots: z.array(SlotName) })
       .optional()

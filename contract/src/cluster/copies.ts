@@ -66,7 +66,7 @@ export const CopyOrder = z.discriminatedUnion('direction', [
 export type CopyOrder = z.infer<typeof CopyOrder>;
 
 export const CopyResult = z
-  .strictObject({ problem: z.string().max(1_000).optional().describe('Missing if the copy is complete.') })
+  .object({ problem: z.string().max(1_000).optional().describe('Missing if the copy is complete.') })
   .meta({ id: 'CopyResult' });
 export type CopyResult = z.infer<typeof CopyResult>;
 

@@ -71,6 +71,7 @@ const values = {
     { tcp: 1, withinMs: 1_000 },
     { tcp: 2, withinMs: 1_000 },
   ],
+  preStop: ['a', 'b'],
   scrape: [':1/a', ':1/b'],
   metrics: [{ a: 'a' }, { a: 'b' }],
   region: ['us-east-1', 'eu-west-1'],

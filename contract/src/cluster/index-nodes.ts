@@ -6,7 +6,7 @@ import { Address, InfoHash, MachineName } from './identity.ts';
 export const MAX_BLOCKED = 1_000;
 
 export const IndexStatus = z
-  .strictObject({
+  .object({
     rows: z.int().min(0).describe('Number of torrents that the index node knows.'),
     isCaughtUp: z.boolean().describe('False until a new index node has copied the rows of another.'),
   })

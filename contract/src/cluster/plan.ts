@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { countOf, shortList } from '../words.ts';
 import { ClusterSpec, ClusterView } from './cluster.ts';
+import { fieldsBeyond, raisedFormat } from './compatibility.ts';
 import { type DiskPlan, Risk } from './disk-plan.ts';
 import { EmptyData, misplacedDataRefusal } from './disks.ts';
 import { type Group, type NodeTemplate, resolveGroups } from './groups.ts';
@@ -29,6 +30,8 @@ const RunningNode = z.object({
   /** The version of the spec whose settings the node has. */
   specVersion: z.int(),
   revision: Revision.optional(),
+  /** Those of the machine's agent. Missing until it has joined. */
+  abilities: z.array(z.string()).optional(),
   /** False for a node from `skep nodes add`, until a higher count adopts it. */
   isDeclared: z.boolean(),
   /** `none`: the slot has no machine, and healing will not bring one. `coming`: its next machine has not joined yet. */
@@ -53,6 +56,7 @@ export const RunningCluster = z.object({
     orphanMs: true,
     pullsImages: true,
     run: true,
+    format: true,
   }).shape,
   /** By version: the specs that nodes still run, and the one before `spec`. */
   earlierSpecs: z.record(z.string(), ClusterSpec),
@@ -105,6 +109,10 @@ export const ClusterPlan = z
       .describe(
         'New nodes start before old ones leave. Meanwhile the cluster exceeds its old and its new size by this number.',
       ),
+    format: z
+      .int()
+      .optional()
+      .describe('Set if the plan raises the cluster’s format, so that earlier releases of Skep refuse it.'),
     notes: z.array(z.string()).describe('Further consequences, as sentences.'),
     risks: z.array(Risk).describe('The request must accept each of these, or it changes nothing.'),
   })
@@ -161,7 +169,14 @@ export function hasWork({ add, adopt, restart, replace, remove }: ClusterPlan): 
 /** The plan for a cluster that does not exist yet. */
 export function planCreation(spec: ClusterSpec, { owner }: Ownership = {}): ClusterPlan {
   const add = membersOf(spec).map(({ slot }) => slot);
-  return { ...emptyPlan, add, notes: [...notesOnChecks(spec, add), ...notesOnAccess(spec, owner)] };
+  const plan = { ...emptyPlan, add, notes: [...notesOnChecks(spec, add), ...notesOnAccess(spec, owner)] };
+  return owner === 'run' ? plan : withFormat(plan, spec);
+}
+
+/** Adds that the spec ends the way back to an earlier release, if it does. */
+function withFormat(plan: ClusterPlan, spec: ClusterSpec, current?: number): ClusterPlan {
+  const raised = raisedFormat(spec, current);
+  return raised ? { ...plan, format: raised.format, notes: [...plan.notes, raised.note] } : plan;
 }
 
 /** Says what outsiders can reach from now on, and which Elastic IPs end. `before` is the spec of the running cluster. */
@@ -283,7 +298,7 @@ export function planChange(
     additions,
     givenUp: givenUp.map(({ slot }) => slot),
     obstacle,
-    plan: { ...plan, notes },
+    plan: withFormat({ ...plan, notes }, spec, running.format),
   };
 }
 
@@ -469,7 +484,9 @@ export function changesOf(
   const wanted = base && launchedRevision(base, { config: own.machine, choices: own.machine });
   // Such a machine follows the image of its slot by itself, like the other settings of its program.
   const followsImage = pullsImages && runsProgram(node.slot) && own.machine.image !== undefined;
-  const ofRunner = wanted === undefined ? [] : outdatedParts(node.revision, wanted);
+  const differences = wanted === undefined ? [] : outdatedParts(node.revision, wanted);
+  // An upgrade of Skep must not stop a user's program. The control API serves the agents of earlier releases instead.
+  const ofRunner = differences.filter((part) => part !== 'image' || !runsProgram(node.slot));
   // A machine that has not joined may be unable to pull its first image, and its launch must repeat with the same one.
   const canPull = followsImage && node.machine === 'up' && group?.template.machine.image !== undefined;
   const changes = [
@@ -483,6 +500,8 @@ export function changesOf(
   ];
   if (node.diskGiB !== undefined && node.diskGiB < (group?.policy.diskGiB ?? 0))
     changes.push({ part: 'disk', effect: 'replace' });
+  if (node.abilities && fieldsBeyond(node.abilities, (group?.template ?? own).program).length > 0)
+    changes.push({ part: 'agent', effect: 'replace' });
   if (node.hasOldSecrets) changes.push({ part: 'secretValue', effect: 'replace' });
   return changes;
 }
@@ -556,6 +575,12 @@ function notesOn(
       notes.push(
         `The group ${group.name} will be down. Its maxUnavailable is 100%, so all these nodes stop before any starts.`,
       );
+  notes.push(
+    ...noteOn(
+      'These nodes need new machines, because their agents are too old for the spec',
+      plan.replace.filter(({ parts }) => parts.includes('agent')).map(({ slot }) => slot),
+    ),
+  );
   if (plan.spareMachines > 0)
     notes.push(
       `The update needs ${countOf(plan.spareMachines, 'spare machine')}, because new nodes start before old ones leave.`,

@@ -145,6 +145,9 @@ export const programFields = {
   ready: Readiness.optional().describe(
     'When the program counts as ready. By default, when it has run for one second or exited with 0.',
   ),
+  preStop: UserCommand.optional().describe(
+    'A command that runs before each planned stop, where the program runs. Its time counts towards `stopGracePeriod`.',
+  ),
   scrape: HttpTarget.optional().describe(
     "The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.",
   ),

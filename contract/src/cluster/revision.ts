@@ -5,7 +5,11 @@ import { defined } from '../unknown-values.ts';
 
 export const Revision = z
   .object({
-    image: z.string().describe('Skep’s image. On processes, the hash of the agent’s program.'),
+    image: z
+      .string()
+      .describe(
+        'Skep’s image. On processes, the hash of the agent’s program. Its change outdates no machine of a program.',
+      ),
     groupImage: z.string().optional().describe('The image of the node’s group.'),
     instanceTypes: z.array(z.string()).optional().describe('The types from which EC2 could choose.'),
     ami: z.string().optional().describe('The AMI, if the user has declared one.'),
@@ -17,7 +21,8 @@ export const Revision = z
   .meta({ id: 'Revision', description: 'The images and settings of a machine at its launch.' });
 export type Revision = z.infer<typeof Revision>;
 
-const launchParts = Revision.keyof().exclude(['defaultAmi']).options;
+/** A new part must not be listed here, because the machines of earlier releases lack it and would all be outdated. */
+const launchParts = ['image', 'groupImage', 'instanceTypes', 'ami'] as const;
 export type RevisionPart = (typeof launchParts)[number];
 
 type InstanceTypes = Pick<Revision, 'instanceTypes'> | undefined;

@@ -17,7 +17,7 @@ export const RingConfiguration: z.ZodType<core.RingConfiguration> = z
 export type RingConfiguration = core.RingConfiguration;
 
 export const LeaseRequest = z
-  .strictObject({ action: z.enum(['acquire', 'renew']), holder: MachineId, term: Term })
+  .object({ action: z.enum(['acquire', 'renew']), holder: MachineId, term: Term })
   .meta({ id: 'LeaseRequest' });
 export type LeaseRequest = z.infer<typeof LeaseRequest>;
 
@@ -31,7 +31,7 @@ export const LeaseAnswer = z
 export type LeaseAnswer = z.infer<typeof LeaseAnswer>;
 
 export const RedeploymentRequest = z
-  .strictObject({
+  .object({
     slot: SlotName,
     generation: Generation,
     term: Term,

@@ -11,9 +11,10 @@ import type { Shaping } from './clients.ts';
 import type { ClusterSpec, ClusterView } from './cluster.ts';
 import { withNodePaths } from './group-files.ts';
 import { imagesOf } from './groups.ts';
+import type { Role } from './identity.ts';
 import { hasGroupWith, hasOnlyPrograms, hasPrograms, sizedGroups } from './members.ts';
 import { isTrafficMetric } from './node-figures.ts';
-import type { OwnerRules, RunSettings } from './owner.ts';
+import { type OwnerRules, type Ownership, type RunSettings, rulesOf } from './owner.ts';
 import { isUsageMetric } from './programs.ts';
 import { ENDLESS_ORPHAN_MS, orphanMsOf } from './report-interval.ts';
 
@@ -261,6 +262,19 @@ export function runnerSettingsOf(
     orphanMs: orphanMsOf({ orphanMs }),
     pullsImages: runner.pullsImages,
   });
+}
+
+/**
+ * How long the agent of a new machine runs without its control API. The programs of a lasting cluster have data to serve, so only
+ * their spec can set a limit. This is not stored, because 0cddb55c refuses each spec for a cluster whose `orphanMs` is not its default.
+ */
+export function agentOrphanMs(
+  cluster: Ownership & { readonly spec: Pick<ClusterSpec, 'orphanMs'>; readonly orphanMs: number },
+  role: Role,
+): number {
+  const outlives =
+    role === 'program' && rulesOf(cluster).protectsNodes && cluster.spec.orphanMs === undefined;
+  return outlives ? ENDLESS_ORPHAN_MS : cluster.orphanMs;
 }
 
 /** Says which part of the cluster works only with kernel shaping. */

@@ -12,7 +12,7 @@ const LATENESS_STEPS = 108;
 export const latenessMsAt = (step: number): number => Number((2 ** (step / 4) - 1).toPrecision(2));
 
 export const NodeTraffic = z
-  .strictObject({
+  .object({
     sentBytes: Bytes,
     receivedBytes: Bytes,
     from: z

@@ -11,7 +11,9 @@ import {
   runsProgram,
   traitsOf,
 } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { addressOf } from '../decisions/addresses.ts';
+import { agentOf } from '../decisions/agent-versions.ts';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
 import { missingSlots } from '../decisions/programs.ts';
 import { openHostOf } from '../decisions/public-addresses.ts';
@@ -98,11 +100,11 @@ function revisionOf(
   state: ClusterState,
   slot: SlotRow,
   machine: MachineRow,
-): Pick<NodeView, 'revision' | 'specVersion' | 'outdated'> {
+): Pick<NodeView, 'revision' | 'agent' | 'specVersion' | 'outdated'> {
   if (slot.held) return {};
   const outdated = partsOf(slotChanges(state, slot));
   return {
-    ...(machine.revision && { revision: machine.revision }),
+    ...defined({ revision: machine.revision, agent: agentOf(machine) }),
     ...(slot.specVersion !== state.about.specVersion && { specVersion: slot.specVersion }),
     ...(outdated.length > 0 && { outdated }),
   };

@@ -4,6 +4,7 @@
  * Decisions for one cluster run in sequence, so they can conflict only with another process that shares the
  * store. After a conflict, the rows are reloaded and the decision is retried.
  */
+import { BASE_FORMAT } from '@skep/contract';
 import type { Clock, Host } from '@skep/host';
 import { KeyedQueue, sleep } from '@skep/host/timing';
 import { maxLamportTimeAtAge } from '@skep/p2p-core/ring';
@@ -19,7 +20,7 @@ import {
 import { ProblemError } from '../decisions/problem-error.ts';
 import { machineKey, SINGLE } from '../decisions/rows.ts';
 import type { Journal } from '../ports/journal.ts';
-import { type NewEvent, type Row, STORE_FORMAT, type Store, StoreError, type Write } from '../ports/store.ts';
+import { type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';
 import { ClusterRecord } from './cluster-record.ts';
 import { currentUidOf } from './stored-rows.ts';
@@ -124,7 +125,7 @@ export class Clusters {
   async #commitCreation(record: ClusterRecord, name: string, decision: Decided<undefined>): Promise<boolean> {
     const { uid } = record;
     const changes = decision.changes ?? [];
-    const named = { key: `name/${name}`, expectedVersion: 0, put: { uid, format: STORE_FORMAT } };
+    const named = { key: `name/${name}`, expectedVersion: 0, put: { uid, format: formatIn(decision) } };
     if (changes.length <= MAX_CHANGES) return this.#commit(record, name, decision, [named]);
     const last = changes.filter(({ table }) => table === 'about');
     const before = changes.filter(({ table }) => table !== 'about');
@@ -164,7 +165,9 @@ export class Clusters {
           await this.#reload(record);
           continue;
         }
-        if (await this.#commit(record, record.about.name, decision, [])) {
+        const raisesFormat = formatIn(decision) > (record.about.format ?? BASE_FORMAT);
+        const extra = raisesFormat ? [await this.#nameWrite(record, formatIn(decision))] : [];
+        if (await this.#commit(record, record.about.name, decision, extra)) {
           if ((decision.events?.length ?? 0) > 0 || 'changes' in decision) this.#notify(record);
           if ('refusal' in decision) throw new ProblemError(decision.refusal);
           return decision.answer;
@@ -173,6 +176,13 @@ export class Clusters {
       }
       throw new StoreError('too many conflicting writes to the store');
     });
+  }
+
+  /** An earlier release reads the format in the name row, so that must change in the same commit as the row `about`. */
+  async #nameWrite({ about, uid }: ClusterRecord, format: number): Promise<Write> {
+    const key = `name/${about.name}`;
+    const row = await this.#store.get(key);
+    return { key, expectedVersion: row?.version ?? 0, put: { ...Object(row?.value), uid, format } };
   }
 
   /**
@@ -341,6 +351,13 @@ export class Clusters {
   #notify(record: ClusterRecord): void {
     for (const listener of [...this.#listeners]) listener(record);
   }
+}
+
+/** The format that a decision writes into the row `about`, or else the lowest one. */
+function formatIn(decision: Decision<unknown>): number {
+  const change =
+    'changes' in decision ? decision.changes?.findLast(({ table }) => table === 'about') : undefined;
+  return (change?.table === 'about' && change.value?.format) || BASE_FORMAT;
 }
 
 function isConsistent(uid: string, rows: readonly Row[]): boolean {

@@ -1,8 +1,8 @@
 /** Reads the rows of clusters. The row `name/<name>` has the format of all rows of its cluster. */
-import { ClusterUid, knownVersion, readStored } from '@skep/contract';
+import { BASE_FORMAT, ClusterUid, knownVersion, LATEST_FORMAT, readStored } from '@skep/contract';
 import * as z from 'zod';
 import { type TableName, type Tables, tableSchemas } from '../decisions/rows.ts';
-import { type Row, STORE_FORMAT, StoreError } from '../ports/store.ts';
+import { type Row, StoreError } from '../ports/store.ts';
 
 const remedy =
   'Restore the store from a backup, or start with an empty one. The disks of programs stay in both cases.';
@@ -18,15 +18,15 @@ export function readRow<T extends TableName>(table: T, row: Pick<Row, 'key' | 'v
 
 /** Reads a row `name/<name>`, whose cluster may still need its migration. Throws `UnreadableData`. */
 export function readNameRow(row: Row): { uid: string; format: number } {
-  const format = knownVersion(Object(row.value).format, STORE_FORMAT, placeOf(row));
+  const format = knownVersion(Object(row.value).format, LATEST_FORMAT, placeOf(row));
   const schema = z.object({ uid: ClusterUid });
   return { ...readStored({ schema, versionOf: () => undefined, remedy }, row.value, placeOf(row)), format };
 }
 
-/** The uid in a row `name/<name>`. Throws unless the cluster has the current format. */
+/** The uid in a row `name/<name>`. Throws if the cluster needs a migration, or a later release. */
 export function currentUidOf(row: Row): string {
   const { uid, format } = readNameRow(row);
-  if (format === STORE_FORMAT) return uid;
+  if (format >= BASE_FORMAT) return uid;
   throw new StoreError(
     `${placeOf(row)} still has the format ${format}. The control API migrates it at its start, so wait for that.`,
   );

@@ -10,6 +10,7 @@ import {
   programGroups,
   type RingConfiguration,
   type RunnerSettings,
+  raisedFormat,
   roleOfGroup,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
@@ -81,7 +82,7 @@ export function decideCreateCluster(
     answer: undefined,
     changes: [
       put.about({
-        ...defined(cluster),
+        ...defined({ ...cluster, format: raisedFormat(spec)?.format }),
         name: spec.name,
         uid,
         specVersion: 1,

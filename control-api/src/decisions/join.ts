@@ -2,16 +2,27 @@
  * Authenticates a joining agent. The first join binds the agent's token to the machine. A join with the same
  * token is a retry and succeeds. A different token is rejected, because the join secret may have been stolen.
  */
-import { formatMachineId, type JoinRequest, numberOf, prefixOf, runsProgram } from '@skep/contract';
+import {
+  type AgentVersion,
+  formatMachineId,
+  type JoinRequest,
+  numberOf,
+  prefixOf,
+  runsProgram,
+} from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { completeRing } from './addresses.ts';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import { reached } from './healing/redeployment-progress.ts';
 import { type MachineRow, machineKey } from './rows.ts';
 
+/** The body of the request, with the version from its header. */
+type Joining = JoinRequest & { readonly agent?: AgentVersion | undefined };
+
 /** `secretMatches`: whether the join secret is valid for this slot, generation and attempt. */
 export function decideJoin(
   state: ClusterState,
-  request: JoinRequest,
+  request: Joining,
   secretMatches: boolean,
   now: number,
 ): Decision<undefined> {
@@ -34,7 +45,7 @@ function isNewerThanRows(state: ClusterState, { machine, attempt }: JoinRequest)
 
 function admit(
   state: ClusterState,
-  request: JoinRequest,
+  request: Joining,
   secretMatches: boolean,
   now: number,
 ): Decision<undefined> {
@@ -72,8 +83,14 @@ function admit(
   const acceptedMs = state.redeployments.get(machineKey(slot, generation))?.times.acceptedMs ?? now;
   const bootedMs = Math.max(acceptedMs, now - Math.round(request.runningMs ?? 0));
   const { changes } = reached(state, slot, generation, { bootedMs, joinedMs: now }, now);
-  const { tokenSha256 } = request;
-  const joined: MachineRow = { ...withoutReason(machine), state: 'joined', tokenSha256, sinceMs: now };
+  const { tokenSha256, agent } = request;
+  const joined: MachineRow = defined({
+    ...withoutReason(machine),
+    state: 'joined' as const,
+    tokenSha256,
+    agent,
+    sinceMs: now,
+  });
   const disk = state.disks.get(slot);
   const ofDisk = disk && disk.usedSince === undefined ? [put.disk({ ...disk, usedSince: generation })] : [];
   return {

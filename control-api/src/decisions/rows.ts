@@ -6,6 +6,7 @@
 
 import {
   Address,
+  AgentVersion,
   ClusterSpec,
   ClusterView,
   type ClusterWideSpec,
@@ -54,6 +55,7 @@ export const AboutRow = ClusterView.pick({
   shaping: true,
   orphanMs: true,
   pullsImages: true,
+  format: true,
 }).extend({
   name: z.string(),
   uid: z.string(),
@@ -180,6 +182,8 @@ export const MachineRow = z.object({
   reason: z.string().optional(),
   /** Hash of the agent's token. Missing until the current attempt joins. */
   tokenSha256: z.string().optional(),
+  /** Read it with `agentOf`. Missing for an agent of 0cddb55c. */
+  agent: AgentVersion.optional(),
   /** The name that the launcher assigned to the machine. */
   name: z.string().optional(),
   /** The IP address that the launch of the current attempt returned, if the slot has none. */

@@ -1,6 +1,6 @@
 /** The form of a handler, and the components that the handlers use. */
 
-import type { EndpointName, Endpoints, Session } from '@skep/contract';
+import type { AgentVersion, EndpointName, Endpoints, Session } from '@skep/contract';
 import type { Host } from '@skep/host';
 import type * as z from 'zod';
 import type { AgentReports } from '../agents/agent-reports.ts';
@@ -41,6 +41,8 @@ export interface Call<E = unknown> {
   readonly body: Part<E, 'body'>;
   /** The calling machine. Set only for agent endpoints. */
   readonly machine: MachineRow | undefined;
+  /** The version that an agent has sent in its header. */
+  readonly agent: AgentVersion | undefined;
   readonly isAdmin: boolean;
   readonly request: Request;
 }

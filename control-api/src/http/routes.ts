@@ -4,12 +4,14 @@
  */
 import {
   type Access,
+  AGENT_HEADER,
   DataLossRefused,
   type Endpoint,
   type EndpointName,
   endpoints,
   LAMPORT_HEADER,
   lamportOf,
+  parseAgentHeader,
   StudyRefusal,
 } from '@skep/contract';
 import { formatAnswerLine, parseReportLine } from '@skep/contract/api/shared-reports';
@@ -79,6 +81,7 @@ export const MAX_REPORT_LINE = DEFAULT_BODY_BYTES + 1024;
 interface Incoming {
   readonly token: string | undefined;
   readonly lamport: number | undefined;
+  readonly agentHeader?: string | null;
   readonly params: Readonly<Record<string, string>>;
   /** The handler of reports uses only the signal. */
   readonly request: Pick<Request, 'signal'>;
@@ -107,7 +110,7 @@ function createDispatcher(components: RouteComponents, options: RouteOptions) {
 
   async function dispatch(
     name: EndpointName,
-    { token, lamport, params, request, parse }: Incoming,
+    { token, lamport, agentHeader, params, request, parse }: Incoming,
   ): Promise<Outcome> {
     const { access } = endpoints[name];
     const handler = handlers[name] as unknown as (call: Call) => Promise<unknown>;
@@ -125,7 +128,8 @@ function createDispatcher(components: RouteComponents, options: RouteOptions) {
       const parsed = await parse({ maxBodyBytes, charge: spend, isUntrusted: machine !== undefined });
       // Check again: the cluster or the machine may have been replaced while the body arrived.
       const caller = machine && authorise(access, token, params.cluster).machine;
-      return { answer: await handler({ ...parsed, machine: caller, isAdmin, request } as unknown as Call) };
+      const call = { ...parsed, machine: caller, agent: parseAgentHeader(agentHeader), isAdmin, request };
+      return { answer: await handler(call as unknown as Call) };
     };
     if (record === undefined || !usesLamport.has(access)) return act();
     // A joining agent's timestamp is merged only after its join secret has been verified.
@@ -156,6 +160,7 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
       const { answer, problem, lamport } = await dispatch(name, {
         token: bearerToken(request.headers.get('authorization') ?? ''),
         lamport: lamportOf(request.headers),
+        agentHeader: request.headers.get(AGENT_HEADER),
         params,
         request,
         parse: (limits) => parseRequest(endpoint, request, params, limits),

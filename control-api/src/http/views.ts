@@ -3,6 +3,7 @@
 import {
   type ClusterView,
   type FaultView,
+  firstReaderOf,
   isLargeCluster,
   isUpdating,
   type LeaseView,
@@ -17,6 +18,7 @@ import { defined } from '@skep/contract/unknown-values';
 import type { Liveness } from '../agents/liveness.ts';
 import { nodeViews } from '../agents/node-views.ts';
 import { formatActor } from '../decisions/actor.ts';
+import { slotsWithOlderAgents } from '../decisions/agent-versions.ts';
 import type { ClusterState } from '../decisions/decision.ts';
 import { declaredSpec } from '../decisions/groups.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
@@ -54,10 +56,12 @@ export function clusterView(
     shaping,
     orphanMs,
     pullsImages,
+    format,
     createdAtMs,
   } = state.about;
   const update = state.update && updateView(state.update);
   const missing = missingSlots(state);
+  const olderAgents = slotsWithOlderAgents(state);
   const reportDelayMs = isLargeCluster(spec, state.slots.size) ? liveness.delayMs : 0;
   return {
     name,
@@ -72,6 +76,8 @@ export function clusterView(
     ...(reportDelayMs > 0 && { reportDelayMs }),
     ...(update && (isUpdating(update) || hasLeftWork(update, nodes, missing)) && { update }),
     ...(missing.length > 0 && { missing }),
+    ...(olderAgents.length > 0 && { olderAgents }),
+    ...(format !== undefined && { format, oldestVersion: firstReaderOf(format) }),
     ...newerAmiOf(state, nodes),
     nodes,
   };

@@ -9,7 +9,7 @@
  * 4. Write the new rows, which depend only on the copy. They give each slot a new machine.
  * 5. Raise the format in the name row.
  */
-import { type Address, type Fields, tableKeys, UnreadableData } from '@skep/contract';
+import { type Address, BASE_FORMAT, type Fields, tableKeys, UnreadableData } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { countOf } from '@skep/contract/words';
 import type { Clock } from '@skep/host';
@@ -20,15 +20,7 @@ import { currentMachine } from '../decisions/decision.ts';
 import { stopGraceOf } from '../decisions/groups.ts';
 import { replace } from '../decisions/healing/redeployment.ts';
 import type { Launcher } from '../ports/launcher.ts';
-import {
-  commitLimits,
-  type Json,
-  type Row,
-  STORE_FORMAT,
-  type Store,
-  StoreError,
-  type Write,
-} from '../ports/store.ts';
+import { commitLimits, type Json, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import type { AdoptDisks } from './format-1/old-disks.ts';
 import { fromFormat1, slotsWithDisks } from './format-1/rows.ts';
 
@@ -51,7 +43,7 @@ export async function migrateStore(components: MigrationComponents): Promise<voi
   const names = await components.store.list('name/');
   const migrations = [];
   for (const row of names)
-    if (readNameRow(row).format < STORE_FORMAT) migrations.push(await prepare(components, row));
+    if (readNameRow(row).format < BASE_FORMAT) migrations.push(await prepare(components, row));
   await migrateVolumeRows(components.store);
   for (const migrate of migrations) await migrate();
 }
@@ -99,11 +91,11 @@ async function prepare(components: MigrationComponents, nameRow: Row): Promise<(
     });
     await adoptDisks({ name, uid, createdAtMs: record.about.createdAtMs, disks });
     await replaceRows(store, prefix, rows);
-    const put = { ...Object(nameRow.value), format: STORE_FORMAT };
+    const put = { ...Object(nameRow.value), format: BASE_FORMAT };
     await commit(store, [{ key: nameRow.key, expectedVersion: nameRow.version, put }]);
     const withDisks = disks.length > 0 ? `, with ${countOf(disks.length, 'disk')}` : '';
     onNote(
-      `Migrated cluster ${name} to the format ${STORE_FORMAT}${withDisks}. Its nodes get new machines, and the store keeps a copy of the old rows.`,
+      `Migrated cluster ${name} to the format ${BASE_FORMAT}${withDisks}. Its nodes get new machines, and the store keeps a copy of the old rows.`,
     );
   };
 }

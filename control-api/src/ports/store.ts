@@ -10,9 +10,6 @@ import type { JournalEvent } from '@skep/contract';
 
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
 
-/** The format of the rows. Raise it with each change that another version of Skep would misread. */
-export const STORE_FORMAT = 2;
-
 export interface Row {
   readonly key: string;
   /** Starts at 1 and increases by 1 with every change. */

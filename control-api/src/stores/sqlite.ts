@@ -10,18 +10,12 @@ import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import { type ClusterEvent, knownVersion } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { JOURNAL_CAPACITY, type Journal, type JournalHead } from '../ports/journal.ts';
-import {
-  type Json,
-  type NewEvent,
-  type Row,
-  STORE_FORMAT,
-  type Store,
-  StoreError,
-  type Write,
-} from '../ports/store.ts';
+import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { type EncodedEvent, type EncodedWrite, encodeCommit } from './encoded-commit.ts';
 import { Subscribers } from './subscribers.ts';
 
+/** The format of these tables. Each cluster has its own format in its row `name/<name>`. */
+const TABLES_FORMAT = 2;
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS rows (
     key TEXT PRIMARY KEY, version INTEGER NOT NULL, value TEXT NOT NULL
@@ -51,7 +45,7 @@ export class SqliteStore implements Store, Journal {
       attempt(`cannot use ${path}`, () => {
         this.#database.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL');
         this.#database.exec(`PRAGMA synchronous = ${isTemporary ? 'OFF' : 'FULL'}; BEGIN IMMEDIATE`);
-        this.#database.exec(`${SCHEMA} PRAGMA user_version = ${STORE_FORMAT}; COMMIT`);
+        this.#database.exec(`${SCHEMA} PRAGMA user_version = ${TABLES_FORMAT}; COMMIT`);
       });
     } catch (error) {
       this.#database.close();
@@ -162,7 +156,7 @@ function requireKnownFormat(path: string): void {
     }
   });
   if (format === 0 && tables !== 0) throw new StoreError(`${path} is not a store of Skep. Move it away.`);
-  knownVersion(format, STORE_FORMAT, path);
+  knownVersion(format, TABLES_FORMAT, path);
 }
 
 function rowOf(row: Record<string, unknown>): Row {

@@ -34,6 +34,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
     State: node.leads && state === 'serving' ? `leads, term ${term}` : states[state].word,
     Machine: `no. ${generation}`,
     Revision: current?.revision && shortRevision(current.revision),
+    Agent: current?.agent?.version,
     Has: share !== undefined && formatShare(share),
     In: rateOf('downloadedBytes'),
     Out: rateOf('uploadedBytes'),

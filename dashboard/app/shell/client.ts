@@ -1,9 +1,11 @@
 /**
  * The typed client, without schemas. They would take almost half of the page's size, and slow its start. The
- * page comes from the control API itself, so both always have the same version.
+ * page comes from the control API itself, so the two differ only if the page has stayed open through an upgrade.
  */
 import type { ApiClient, Endpoints, Fetch, Problem } from '@skep/contract';
-import { createClient, type Parser, type Route } from '@skep/contract/api/client';
+import { createClient, type Route } from '@skep/contract/api/client';
+import type { Parser } from '@skep/contract/stored/unknown-fields';
+import { version } from '@skep/contract/versions';
 
 /** The bundler derives this from the endpoint table. It leaves out the `response` of JSON endpoints. */
 declare const SKEP_ROUTES: Record<keyof Endpoints, Omit<Route, 'response'> & { response?: string }>;
@@ -19,5 +21,8 @@ const routes = Object.fromEntries(
 /** Makes a path of the API relative, because a reverse proxy may serve it under a prefix such as /skep/. */
 export const besidePage = (path: string): string => `.${path}`;
 
+const explainVersion = (theirs: string) =>
+  `This page is from Skep ${version}, but the control API now runs ${theirs}. Reload the page.`;
+
 export const clientOver = (fetch: Fetch): ApiClient =>
-  createClient<Endpoints>(routes, problem, { baseUrl: '', fetch });
+  createClient<Endpoints>(routes, problem, { baseUrl: '', fetch, explainVersion });

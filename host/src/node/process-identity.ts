@@ -1,6 +1,6 @@
 /** Identifies processes by PID and start time, because PIDs are reused. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 export interface ProcessIdentity {
   readonly pid: number;
@@ -26,6 +26,24 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
   } catch {
     return false;
   }
+}
+
+/** The program and the arguments of a process, with spaces between them. Empty if it has ended. */
+export function commandLineOf(pid: number): string {
+  try {
+    return existsSync('/proc/self/stat')
+      ? readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ').trimEnd()
+      : execFileSync('ps', ['-ww', '-o', 'args=', '-p', String(pid)], { encoding: 'utf8' }).trim();
+  } catch {
+    return '';
+  }
+}
+
+/** The command lines of all processes of this computer. */
+export function allCommandLines(): string[] {
+  if (!existsSync('/proc/self/stat'))
+    return execFileSync('ps', ['-A', '-ww', '-o', 'args='], { encoding: 'utf8' }).split('\n');
+  return readdirSync('/proc').map(Number).filter(Number.isInteger).map(commandLineOf);
 }
 
 let knownBoot: string | undefined;

@@ -52,9 +52,11 @@ prefer() {
   PATH=$user_path exec "$@"
 }
 
-# Usage: run_agents COMMAND...
+# Usage: run_agents NAME_SERVER COMMAND...
 # Becomes the process that runs the agents of programs, in the router's network.
 run_agents() {
+  ip address replace "$1/32" dev lo
+  shift
   start_helper $$
   chrt --other --pid 0 $$ || true
   PATH=$user_path exec "$@"

@@ -5,7 +5,8 @@
  * broadcast. For unicast, it would need an ARP entry for each pair of nodes, and Linux allows only 1,024 in all.
  *
  * A node either has its own agent and network helper, or is only a *holder*: a small process that keeps the node's
- * namespaces. One shared process runs the agents of all holders.
+ * namespaces. One shared process runs the agents of all holders. Each build of Skep has its own, so after an upgrade the old
+ * nodes keep their agents, and new nodes get new ones.
  *
  * The router and that process read a FIFO, which the launcher and each node hold open. So they end with the
  * last of those, however these end, and the kernel then removes all devices and rules.
@@ -16,9 +17,18 @@
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, existsSync, fstatSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  globSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
 import type { Socket } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
 import { connectToFile } from '@skep/host/socket-file';
 import { KeyedQueue } from '@skep/host/timing';
@@ -75,13 +85,25 @@ export interface NodeStart {
 /** A process that all nodes of a network need has ended during its start. The message has the end of its output. */
 export class SharedProcessError extends Error {}
 
-/** The names of the processes that the nodes of a network share. Each has its files in the network's folder. */
-const sharedNames = ['agents', 'root-agents', 'router'] as const;
-type SharedName = (typeof sharedNames)[number];
+/** A process that the nodes of a network share. It has the files NAME.json, NAME.log and NAME.socket in the network's folder. */
+interface SharedProcess extends ProcessIdentity {
+  readonly name: string;
+  /** A process of agents is the name server of its nodes, at this address of the router. */
+  readonly nameServer?: string | undefined;
+}
+
+/** The two processes of agents of 0cddb55c, whose records have no address. */
+const firstNameServers: Readonly<Record<string, string>> = {
+  agents: `${NAMESPACE_NETWORK}.0.1`,
+  'root-agents': `${NAMESPACE_NETWORK}.0.2`,
+};
+/** Lower addresses stay free for 0cddb55c, which may take over again. */
+const FIRST_NAME_SERVER = 4;
 
 /** Keeps the shared processes of several networks. Each network is named by a private folder for its files. */
 export class Namespaces {
   readonly #agentLine: readonly string[];
+  readonly #build: () => string;
   readonly #environment: NodeJS.ProcessEnv;
   /** This process's end of the FIFO, by the network's folder. */
   readonly #lifelines = new Map<string, number>();
@@ -89,10 +111,11 @@ export class Namespaces {
 
   /**
    * `agentLine` is the command line of an agent, and `environment` has its variables. With the argument `--holders`,
-   * that program must pass the remaining arguments to `serveHolders`.
+   * that program must pass the remaining arguments to `serveHolders`. `build` returns a short name that changes with that program.
    */
-  constructor(agentLine: readonly string[], environment: NodeJS.ProcessEnv = {}) {
+  constructor(agentLine: readonly string[], build: () => string, environment: NodeJS.ProcessEnv = {}) {
     this.#agentLine = agentLine;
+    this.#build = build;
     this.#environment = environment;
   }
 
@@ -100,7 +123,11 @@ export class Namespaces {
   prepare(folder: string, { address, holder }: NodeRequest): Promise<NodeStart> {
     return this.#queue.run(folder, async () => {
       const lifeline = this.#lifelineOf(folder);
-      const router = await this.#ensure(folder, 'router', [...UNSHARE.split(' '), ...script, 'run_router']);
+      const router = await this.#ensure(folder, { name: 'router' }, [
+        ...UNSHARE.split(' '),
+        ...script,
+        'run_router',
+      ]);
       const enter = ['nsenter', `--target=${router}`, '--net'];
       if (!holder?.needsRoot) enter.push('--user', '--preserve-credentials');
       const unshare = [...enter, 'unshare', '--net'];
@@ -108,11 +135,11 @@ export class Namespaces {
       if (holder === undefined)
         return { line: [...unshare, ...connect, 'run_agent', ...userIds(), ...this.#agentLine], lifeline };
 
-      const name = holder.needsRoot ? 'root-agents' : 'agents';
-      // Each process of agents is the name server of its nodes, at an address of the router.
-      const nameServer = `${NAMESPACE_NETWORK}.0.${holder.needsRoot ? 2 : 1}`;
+      const name = `${holder.needsRoot ? 'root-agents' : 'agents'}-${this.#build()}`;
+      const nameServer = runningProcess(folder, name)?.nameServer ?? freeNameServer(folder);
       const agents = [...this.#agentLine, '--holders', `${name}.socket`, String(router), nameServer];
-      await this.#ensure(folder, name, [...script, 'prefer', ...enter, ...script, 'run_agents', ...agents]);
+      const runAgents = [...script, 'run_agents', nameServer, ...agents];
+      await this.#ensure(folder, { name, nameServer }, [...script, 'prefer', ...enter, ...runAgents]);
       const [uid, gid] = userIds();
       const firstPid = firstPidOf(address, holder.generation, router);
       const hold = ['run_holder', holder.hostName, nameServer, String(firstPid)];
@@ -125,12 +152,19 @@ export class Namespaces {
   /** Kills the shared processes of a network. */
   forget(folder: string): Promise<void> {
     return this.#queue.run(folder, () => {
-      for (const name of sharedNames) {
-        const running = runningProcess(folder, name);
-        if (running !== undefined) signalProcess(running, 'SIGKILL');
-      }
+      for (const running of runningProcesses(folder)) signalProcess(running, 'SIGKILL');
       this.#release(folder);
     });
+  }
+
+  /** Kills each process of agents of another build that has no nodes left. `nodeFolders` lists the working directories of all nodes that run. */
+  endUnusedBuilds(folder: string, nodeFolders: () => readonly string[]): void {
+    const ofOtherBuilds = runningProcesses(folder).filter(
+      ({ name, nameServer }) => nameServer !== undefined && !name.endsWith(`-${this.#build()}`),
+    );
+    if (ofOtherBuilds.length === 0) return;
+    const used = new Set(nodeFolders().map(nameServerOf));
+    for (const running of ofOtherBuilds) if (!used.has(running.nameServer)) signalProcess(running, 'SIGKILL');
   }
 
   /** The shared processes keep running as long as they have nodes. */
@@ -155,7 +189,11 @@ export class Namespaces {
   }
 
   /** Returns the ID of a shared process, which prints a line when it is ready. An earlier caller may have started it. */
-  async #ensure(folder: string, name: SharedName, [command, ...args]: string[]): Promise<number> {
+  async #ensure(
+    folder: string,
+    { name, nameServer }: Pick<SharedProcess, 'name' | 'nameServer'>,
+    [command, ...args]: string[],
+  ): Promise<number> {
     const running = runningProcess(folder, name);
     if (running !== undefined) return running.pid;
     const logPath = join(folder, `${name}.log`);
@@ -177,15 +215,35 @@ export class Namespaces {
       const output = readFileSync(logPath).subarray(earlierBytes).toString();
       throw new SharedProcessError(output.trim().slice(-MAX_REASON_CHARACTERS));
     }
-    writeFileSync(join(folder, `${name}.json`), JSON.stringify(started));
+    writeFileSync(join(folder, `${name}.json`), JSON.stringify({ ...started, nameServer }));
     return started.pid;
   }
 }
 
-function runningProcess(folder: string, name: SharedName): ProcessIdentity | undefined {
+function runningProcess(folder: string, name: string): SharedProcess | undefined {
   const record = join(folder, `${name}.json`);
   const known = existsSync(record) && JSON.parse(readFileSync(record, 'utf8') || 'false');
-  return known && isAlive(known) ? known : undefined;
+  return known && isAlive(known) ? { name, nameServer: firstNameServers[name], ...known } : undefined;
+}
+
+function runningProcesses(folder: string): SharedProcess[] {
+  return globSync('{router,agents*,root-agents*}.json', { cwd: folder }).flatMap(
+    (file) => runningProcess(folder, basename(file, '.json')) ?? [],
+  );
+}
+
+function freeNameServer(folder: string): string {
+  const taken = new Set(runningProcesses(folder).map(({ nameServer }) => nameServer));
+  for (let number = FIRST_NAME_SERVER; ; number++) {
+    const address = `${NAMESPACE_NETWORK}.0.${number}`;
+    if (!taken.has(address)) return address;
+  }
+}
+
+/** A holder writes this file itself, so it names the process that really runs its agent. Other nodes have none. */
+function nameServerOf(nodeFolder: string): string | undefined {
+  const file = join(nodeFolder, 'resolv.conf');
+  return existsSync(file) ? /nameserver (\S+)/.exec(readFileSync(file, 'utf8'))?.[1] : undefined;
 }
 
 /**

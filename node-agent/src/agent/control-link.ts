@@ -9,6 +9,7 @@ import { ApiError } from '@skep/contract/api/api-error';
 import { createClient, parseAnswer } from '@skep/contract/api/client';
 import { Problem } from '@skep/contract/api/problem';
 import { formatReportLine, parseAnswerLine } from '@skep/contract/api/shared-reports';
+import { AGENT_HEADER, currentAgent } from '@skep/contract/cluster/protocol';
 import { slowRetryMs } from '@skep/contract/cluster/report-interval';
 import { LAMPORT_HEADER, lamportOf, parseLamport } from '@skep/contract/events/lamport';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -323,9 +324,15 @@ export class ControlLink {
     return sleep(this.#host.clock, delayMs, signal).catch(() => {});
   }
 
-  /** Adds a Lamport timestamp to the request and merges the one in the response. */
+  /** Adds a Lamport timestamp and the agent's version to the request, and merges the timestamp in the response. */
   async #stampedFetch(url: string, init: Parameters<Fetch>[1]): Promise<Response> {
-    const headers = { ...init.headers, [LAMPORT_HEADER]: String(this.#lamport.tick()) };
+    const headers: Record<string, string> = {
+      ...init.headers,
+      [LAMPORT_HEADER]: String(this.#lamport.tick()),
+    };
+    // The control API records this at the join. After an outage, it may have replaced one of 0cddb55c, which has not.
+    if (init.headers.authorization === undefined || this.#failures > 0)
+      headers[AGENT_HEADER] = JSON.stringify(currentAgent);
     const response = await this.#host.http.fetch(url, { ...init, headers });
     this.#takeLamport(lamportOf(response.headers));
     return response;

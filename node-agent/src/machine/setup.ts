@@ -5,6 +5,7 @@ import { mkdir, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { FREEZER_PORT } from '@skep/contract/aws/instance';
 import { AgentConfig } from '@skep/contract/cluster/agent';
+import { parseIgnoringUnknownFields } from '@skep/contract/stored/unknown-fields';
 import { type Files, HostError } from '@skep/host';
 import { createNodeHost, type NodeHost, type NodeHostOptions } from '@skep/host/node';
 import type { ProcessIdentity } from '@skep/host/process-identity';
@@ -39,7 +40,7 @@ export function readConfig(path: string): AgentConfig {
   const written = JSON.parse(readFileSync(path, 'utf8'));
   const listen = { host: process.env.SKEP_ADDRESS, ...written?.listen };
   const memoryBytes = Number(process.env.SKEP_MEMORY_BYTES) || undefined;
-  const parsed = AgentConfig.safeParse({ memoryBytes, ...written, listen });
+  const parsed = parseIgnoringUnknownFields(AgentConfig, { memoryBytes, ...written, listen });
   if (parsed.success) return parsed.data;
   if (written?.listen && !listen.host)
     throw new Error(`${path} has no listen host. Set SKEP_ADDRESS to the machine's IP address.`);

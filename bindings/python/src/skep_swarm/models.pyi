@@ -16,6 +16,28 @@ class Address(TypedDict):
     port: int
 
 
+AgentVersionAbility: TypeAlias = str
+
+
+class AgentVersion(TypedDict):
+    """
+    The agent that runs on a machine, as it reports itself.
+    """
+
+    version: str
+    """
+    The version of Skep.
+    """
+    protocol: int
+    """
+    With protocol 1, each side rejects unknown parts of a message. From 2 on, it ignores them.
+    """
+    abilities: list[AgentVersionAbility]
+    """
+    The features that the agent has beyond protocol 1.
+    """
+
+
 class BuiltImage(TypedDict):
     sha256: str
     """
@@ -884,7 +906,7 @@ class Revision(TypedDict):
 
     image: str
     """
-    Skep’s image. On processes, the hash of the agent’s program.
+    Skep’s image. On processes, the hash of the agent’s program. Its change outdates no machine of a program.
     """
     groupImage: NotRequired[str]
     """
@@ -1366,6 +1388,10 @@ class ClusterFileGroups(TypedDict):
     """
     When the program counts as ready. By default, when it has run for one second or exited with 0.
     """
+    preStop: NotRequired[str | list[str | float | bool]]
+    """
+    A command that runs before each planned stop, where the program runs. Its time counts towards `stopGracePeriod`.
+    """
     scrape: NotRequired[str]
     """
     The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
@@ -1638,7 +1664,7 @@ class ClusterFile(TypedDict):
     """
     orphan: NotRequired[Literal[0] | str]
     """
-    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. Lasting clusters on AWS and Kubernetes have no limit.
+    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. In a lasting cluster, programs have no limit by default, and on AWS and Kubernetes no node has one.
     """
     redeploymentsPerSlot: NotRequired[int]
     """
@@ -1694,6 +1720,10 @@ class ClusterSpecGroups(TypedDict):
     ready: NotRequired[ClusterSpecGroupsReady]
     """
     When the program counts as ready. By default, when it has run for one second or exited with 0.
+    """
+    preStop: NotRequired[str | list[str | float | bool]]
+    """
+    A command that runs before each planned stop, where the program runs. Its time counts towards `stopGracePeriod`.
     """
     scrape: NotRequired[str]
     """
@@ -2170,6 +2200,10 @@ class Node(TypedDict):
     """
     placement: NotRequired[MachinePlacement]
     revision: NotRequired[Revision]
+    agent: NotRequired[AgentVersion]
+    """
+    Missing until the machine has joined.
+    """
     specVersion: NotRequired[int]
     """
     Set if the node has the settings of an earlier version of the spec.
@@ -2532,6 +2566,10 @@ class ClusterPlan(TypedDict):
     """
     New nodes start before old ones leave. Meanwhile the cluster exceeds its old and its new size by this number.
     """
+    format: NotRequired[int]
+    """
+    Set if the plan raises the cluster’s format, so that earlier releases of Skep refuse it.
+    """
     notes: list[str]
     """
     Further consequences, as sentences.
@@ -2807,7 +2845,7 @@ class ClusterSpec(TypedDict):
     """
     orphanMs: NotRequired[int]
     """
-    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. Lasting clusters on AWS and Kubernetes have no limit.
+    An agent exits if it cannot reach the control API for this long. By default, 1 minute, or 1 hour in a run on AWS. In a lasting cluster, programs have no limit by default, and on AWS and Kubernetes no node has one.
     """
     redeploymentsPerSlot: int
     """
@@ -2889,7 +2927,7 @@ class Cluster(TypedDict):
     """
     orphanMs: int
     """
-    The value of the spec, or else the runner’s default.
+    The value of the spec, or else the runner’s default. That default does not end the programs of a lasting cluster.
     """
     pullsImages: NotRequired[Literal[True]]
     """
@@ -2908,6 +2946,18 @@ class Cluster(TypedDict):
     missing: NotRequired[list[SlotName]]
     """
     Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.
+    """
+    olderAgents: NotRequired[list[SlotName]]
+    """
+    The programs whose machines have an earlier version or build of Skep than a new machine gets. They are not outdated, so only an update that selects them replaces them.
+    """
+    format: NotRequired[int]
+    """
+    The format of the cluster’s rows in the store, if its spec has raised that above 2.
+    """
+    oldestVersion: NotRequired[str]
+    """
+    With `format`: the first version of Skep that reads it.
     """
     newerAmi: NotRequired[ClusterNewerAmi]
     """

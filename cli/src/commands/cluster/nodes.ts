@@ -34,8 +34,19 @@ export function nodesCommand(perform: Perform): Command {
             faults
               .filter(({ fault }) => fault.nodes.includes(slot))
               .map((each) => `${faultWords(each.fault)} (${timeLeft(each, context.host.clock.wallTime())})`);
-          const rows = cluster.nodes.map((node) => rowOf(node, faultsOf(node)));
-          const optional = ['PUBLIC', 'REVISION', 'GROUP', 'PROGRAM', 'STARTS', 'DISK', 'FAULTS', 'METRICS'];
+          const olderAgents = new Set(cluster.olderAgents);
+          const rows = cluster.nodes.map((node) => rowOf(node, faultsOf(node), olderAgents));
+          const optional = [
+            'PUBLIC',
+            'REVISION',
+            'AGENT',
+            'GROUP',
+            'PROGRAM',
+            'STARTS',
+            'DISK',
+            'FAULTS',
+            'METRICS',
+          ];
           if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');
           for (const line of formatFilledColumns(header, rows, optional)) context.output.line(line);
           for (const line of [...describeTroubles(cluster.nodes), ...describeAbsent(cluster, flags)])
@@ -56,6 +67,7 @@ const header = [
   'PUBLIC',
   'MACHINE',
   'REVISION',
+  'AGENT',
   'LAST SEEN',
   'DHT',
   'TORRENTS',
@@ -67,7 +79,7 @@ const header = [
   'METRICS',
 ];
 
-function rowOf(node: NodeView, faults: readonly string[]): string[] {
+function rowOf(node: NodeView, faults: readonly string[], olderAgents: ReadonlySet<string>): string[] {
   const ring = node.ringRole === undefined ? '-' : `${node.ringRole} ${node.term ?? 0}`;
   const torrents = node.torrents.map(({ name, infoHash, state, haveBytes, lengthBytes }) => {
     const done = lengthBytes > 0 ? ` ${formatPercent(haveBytes / lengthBytes)}` : '';
@@ -83,6 +95,7 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
     node.publicAddress ?? '-',
     node.machine ?? '-',
     revisionOf(node),
+    agentOf(node, olderAgents),
     node.heardAgoMs === undefined ? '-' : `${formatDuration(node.heardAgoMs)} ago`,
     node.dhtNodes === undefined ? '-' : String(node.dhtNodes),
     torrents.join('; ') || '-',
@@ -98,6 +111,11 @@ function rowOf(node: NodeView, faults: readonly string[]): string[] {
 function revisionOf({ revision, outdated }: NodeView): string {
   if (revision === undefined) return '-';
   return outdated ? `${shortRevision(revision)} (outdated)` : shortRevision(revision);
+}
+
+function agentOf({ slot, agent }: NodeView, olderAgents: ReadonlySet<string>): string {
+  if (agent === undefined) return '-';
+  return olderAgents.has(slot) ? `${agent.version} (older)` : agent.version;
 }
 
 /** A program chooses its own ports, so Skep knows only its host. */

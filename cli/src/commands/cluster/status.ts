@@ -16,16 +16,19 @@ import {
 } from '@skep/contract';
 import { countOf, shortList } from '@skep/contract/words';
 import { sleep } from '@skep/host/timing';
+import { version as ownVersion } from '@skep/host/version';
 import { Command } from 'commander';
+import { describeVersion, explainVersion } from '../../api/versions.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { formatBytes, printable } from '../../basics/terminal/format.ts';
+import { formatBytes } from '../../basics/terminal/format.ts';
 import {
   activeFaults,
   describeAbsent,
   describeFault,
   describeMetrics,
   describeNewerAmi,
+  describeOlderAgents,
   describeOutdated,
   describeTroubles,
   describeUnknownMachines,
@@ -90,13 +93,15 @@ export function statusCommand(perform: Perform): Command {
           context.output.line('No clusters. Create one with `skep up`.');
         context.output.line(`control API  ${url}`);
         context.output.line(`dashboard    ${page}`);
-        context.output.line(printable(`version      ${version}${build ? `, build ${build}` : ''}`));
+        context.output.line(`version      ${describeVersion({ version, build })}`);
+        if (version !== ownVersion) context.output.line(`             ${explainVersion(version)}`);
         const nowMs = context.host.clock.wallTime();
         const lines = clusters.flatMap((cluster, index) => [
           ...describeCluster(cluster, healing[index]!),
           ...describeAccess(cluster).map((line) => `  public  ${line}`),
           ...describeAbsent(cluster, flags).map((line) => `  absent  ${line}`),
           ...[describeOutdated(cluster, flags) ?? []].flat().map((line) => `  update  ${line}`),
+          ...[describeOlderAgents(cluster, flags) ?? []].flat().map((line) => `  agents  ${line}`),
           ...describeNewerAmi(cluster, flags).map((line) => `  AMI     ${line}`),
           ...faults[index]!.map((fault) => `  fault   ${describeFault(fault)}, ${timeLeft(fault, nowMs)}`),
         ]);

@@ -9,6 +9,7 @@ import { withRunnerOptions } from '../../runners/registry.ts';
 const UP_HELP = `
 If the cluster exists, Skep shows a plan and performs a rolling update. To go back, apply the earlier file.
 A node gets the disk that an earlier node of its name has left. See \`skep disks\`.
+If the control API has an earlier version of Skep, this command first upgrades it, as \`skep upgrade\` does.
 Options override the values in the spec file. Without a file, an option changes only its own field.
 While \`skep aws connect\` is running, choose the place with --api or --runner.
 `;

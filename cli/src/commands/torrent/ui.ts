@@ -13,6 +13,7 @@ import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts
 import { daemonStartOf, ensureDaemon, isWanted, stopDaemon } from '../../operations/daemon/daemon.ts';
 import { bootstrapNodes, type NodeFlags } from '../../operations/torrent/open-node.ts';
 import { warnOfProxy } from '../../operations/torrent/proxy-warning.ts';
+import { upgradeFirst } from '../../operations/upgrade/upgrade.ts';
 import { withLimitOptions, withNetworkOptions } from './torrent-options.ts';
 
 interface UiFlags extends NodeFlags {
@@ -84,8 +85,9 @@ async function start(
 ): Promise<void> {
   const { host, env, output, interrupts } = context;
   warnOfProxy(context);
+  await upgradeFirst(context, directory, {});
   const choice = setsNetwork || !isWanted(directory) ? seedboxChoice(env, flags) : undefined;
-  const { url, token } = await ensureDaemon(directory, choice, daemonStartOf(context, true));
+  const { url, token } = await ensureDaemon(directory, choice, daemonStartOf(context));
   const api = apiClient(host, url, token, interrupts.signal, directory);
   const saved = await api.getSeedboxSettings({});
   const body = {

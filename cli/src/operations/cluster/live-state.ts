@@ -19,6 +19,7 @@ import {
   runsProgram,
   unitOf,
 } from '@skep/contract';
+import { version } from '@skep/contract/versions';
 import { countOf, shortList } from '@skep/contract/words';
 import { formatBytes, formatDuration, formatPercent, printable } from '../../basics/terminal/format.ts';
 import type { ApiFlags } from '../daemon/connect.ts';
@@ -70,6 +71,26 @@ export function describeNewerAmi({ name, newerAmi, update }: ClusterView, flags:
   return [
     `The default AMI ${newerAmi.id} is newer than that of ${shortList(newerAmi.slots)}. \`${command}\` replaces all machines in a rolling update.`,
   ];
+}
+
+/** Names the programs whose agents are older than the control API's. An operator chooses when to renew them. */
+export function describeOlderAgents(
+  { name, nodes, olderAgents }: ClusterView,
+  flags: ApiFlags,
+): string | undefined {
+  if (olderAgents === undefined) return undefined;
+  const older = nodes.filter(({ slot }) => olderAgents.includes(slot));
+  const versions = new Set(
+    older.map(({ agent }) => (agent?.version === version ? 'an earlier build' : agent?.version)),
+  );
+  const [first] = older;
+  const isWholeGroup = nodes.every((node) => node.group !== first!.group || older.includes(node));
+  const command = advisedCommand(['nodes', 'redeploy', isWholeGroup ? first!.group : first!.slot], {
+    ...flags,
+    cluster: name,
+  });
+  const subject = `${shortList(olderAgents)} ${older.length === 1 ? 'has an older agent' : 'have older agents'}`;
+  return `${subject} (${[...versions].join(', ')}). That needs no action. \`${command}\` brings the current one, and restarts the program.`;
 }
 
 /** One sentence for the missing nodes and one for the stopped ones, each with the command that brings them back. */

@@ -18,12 +18,14 @@ import {
   withNodePaths,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
+import { isEarlier, version } from '@skep/contract/versions';
 import { countOf, shortList } from '@skep/contract/words';
 import { deleteCluster } from '../../api/delete-cluster.ts';
 import { isRefused, refusalCheck } from '../../api/refusals.ts';
 import { buildRemotely } from '../../api/remote-build.ts';
 import { readSharedApis } from '../../api/shared-apis.ts';
 import { sendPacks } from '../../api/upload.ts';
+import { explainVersion } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
@@ -49,6 +51,7 @@ import { connectOrStart, type Target } from '../daemon/start.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
+import { upgradeFirst } from '../upgrade/upgrade.ts';
 import { advisedCommand } from './advised-command.ts';
 import { requireReadyInTime, START_MS } from './await-node.ts';
 import { checkOtherRunners } from './disks.ts';
@@ -111,7 +114,11 @@ export async function up(context: Context, specPath: string | undefined, flags: 
     // Other computers lack this folder. The same file in another clone must not look like a change there.
     if (!runnerAbilities[runner]?.isLocal && spec.directory === dirname(specPath)) delete spec.directory;
   }
-  const target = given ?? (await connectOrStart(context, flags, { mayUpgrade: !flags.dryRun }));
+  if (given === undefined && runner === running?.name)
+    await upgradeFirst(context, stateDirectory(context.env), flags);
+  // A dry run leaves the old image in place.
+  const image = (flags.dryRun && runner === running?.name && flags.runner && running.image) || flags.image;
+  const target = given ?? (await connectOrStart(context, { ...flags, image }));
   const project = specPath !== undefined && runnerAbilities[runner]?.isLocal ? dirname(specPath) : undefined;
   await applyAndReport(context, target, {
     spec,
@@ -207,6 +214,7 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
   }
   const wanted = { ...request, spec: hasFile ? spec : { ...known.spec, ...options } };
   const hasSpec = hasFile || Object.keys(options).length > 0;
+  if (hasSpec && !hasFile) await refuseLaterSpec(api);
   let plan = hasSpec ? await showPlan(context, api, wanted) : emptyPlan;
   if (flags.dryRun) return { plan };
   if (plan.remove.length > 0)
@@ -219,6 +227,13 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
   await restartDeadNodes(context, api, known.name, plan);
   if (hasSpec) plan = await change(context, api, wanted, { ...accepted, ifVersion: known.specVersion });
   return { plan, cluster: await awaitServing(context, target.connection, known.name, timeoutFor(wanted)) };
+}
+
+/** An option changes the spec that the control API has returned. This command would drop the fields of it that it does not know. */
+async function refuseLaterSpec(api: ApiClient): Promise<void> {
+  const health = await api.health({});
+  if (isEarlier(version, health.version))
+    throw usageError(`Without a file, this could drop a part of the spec. ${explainVersion(health.version)}`);
 }
 
 async function showPlan(

@@ -55,35 +55,24 @@ export function clusterCommand(name: string, help = ''): Command {
   return withApiOptions(command);
 }
 
-/**
- * Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. See
- * `DaemonStart` for `mayUpgrade`.
- */
-export async function connect(
-  context: Context,
-  flags: ApiFlags,
-  { mayUpgrade = false } = {},
-): Promise<Connection> {
-  const { url, token, wholeApi } = await connectToInspect(context, flags, { mayUpgrade });
+/** Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. */
+export async function connect(context: Context, flags: ApiFlags): Promise<Connection> {
+  const { url, token, wholeApi } = await connectToInspect(context, flags);
   return { api: await wholeApi(), url, token };
 }
 
 /** Like `connect`, but quicker, because its client has only a few endpoints. */
-export async function connectToInspect(
-  context: Context,
-  flags: ApiFlags,
-  { mayUpgrade = false } = {},
-): Promise<Inspection> {
+export async function connectToInspect(context: Context, flags: ApiFlags): Promise<Inspection> {
   const { host, env, interrupts, output } = context;
   const directory = stateDirectory(env);
-  const start = daemonStartOf(context, mayUpgrade);
-  let own = flags.api === undefined ? await currentDaemon(directory, start) : readDaemonRecord(directory);
+  let own =
+    flags.api === undefined ? await currentDaemon(directory, host.clock) : readDaemonRecord(directory);
   if (own === undefined && isWanted(directory) && flags.api === undefined) {
     const isTunnel = readRunner(directory)?.kubernetes !== undefined;
     output.note(
       `skep: The ${isTunnel ? 'tunnel to Kubernetes' : 'control API'} is not running. Restarting it.`,
     );
-    own = await restartDaemon(directory, start);
+    own = await restartDaemon(directory, daemonStartOf(context));
   }
   const known = [...(own === undefined ? [] : [own]), ...readSharedApis(directory)];
   const connectTo = (url: string, token: string | undefined) =>

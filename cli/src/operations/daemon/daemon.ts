@@ -4,66 +4,54 @@
  * On Kubernetes, the control API runs in a pod, and the daemon is the tunnel to it.
  */
 
-import { spawn, spawnSync } from 'node:child_process';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { ApiClient } from '@skep/contract';
+import { isEarlier } from '@skep/contract/versions';
 import type { Clock } from '@skep/host';
-import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
-import { sleep } from '@skep/host/timing';
+import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { version } from '@skep/host/version';
-import * as z from 'zod';
 import { startControlApi, stopControlApi } from '../../api/control-api-process.ts';
 import { recordDiskPlace } from '../../api/disk-places.ts';
 import {
   addressFile,
   type DaemonRecord,
+  logFile,
   readAddress,
   readDaemonRecord,
+  readIdentity,
   tokenFile,
 } from '../../api/records.ts';
-import { RunnerChoice, runnerEnvironment } from '../../api/runner-choice.ts';
+import { RunnerChoice, runnerEnvironment, withImageOf } from '../../api/runner-choice.ts';
 import { supervise } from '../../api/supervise.ts';
+import { downgradeRefusal, versionAt } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
-import { type CliError, notFoundError, usageError } from '../../basics/failure.ts';
-import { withoutInheritedFiles } from '../../basics/inherited-files.ts';
-import {
-  newToken,
-  readOrEmpty,
-  readProcessRecord,
-  readRecord,
-  writePrivately,
-} from '../../basics/private-files.ts';
-import { builtFile } from '../../basics/programs.ts';
+import { type CliError, usageError } from '../../basics/failure.ts';
+import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/private-files.ts';
 import { describeTarget, upgradeCommand } from '../../runners/kubernetes/target.ts';
 import { endSilentTunnels, openTunnel, responds } from '../../runners/kubernetes/tunnel.ts';
+import { CONTROL_API, isBuild, ownBuild } from './builds.ts';
 import { format1Refusal, hasFormat1 } from './format-1.ts';
+import { locked } from './lock.ts';
 import { keepReserve, reserveFile } from './reserve.ts';
-
-const Identity = z.object({ pid: z.int(), startTime: z.string() });
+import { ensureSupervisor, stopSupervisor } from './supervision.ts';
 
 export interface DaemonStart {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Gets each line about a migration. */
   readonly onNote?: (line: string) => void;
-  /** Lets the command replace a local control API that has the format 1, which restarts all nodes. */
-  readonly mayUpgrade?: boolean;
 }
 
-export function daemonStartOf({ host, interrupts, output }: Context, mayUpgrade = false): DaemonStart {
-  return { clock: host.clock, signal: interrupts.signal, onNote: (line) => output.note(line), mayUpgrade };
+export function daemonStartOf({ host, interrupts, output }: Context): DaemonStart {
+  return { clock: host.clock, signal: interrupts.signal, onNote: (line) => output.note(line) };
+}
+
+/** A build of Skep with its settings. */
+export interface DaemonSetup {
+  readonly folder: string;
+  readonly runner: RunnerChoice;
 }
 
 /**
@@ -79,24 +67,35 @@ export async function ensureDaemon(
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   return locked(directory, start.clock, start.signal, async () => {
     const saved = readRunner(directory);
-    const running = await usableDaemon(directory, start.clock);
-    const isOld = running !== undefined && (await hasFormat1(running));
-    // A control API that starts anyway can take another image of Skep.
-    const mayChangeImage = saved?.image !== undefined && (running === undefined || isOld);
-    const allowed = mayChangeImage ? { ...saved, image: requested?.image ?? saved.image } : saved;
-    if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, allowed))
+    const running = await currentDaemon(directory, start.clock);
+    // The default image belongs to the version of Skep, and is no choice of the user's.
+    if (
+      saved &&
+      requested &&
+      !isDeepStrictEqual(withImageOf(version, requested), withImageOf(version, saved))
+    )
       throw otherRunner(saved);
     await prepare?.();
     keepReserve(directory);
-    if (running !== undefined && !isOld) return running;
-    const runner = allowed ?? requested ?? { name: 'process' };
-    if (running !== undefined) await retireFormat1(directory, running, runner, start);
-    return startDaemon(directory, runner, start);
+    if (running !== undefined) return running;
+    const setup = saved
+      ? savedSetup(directory)
+      : { folder: ownBuild(directory), runner: requested ?? { name: 'process' } };
+    return startDaemon(directory, setup, start);
   });
 }
 
+/** The build that ran last, or else this command's own. Throws `CliError` if that would be a downgrade. */
+function savedSetup(directory: string): DaemonSetup {
+  const runner = readRunner(directory) ?? { name: 'process' };
+  const last = readAddress(addressFile(directory));
+  if (isBuild(last?.folder)) return { folder: last.folder, runner };
+  if (last?.version !== undefined && isEarlier(version, last.version)) throw downgradeRefusal(last.version);
+  return { folder: ownBuild(directory), runner: withImageOf(version, runner) };
+}
+
 /** Like `readDaemonRecord`, but first ends a tunnel that no longer reaches its pod. */
-async function usableDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
+export async function usableDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
   const record = readDaemonRecord(directory);
   if (record === undefined || !readRunner(directory)?.kubernetes || (await responds(record.url)))
     return record;
@@ -104,41 +103,12 @@ async function usableDaemon(directory: string, clock: Clock): Promise<DaemonReco
   return undefined;
 }
 
-/**
- * Returns the daemon if it runs and this version can use it. With `mayUpgrade`, it replaces one of format 1.
- * Rejects with `CliError`.
- */
-export async function currentDaemon(
-  directory: string,
-  start: DaemonStart,
-): Promise<DaemonRecord | undefined> {
-  const record = await usableDaemon(directory, start.clock);
-  return record && (await hasFormat1(record)) ? ensureDaemon(directory, undefined, start) : record;
-}
-
-/**
- * Stops a control API of format 1, so that the next one migrates its store. Its nodes run until that one
- * stops them.
- */
-async function retireFormat1(
-  directory: string,
-  old: DaemonRecord,
-  { name, image, dockerHost, kubernetes }: RunnerChoice,
-  { clock, signal, onNote, mayUpgrade }: DaemonStart,
-): Promise<void> {
-  if (kubernetes) throw format1Refusal(upgradeCommand(kubernetes));
-  if (!mayUpgrade) throw format1Refusal();
-  // Without its image, the new control API would not start, and the nodes would end themselves.
-  const engine = dockerHost === undefined ? [] : ['--host', dockerHost];
-  if (name === 'docker' && spawnSync('docker', [...engine, 'image', 'inspect', image!]).status !== 0)
-    throw notFoundError(
-      `The upgrade needs the image ${image}. Nothing was changed. Build it with \`docker build -t ${image} .\` in Skep's folder.`,
-    );
-  onNote?.('Replacing the control API of an earlier Skep.');
-  // The old supervisor would start the old control API again.
-  const supervisor = readSupervisor(directory);
-  if (supervisor !== undefined) await stopControlApi(supervisor, clock, AbortSignal.abort());
-  await stopControlApi(old.process, clock, signal);
+/** Returns the daemon if it runs. Rejects with `CliError` if it has the format 1. */
+export async function currentDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
+  const record = await usableDaemon(directory, clock);
+  if (record === undefined || !(await hasFormat1(record))) return record;
+  const target = readRunner(directory)?.kubernetes;
+  throw format1Refusal(target && upgradeCommand(target));
 }
 
 /** Whether the daemon was started and has not been stopped on purpose. */
@@ -155,27 +125,26 @@ export async function restartDaemon(
   if (!isWanted(directory)) return undefined;
   return locked(directory, start.clock, start.signal, async () => {
     if (!isWanted(directory)) return undefined;
-    const runner = readRunner(directory) ?? { name: 'process' };
-    return readDaemonRecord(directory) ?? startDaemon(directory, runner, start);
+    return readDaemonRecord(directory) ?? startDaemon(directory, savedSetup(directory), start);
   });
 }
 
-async function startDaemon(
+/** The caller must hold the lock. A start that fails leaves the records and the supervisor as they are. */
+export async function startDaemon(
   directory: string,
-  runner: RunnerChoice,
+  { folder, runner }: DaemonSetup,
   start: DaemonStart,
 ): Promise<DaemonRecord> {
   const record: DaemonRecord = runner.kubernetes
     ? await startTunnel(directory, runner, start)
-    : await startLocally(directory, runner, start);
-  writePrivately(
-    addressFile(directory),
-    JSON.stringify({ url: record.url, ...record.process, version: record.version }),
-  );
-  ensureSupervisor(directory);
+    : await startLocally(directory, { folder, runner }, start);
+  const ofBuild = runner.kubernetes ? undefined : { folder, ...(await versionAt(record.url)) };
+  writePrivately(runnerFile(directory), JSON.stringify(runner));
+  writePrivately(addressFile(directory), JSON.stringify({ url: record.url, ...record.process, ...ofBuild }));
+  ensureSupervisor(directory, folder);
   if (runner.kubernetes && (await hasFormat1(record)))
     throw format1Refusal(upgradeCommand(runner.kubernetes));
-  return record;
+  return { ...record, version: ofBuild?.version };
 }
 
 async function startTunnel(directory: string, runner: RunnerChoice, { clock, signal }: DaemonStart) {
@@ -189,35 +158,36 @@ async function startTunnel(directory: string, runner: RunnerChoice, { clock, sig
     }
     throw error;
   });
-  writePrivately(runnerFile(directory), JSON.stringify(runner));
   writePrivately(tokenFile(directory), tunnel.token);
   return tunnel;
 }
 
 async function startLocally(
   directory: string,
-  runner: RunnerChoice,
+  { folder, runner }: DaemonSetup,
   { clock, signal, onNote }: DaemonStart,
 ): Promise<DaemonRecord> {
-  writePrivately(runnerFile(directory), JSON.stringify(runner));
   const token = ensureToken(directory);
   const stateDirectory = join(directory, 'control-api');
   // A command that was killed during a long start has left its control API without a record, and with the
   // store's lock.
-  const unrecorded = readProcessRecord(join(stateDirectory, 'owner.json'), Identity);
+  const unrecorded = readIdentity(join(stateDirectory, 'owner.json'));
   if (unrecorded !== undefined) await stopControlApi(unrecorded, clock, signal);
-  const api = await startControlApi({
-    stateDirectory,
-    signal,
-    // 0 picks a free port. But if clusters exist, the control API reuses the port that their agents know.
-    port: runner.apiPort ?? 0,
-    adminTokenFile: tokenFile(directory),
-    logFile: logFile(directory),
-    exitWithParent: false,
-    runner: runnerEnvironment(runner),
-    onNote,
-  });
-  return { url: api.url, token, process: api.process, version };
+  const api = await startControlApi(
+    {
+      stateDirectory,
+      signal,
+      // 0 picks a free port. But if clusters exist, the control API reuses the port that their agents know.
+      port: runner.apiPort ?? 0,
+      adminTokenFile: tokenFile(directory),
+      logFile: logFile(directory),
+      exitWithParent: false,
+      runner: runnerEnvironment(runner),
+      onNote,
+    },
+    join(folder, CONTROL_API),
+  );
+  return { url: api.url, token, process: api.process };
 }
 
 /** Restarts the daemon after each crash, until it is stopped on purpose. Rejects when `signal` aborts. */
@@ -230,31 +200,6 @@ export function superviseDaemon(directory: string, clock: Clock, signal: AbortSi
   };
   const tunnel = () => readRunner(directory)?.kubernetes && readDaemonRecord(directory);
   return Promise.race([supervise(daemon, clock, signal), endSilentTunnels(tunnel, clock, signal)]);
-}
-
-/** Starts the supervisor process unless it is already running. */
-function ensureSupervisor(directory: string): void {
-  if (readSupervisor(directory) !== undefined) return;
-  const log = openSync(logFile(directory), 'a', 0o600);
-  const child = withoutInheritedFiles(['ignore', 'ignore', log], (stdio) =>
-    spawn(process.execPath, [builtFile('supervisor.mjs'), directory], { detached: true, stdio }),
-  );
-  closeSync(log);
-  // Ignore a failed start. Without the supervisor, the next command restarts a crashed daemon.
-  child.on('error', () => undefined);
-  child.unref();
-  const identity = child.pid === undefined ? undefined : identifyProcess(child.pid);
-  if (identity !== undefined) writePrivately(supervisorFile(directory), JSON.stringify(identity));
-}
-
-/** Records this process as the supervisor, so that no other one starts. */
-export function becomeSupervisor(directory: string): void {
-  writePrivately(supervisorFile(directory), JSON.stringify(identifyProcess(process.pid)));
-}
-
-function readSupervisor(directory: string): ProcessIdentity | undefined {
-  const known = readProcessRecord(supervisorFile(directory), Identity);
-  return known !== undefined && isAlive(known) ? known : undefined;
 }
 
 /**
@@ -306,7 +251,7 @@ export function releaseDaemon(
 function isClaimed(directory: string): boolean {
   for (const name of readdirSync(claimsFolder(directory))) {
     const path = join(claimsFolder(directory), name);
-    const owner = readProcessRecord(path, Identity);
+    const owner = readIdentity(path);
     if (owner === undefined) continue;
     if (isAlive(owner)) return true;
     rmSync(path, { force: true });
@@ -333,16 +278,13 @@ async function isIdle(api: ApiClient, directory: string): Promise<boolean> {
 
 function forgetDaemon(directory: string): void {
   for (const file of [addressFile, runnerFile, reserveFile]) rmSync(file(directory), { force: true });
-  const supervisor = readSupervisor(directory);
-  if (supervisor !== undefined && supervisor.pid !== process.pid) signalProcess(supervisor, 'SIGTERM');
+  stopSupervisor(directory);
 }
 
 /** Returns the daemon's runner settings. There are none after `stopDaemon`, or if its first start has failed. */
 export function readRunner(directory: string): RunnerChoice | undefined {
   const remedy = 'Delete it, and run `skep up` with the --runner and the options that your clusters have.';
-  const saved = isWanted(directory) ? readRecord(runnerFile(directory), RunnerChoice, remedy) : undefined;
-  // The default image belongs to the version of Skep, and is no choice of the user's.
-  return /^skep:\d+\.\d+\.\d+$/.test(saved?.image ?? '') ? { ...saved!, image: `skep:${version}` } : saved;
+  return isWanted(directory) ? readRecord(runnerFile(directory), RunnerChoice, remedy) : undefined;
 }
 
 function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerChoice): CliError {
@@ -360,9 +302,7 @@ function otherRunner({ name, image, content = [], seedbox, kubernetes }: RunnerC
 
 const claimsFolder = (directory: string): string => join(directory, 'claims');
 const ownClaimFile = (directory: string): string => join(claimsFolder(directory), `${process.pid}.json`);
-const logFile = (directory: string): string => join(directory, 'control-api.log');
 const runnerFile = (directory: string): string => join(directory, 'runner.json');
-const supervisorFile = (directory: string): string => join(directory, 'supervisor.json');
 
 function ensureToken(directory: string): string {
   const path = tokenFile(directory);
@@ -371,39 +311,4 @@ function ensureToken(directory: string): string {
   const token = newToken();
   writePrivately(path, token);
   return token;
-}
-
-const LOCK_STALE_MS = 60_000;
-
-/** Runs `work` under a lock file, so that concurrent commands start and stop the daemon one at a time. */
-async function locked<T>(
-  directory: string,
-  clock: Clock,
-  signal: AbortSignal,
-  work: () => Promise<T>,
-): Promise<T> {
-  const path = join(directory, 'starting.lock');
-  for (;;) {
-    try {
-      writeFileSync(path, JSON.stringify(identifyProcess(process.pid)), { flag: 'wx', mode: 0o600 });
-      break;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-    }
-    if (isAbandoned(path, clock)) rmSync(path, { force: true });
-    await sleep(clock, 50, signal);
-  }
-  try {
-    return await work();
-  } finally {
-    if (existsSync(path)) unlinkSync(path);
-  }
-}
-
-function isAbandoned(path: string, clock: Clock): boolean {
-  const holder = readProcessRecord(path, Identity);
-  if (holder !== undefined) return !isAlive(holder);
-  // The owner may have created the lock file but not written it yet, so only an old file is abandoned.
-  const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY;
-  return clock.wallTime() - modifiedMs > LOCK_STALE_MS;
 }

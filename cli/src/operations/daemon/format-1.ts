@@ -30,7 +30,7 @@ export async function hasFormat1({ url, token, version }: DaemonRecord): Promise
 export function format1Refusal(helmUpgrade?: string): CliError {
   const remedy = helmUpgrade
     ? `To upgrade it, run \`${helmUpgrade}\`, where IMAGE is this version's image.`
-    : '`skep up` upgrades it, and so does `skep down`.';
+    : '`skep upgrade` upgrades it, and so do `skep up` and `skep down`.';
   return new CliError(
     'older-format',
     exitCodes.refused,

@@ -21,7 +21,6 @@ export interface Target {
 export async function connectOrStart(
   context: Context,
   flags: ApiFlags & RunnerFlags & { readonly content?: readonly string[] },
-  { mayUpgrade = false } = {},
 ): Promise<Target> {
   const { host, interrupts, env } = context;
   if (flags.api !== undefined || flags.tokenFile !== undefined) {
@@ -45,7 +44,7 @@ export async function connectOrStart(
   const requested =
     runner === undefined ? undefined : await chosen.clusters.settings(context, flags, content);
   claimDaemon(directory);
-  const daemon = await ensureDaemon(directory, requested, daemonStartOf(context, mayUpgrade), async () => {
+  const daemon = await ensureDaemon(directory, requested, daemonStartOf(context), async () => {
     if (requested !== undefined) await chosen.clusters.install?.(context, flags, requested);
   });
   const { url, token } = daemon;

@@ -12,13 +12,8 @@ import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { until } from '../../basics/timing.ts';
-import {
-  becomeSupervisor,
-  daemonStartOf,
-  ensureDaemon,
-  stopDaemon,
-  superviseDaemon,
-} from '../daemon/daemon.ts';
+import { daemonStartOf, ensureDaemon, stopDaemon, superviseDaemon } from '../daemon/daemon.ts';
+import { becomeSupervisor } from '../daemon/supervision.ts';
 import { publicPorts, type Service } from './settings.ts';
 
 const TIMEOUT_MS = 120_000;

@@ -136,7 +136,7 @@ function storeSpec(
   const unused = [...state.earlierSpecs.keys()].filter((version) => !inUse.has(version));
   const fromOldSpec = defined({ firstEdges: firstEdgesFor(about) });
   return {
-    about: { ...about, ...fromOldSpec, spec, specVersion },
+    about: { ...about, ...fromOldSpec, ...defined({ format: plan.format }), spec, specVersion },
     changes: [
       put.earlierSpec(about.specVersion, about.spec),
       ...unused.slice(0, MAX_PRUNED).map((version) => remove('earlierSpecs', version)),

@@ -10,6 +10,7 @@ import {
   type UpdateView,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
+import { agentOf } from '../agent-versions.ts';
 import { type ClusterState, currentMachine, type Decided, inSlotOrder, put } from '../decision.ts';
 import { declaredSpec, policyOf, targetGroups, templateOf } from '../groups.ts';
 import type { MachineRow, SlotRow, UpdateFailure, UpdateRow } from '../rows.ts';
@@ -30,6 +31,7 @@ function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): R
     group: slot.group,
     specVersion: slot.specVersion,
     revision: machine.revision,
+    abilities: agentOf(machine)?.abilities,
     isDeclared: !slot.isAddedByHand,
     machine: staysEmpty(state, slot, machine) ? 'none' : unlessEmpty,
     hasOldSecrets: machine.hasOldSecrets,
@@ -140,6 +142,7 @@ export function runningCluster(state: ClusterState): RunningCluster {
     orphanMs: about.orphanMs,
     pullsImages: about.pullsImages,
     run: about.run,
+    format: about.format,
     lastNumbers: about.lastNumbers,
     disks: [...state.disks.keys()],
     stopped: slotsOf(

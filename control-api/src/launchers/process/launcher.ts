@@ -106,7 +106,7 @@ export class ProcessLauncher implements Launcher {
     this.#host = components.host;
     this.#options = options;
     this.#agentLine = [process.execPath, ...agentFlags, options.agentProgram];
-    this.#namespaces = new Namespaces(this.#agentLine, options.environment);
+    this.#namespaces = new Namespaces(this.#agentLine, () => this.#buildName(), options.environment);
     this.#addresses = new ProcessAddresses(components.host, options.host ?? '127.0.0.1');
     this.#directories = new ProcessDirectories(options.directory);
     this.disks = new ProcessDisks(options.directory);
@@ -121,8 +121,17 @@ export class ProcessLauncher implements Launcher {
   }
 
   async baseRevision() {
+    return { image: `sha256:${this.#hashOfAgent()}` };
+  }
+
+  #hashOfAgent(): string {
     this.#agentHash ??= hash('sha256', readFileSync(this.#options.agentProgram));
-    return { image: `sha256:${this.#agentHash}` };
+    return this.#agentHash;
+  }
+
+  /** The path counts too, because the agent runs the scripts that lie beside it. */
+  #buildName(): string {
+    return hash('sha256', `${this.#options.agentProgram} ${this.#hashOfAgent()}`).slice(0, 8);
   }
 
   allocate(
@@ -158,6 +167,9 @@ export class ProcessLauncher implements Launcher {
       // Also stop duplicate child processes, which found the token already claimed.
       for (const child of this.#children.get(machine.token) ?? []) await this.#terminate(child, graceMs);
       this.#removeUnusedSecrets(machine);
+      this.#namespaces.endUnusedBuilds(this.#directories.network(machine.clusterUid), () =>
+        this.#living(machine.clusterUid).map(({ machine: each }) => this.#directories.machine(each)),
+      );
       this.#watched.exited(machine, 'stopped');
     });
   }
@@ -166,11 +178,7 @@ export class ProcessLauncher implements Launcher {
   #removeUnusedSecrets(slot: Pick<MachineRef, 'clusterUid' | 'slot'>): void {
     const folder = this.#directories.secrets(slot);
     if (!existsSync(folder)) return;
-    const isUsed = this.#directories.machines(slot.clusterUid).some((name) => {
-      const claim =
-        name.slot === slot.slot && this.#directories.readClaim(machineRef(this.#host.compute, name));
-      return typeof claim === 'object' && isAlive(claim);
-    });
+    const isUsed = this.#living(slot.clusterUid).some(({ machine }) => machine.slot === slot.slot);
     if (!isUsed) rmSync(folder, { recursive: true, force: true });
   }
 
@@ -187,13 +195,15 @@ export class ProcessLauncher implements Launcher {
   }
 
   async list(clusterUid?: string): Promise<readonly LaunchedMachine[]> {
-    const living: LaunchedMachine[] = [];
-    for (const name of this.#directories.machines(clusterUid)) {
-      const machine = machineRef(this.#host.compute, name);
-      const claim = this.#directories.readClaim(machine);
-      if (typeof claim === 'object' && isAlive(claim)) living.push(this.#adopt(machine, claim));
-    }
-    return living;
+    return this.#living(clusterUid).map(({ machine, claim }) => this.#adopt(machine, claim));
+  }
+
+  #living(clusterUid?: string): { machine: MachineRef; claim: ProcessIdentity }[] {
+    return this.#directories.machines(clusterUid).flatMap((name) => {
+      const claim = this.#directories.readClaim(name);
+      const isLiving = typeof claim === 'object' && isAlive(claim);
+      return isLiving ? { machine: machineRef(this.#host.compute, name), claim } : [];
+    });
   }
 
   watch(onExit: (exit: MachineExit) => void): () => void {

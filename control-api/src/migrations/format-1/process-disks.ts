@@ -12,7 +12,7 @@ export function adoptProcessDisks(machinesDirectory: string): AdoptDisks {
   const store = new ProcessDisks(machinesDirectory);
   return async ({ name, uid, createdAtMs, disks }) => {
     // The new agents would otherwise run in the shared process of the old build.
-    await new Namespaces([]).forget(directories.network(uid));
+    await new Namespaces([], () => '').forget(directories.network(uid));
     for (const { slot, address } of disks) {
       // With this id, `SKEP_DATA` keeps its path. The data of a program with its own user is already there.
       const id = `skep-${name}-${slot}-${uid.slice(0, 8)}`;

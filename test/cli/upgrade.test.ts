@@ -1,0 +1,231 @@
+/** A user of the real 0cddb55c pulls this version, on the process runner. */
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { allCommandLines, isAlive } from '@skep/host/process-identity';
+import { version } from '@skep/host/version';
+import { runCli, startCli } from 'skep/testing';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { currentBuild, root } from '../../tools/current-build.ts';
+import { checkoutOf, FORMAT_2, runRelease, startRelease } from '../compatibility/releases.ts';
+import {
+  expectProgramsToOutlastUpgrades,
+  expectSuccess,
+  startOldEtcd,
+} from '../compatibility/upgrade-journey.ts';
+import { patiently } from './kept-data.ts';
+
+vi.setConfig({ testTimeout: 400_000 });
+
+function newState() {
+  const folder = mkdtempSync(join(tmpdir(), 'skep-upgrade-'));
+  const state = join(folder, 'state');
+  const skep = (...args: string[]) => runCli(args, state);
+  const skepOld = (...args: string[]) => runRelease(FORMAT_2, args, state);
+  onTestFinished(async () => {
+    await skep('ui', '--stop');
+    await skep('down', '--delete-disks', '--yes');
+    rmSync(folder, { recursive: true });
+  });
+  const record = (name: string) => JSON.parse(readFileSync(join(state, `${name}.json`), 'utf8'));
+  const status = async () => JSON.parse(expectSuccess({ ...(await skep('status', '--json')), stderr: '' }));
+  const spec = join(folder, 'lab.yaml');
+  const writeSpec = (db: object = {}, more: object = {}) => {
+    const command = 'echo $$ >>$SKEP_DATA/starts; echo ready; exec sleep 1d';
+    const groups = { db: { command, ready: { log: 'ready' }, minReady: '1s', ...db } };
+    writeFileSync(spec, JSON.stringify({ name: 'lab', groups, ...more }));
+    return spec;
+  };
+  /** The process ids of all starts of db-1, if the last one still runs. */
+  const starts = async () =>
+    expectSuccess(await skep('exec', 'db-1', 'cd $SKEP_DATA; kill -0 $(tail -n 1 starts) && cat starts'));
+  const runner = {
+    skep,
+    skepOld,
+    deploy: (...args: string[]) => skep('up', ...args),
+    deployOld: (file: string) => skepOld('up', file),
+  };
+  return { ...runner, runner, folder, state, record, status, writeSpec, starts };
+}
+
+/** Puts a copy of this build where npm would install it, with another version. Returns its folder. */
+async function install(project: string, asVersion: string): Promise<string> {
+  const folder = join(project, 'node_modules/skep');
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  cpSync(await currentBuild(), folder, { recursive: true });
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  for (const name of readdirSync(folder).filter((each) => /\.[cm]js$/.test(each))) {
+    const code = readFileSync(join(folder, name), 'utf8');
+    writeFileSync(
+      join(folder, name),
+      code.replace(new RegExp(`version: ?"${version}"`), `version:"${asVersion}"`),
+    );
+  }
+  return folder;
+}
+
+const runInstalled = (folder: string, state: string, ...args: string[]) =>
+  startCli(args, state, {}, [], { script: join(folder, 'skep.mjs') }).finished;
+
+it('etcd keeps its processes and its keys through an upgrade, the way back and another upgrade', async () => {
+  const { runner, skep } = newState();
+  await expectProgramsToOutlastUpgrades({
+    ...runner,
+    upgrade: () => skep('upgrade'),
+    goBack: () => skep('upgrade', '--back'),
+    killMachine: ({ machine }) => process.kill(Number(machine), 'SIGKILL'),
+  });
+});
+
+it.each(['stops', 'starts'])(
+  'etcd outlasts a command that is killed while a control API %s',
+  async (moment) => {
+    const { runner, skep, state, record, status } = newState();
+    const { inspect } = await startOldEtcd(runner);
+    const before = await inspect(runner.skepOld);
+    const old = record('control-api');
+    const { child, finished } = startCli(['upgrade'], state);
+    const hasNewOwner = () => record('control-api/owner').pid !== old.pid;
+    await vi.waitUntil(moment === 'stops' ? () => !isAlive(old) : hasNewOwner, {
+      timeout: 60_000,
+      interval: 2,
+    });
+    child.kill('SIGKILL');
+    await finished;
+    // Without another command, one of the two must answer before the old agents give up.
+    const answers = () => fetch(`${old.url}/healthz`).then(({ ok }) => ok);
+    await expect.poll(answers, { timeout: 50_000 }).toBe(true);
+    expectSuccess(await skep('upgrade'));
+    expect(await status()).toMatchObject({ version, api: old.url });
+    expect(await inspect(skep)).toEqual(before);
+  },
+);
+
+it('a rolling update goes on through an upgrade, and restarts each member once', async () => {
+  const { runner, skep, skepOld, state } = newState();
+  const { spec, writeSpec, inspect, clusterBy } = await startOldEtcd(runner);
+  const before = await inspect(skepOld);
+  writeSpec({ env: { RELEASE: 'second' }, minReady: '6s' });
+  const updating = startRelease(FORMAT_2, ['up', spec], state);
+  await expect.poll(async () => (await clusterBy(skepOld))?.update?.starting, patiently).toHaveLength(1);
+  expectSuccess(await skep('upgrade'));
+  expect((await clusterBy(skep))?.update).toMatchObject({ state: 'running' });
+  await updating.finished;
+  expectSuccess(await skep('up', spec));
+  expect(await inspect(skep)).toEqual(before.map((starts) => expect.stringMatching(`^${starts} 2 \\d+$`)));
+});
+
+it('`skep up` upgrades first, and Skep’s own nodes follow in turn', async () => {
+  const { skep, skepOld, status, writeSpec, starts, record } = newState();
+  const spec = writeSpec({}, { bootstrap: 3, peers: 1 });
+  expectSuccess(await skepOld('up', spec));
+  const before = await starts();
+  const { url } = record('control-api');
+  expect(expectSuccess(await skep('up', spec, '--dry-run'))).toMatch(/control API +from 0\.1\.0\n +to +0\.2/);
+  expect((await status()).version).toBe('0.1.0');
+  expect(expectSuccess(await skep('up', spec))).toMatch(
+    /replace +bootstrap-1, bootstrap-2, bootstrap-3, peer-1 /,
+  );
+  expect(await status()).toMatchObject({ version, api: url, clusters: [{ olderAgents: ['db-1'] }] });
+
+  expectSuccess(await skep('upgrade', '--back', checkoutOf(FORMAT_2)));
+  expectSuccess(await skepOld('nodes', 'redeploy', 'bootstrap-1'));
+  expect(JSON.parse((await skep('upgrade', '--json')).stdout)).toMatchObject({ replaced: ['bootstrap-1'] });
+  expect(await starts()).toBe(before);
+});
+
+it('a field that the old release lacks replaces the old agents, and ends the way back', async () => {
+  const { skep, skepOld, state, writeSpec, record } = newState();
+  expectSuccess(await skepOld('up', writeSpec()));
+  const spec = writeSpec({ preStop: 'echo drained >>$SKEP_DATA/hook' });
+  const plan = expectSuccess(await skep('up', spec));
+  expect(plan).toMatch(/replace +db-1 .*too old for the spec: db-1.*format 3.*before 0\.2\.0/s);
+  const oldAgents = () =>
+    allCommandLines().filter(
+      (line) => line.includes('--holders agents.socket') && line.includes(` ${router} `),
+    );
+  const { pid: router } = record(
+    `control-api/machines/${readdirSync(join(state, 'control-api/machines'))[0]}/network/router`,
+  );
+  await expect.poll(oldAgents).toEqual([]);
+  expectSuccess(await skep('nodes', 'stop', 'db-1'));
+  expect((await skep('exec', 'db-1', 'cat $SKEP_DATA/hook')).stdout).toBe('drained\n');
+
+  expect(await skep('upgrade', '--back')).toMatchObject({
+    code: 5,
+    stderr: expect.stringContaining('has the format 3'),
+  });
+  for (const name of ['supervisor', 'control-api']) process.kill(record(name).pid, 'SIGKILL');
+  await expect.poll(() => isAlive(record('control-api'))).toBe(false);
+  expect((await skepOld('status')).stderr).toMatch(/could not start.*format 3/);
+  expectSuccess(await skep('down'));
+});
+
+it('an installed package survives npm, returns if its successor fails, and never downgrades by itself', async () => {
+  const { skep, folder, state, status, writeSpec, starts, record } = newState();
+  const spec = writeSpec();
+  const installed = await install(folder, '9.0.0');
+  const skepInstalled = (...args: string[]) => runInstalled(installed, state, ...args);
+  expectSuccess(await skepInstalled('up', spec));
+  const before = await starts();
+
+  await install(folder, '10.0.0');
+  writeFileSync(join(installed, 'control-api.mjs'), 'throw new Error("broken");');
+  rmSync(join(installed, 'start.sh'));
+  const failed = await skepInstalled('upgrade');
+  expect(failed).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/upgrade has failed.*runs Skep 9\.0\.0 again/),
+  });
+
+  // This checkout is now the older command.
+  expect(await skep('upgrade')).toMatchObject({ code: 5, stderr: expect.stringContaining('--downgrade') });
+  for (const name of ['supervisor', 'control-api']) process.kill(record(name).pid, 'SIGKILL');
+  await expect.poll(() => isAlive(record('control-api'))).toBe(false);
+  expectSuccess(await skep('up', spec));
+  expect((await status()).version).toBe('9.0.0');
+  expectSuccess(await skep('upgrade', '--downgrade'));
+  expect((await status()).version).toBe(version);
+  expect(await starts()).toBe(before);
+
+  // The agent of 9.0.0 needs its scripts for this start.
+  for (const verb of ['stop', 'start']) expectSuccess(await skep('nodes', verb, 'db-1'));
+  expect((await starts()).trim().split('\n')).toHaveLength(2);
+});
+
+it('asks before it ends a study, and upgrades the seedbox too', async () => {
+  const { skep, skepOld, folder, state, status, writeSpec, record } = newState();
+  expectSuccess(await skepOld('up', writeSpec()));
+  expectSuccess(
+    await skepOld('ui', '--no-open', '--no-dht', '--no-lsd', '--host', '127.0.0.1', '--folder', folder),
+  );
+  const { url } = record('control-api');
+  const headers = { authorization: `Bearer ${readFileSync(join(state, 'admin-token'), 'utf8')}` };
+  const scenario = { name: 'long', cluster: { groups: { app: { command: 'sleep 1d' } } }, duration: '10m' };
+  const created = await fetch(`${url}/v1/studies`, {
+    method: 'POST',
+    headers,
+    body: JSON.stringify({ id: 'long', scenario }),
+  });
+  expect(created.ok, await created.text()).toBe(true);
+
+  const refused = await skep('upgrade');
+  expect(refused).toMatchObject({ code: 2, stdout: expect.stringMatching(/unfinished studies end.*: long/) });
+  expect((await status()).version).toBe('0.1.0');
+  const seedbox = record('ui/control-api').url;
+  expect(expectSuccess(await skep('upgrade', '--yes'))).toContain('The seedbox now runs Skep');
+  expect(record('ui/control-api')).toMatchObject({ version, url: seedbox });
+  const study = await (await fetch(`${url}/v1/studies/long?wait=1m`, { headers })).json();
+  expect(study.state).not.toMatch(/running|queued/);
+  expect(expectSuccess(await skep('upgrade'))).toContain('already has this version');
+});
