@@ -36,7 +36,9 @@ jobs:
       image: node:24-bookworm
       options: --privileged --init --volume /var/lib/docker --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
+      # The tests of upgrades run an earlier release from the history.
       - uses: actions/checkout@v5
+        with: { fetch-depth: 0 }
       - uses: mamba-org/setup-micromamba@v2
         with: { init-shell: none }
       - run: .ci/run

@@ -39,8 +39,8 @@ describe('the client', () => {
   });
 
   it.each([
-    ['JSON that does not match the schema', () => Response.json({ hello: 'world' }), /same version/],
-    ['a response that is not JSON', () => new Response('<html>', { status: 200 }), /same version/],
+    ['JSON that does not match the schema', () => Response.json({ hello: 'world' }), /unexpected response/],
+    ['a response that is not JSON', () => new Response('<html>', { status: 200 }), /unexpected response/],
     [
       'another server’s error',
       () => new Response('<html>', { status: 502 }),

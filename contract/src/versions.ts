@@ -1,5 +1,8 @@
 /** Compares versions of Skep. */
-export { version } from '@skep/host/version';
+import manifest from '../package.json' with { type: 'json' };
+
+/** The same as in `@skep/host/version`, which the contract and the dashboard may not import. */
+export const version: string = manifest.version;
 
 /** Whether `one` is an earlier version than `other`. Builds of one version have no order. */
 export function isEarlier(one: string, other: string): boolean {

@@ -14,8 +14,8 @@ const locked: [string, { hasInstallScript?: true; deprecated?: string }][] = Obj
 it('only the packages that users install have a version, and it is the same', () => {
   for (const folder of ['.', ...workspaces]) {
     const manifest = JSON.parse(read(`${folder}/package.json`));
-    // The code reads Skep's version from host/package.json.
-    const hasVersion = folder === 'host' || manifest.scripts?.prepack !== undefined;
+    // The code reads Skep's version from host/package.json. The contract may not import that.
+    const hasVersion = ['host', 'contract'].includes(folder) || manifest.scripts?.prepack !== undefined;
     expect(manifest.version, folder).toBe(hasVersion ? version : undefined);
   }
 });

@@ -108,17 +108,16 @@ function mayBeOfOtherVersion({ status, problem }: ApiError): boolean {
   return isUnknownPath || status === 405 || problem.issues !== undefined;
 }
 
-async function withVersions(
-  error: unknown,
-  { baseUrl, fetch, explainVersion }: ApiClientOptions<BasicResponse>,
-): Promise<unknown> {
+async function withVersions(error: unknown, options: ApiClientOptions<BasicResponse>): Promise<unknown> {
+  const { baseUrl, explainVersion } = options;
   if (explainVersion === undefined || !(error instanceof ApiError) || !mayBeOfOtherVersion(error))
     return error;
-  const health = await fetch(`${baseUrl}/healthz`, {
-    method: 'GET',
-    headers: {},
-    timeoutMs: HEALTH_TIMEOUT_MS,
-  })
+  const health = await options
+    .fetch(`${baseUrl}/healthz`, {
+      method: 'GET',
+      headers: {},
+      timeoutMs: HEALTH_TIMEOUT_MS,
+    })
     .then((response) => response.text())
     .catch(() => '');
   const theirs = Object(jsonOf(health)).version;

@@ -6,9 +6,8 @@
  * - An earlier control API would ignore the field, and run the cluster without it. So its first use raises the cluster's
  *   *format*, which makes that control API refuse the store.
  *
- * docs/explanation/stored-formats.md has the rules. This file imports only types, which keeps zod out of the dashboard.
+ * docs/explanation/stored-formats.md has the rules.
  */
-import type { ProgramTemplate } from './groups.ts';
 
 interface AddedField {
   readonly ability: string;
@@ -18,7 +17,7 @@ interface AddedField {
 /** By the name of the field in a group, which is also its name in the command `run-program`. */
 export const addedFields = {
   preStop: { ability: 'pre-stop', format: 3 },
-} as const satisfies Partial<Record<keyof ProgramTemplate, AddedField>>;
+} as const satisfies Record<string, AddedField>;
 
 type FieldName = keyof typeof addedFields;
 type Settings = { readonly [Name in FieldName]?: unknown };

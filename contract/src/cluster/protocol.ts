@@ -2,9 +2,9 @@
  * How an agent tells the control API which version it is. The control API of 0cddb55c rejects a body that has an unknown
  * field, so this travels in a header.
  */
-import { version } from '@skep/host/version';
 import * as z from 'zod';
 import { jsonOf } from '../unknown-values.ts';
+import { version } from '../versions.ts';
 import { addedFields } from './compatibility.ts';
 
 export const AGENT_HEADER = 'skep-agent';

@@ -24,7 +24,7 @@ export type SelfTestCheck = z.infer<typeof SelfTestCheck>;
 const Checks = z.array(SelfTestCheck).max(16);
 
 /** A node's report after it has finished its checks. */
-export const SelfTestReport = z.strictObject({ id: SelfTestId, checks: Checks.min(1) });
+export const SelfTestReport = z.object({ id: SelfTestId, checks: Checks.min(1) });
 export type SelfTestReport = z.infer<typeof SelfTestReport>;
 
 /** `missing`: the node did not serve, or did not report in time. */

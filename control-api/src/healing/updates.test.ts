@@ -360,9 +360,11 @@ describe('a rolling update', () => {
     expect(cluster.batches.slice(0, 2)).toEqual(['peer-1@2', 'peer-2@2 peer-3@2 peer-4@2']);
   });
 
-  it('replaces programs one at a time', async () => {
+  it('replaces programs one at a time, and not for a new image of Skep alone', async () => {
     const cluster = await serving(programs());
     expect(await cluster.update('v2')).toMatchObject({ state: 'complete' });
+    expect(cluster.batches).toEqual([]);
+    expect(await cluster.update('v2', { nodes: 'store' })).toMatchObject({ state: 'complete' });
     expect(cluster.batches).toEqual(['store-2@2', 'store-1@2']);
   });
 
@@ -380,7 +382,7 @@ describe('a rolling update', () => {
       };
     const line = JSON.stringify({ time: '2027-01-02T10:00:00Z', message: 'output', line: 'Unknown option' });
     Object.assign(cluster.world.launcher, { logs: async () => `${line}\n`.repeat(99).slice(-4_000) });
-    expect(await cluster.update('v2')).toMatchObject({
+    expect(await cluster.update('v2', { nodes: 'store' })).toMatchObject({
       state: 'failed',
       pending: ['store-1@1'],
       log: 'Unknown option',

@@ -1,9 +1,12 @@
 /** A control API with an in-memory store, virtual time, and fake agents that use the real API client. */
 
 import {
+  AGENT_HEADER,
   type AgentEvent,
+  type AgentVersion,
   type ApiClient,
   createApiClient,
+  currentAgent,
   type MachineId,
   type Report,
   type SelfTestReport,
@@ -62,7 +65,7 @@ export async function createWorld(
       });
       return world.api.handler(request, remote);
     },
-    client(token: string): ApiClient {
+    client(token: string, moreHeaders: () => Record<string, string> = () => ({})): ApiClient {
       return createApiClient({
         baseUrl: 'http://10.9.9.9',
         token,
@@ -70,7 +73,7 @@ export async function createWorld(
           world.api.handler(
             new Request(url, {
               method,
-              headers,
+              headers: { ...headers, ...moreHeaders() },
               ...(body === undefined ? {} : { body }),
               ...(bodyStream && { body: bodyStream as unknown as BodyInit, duplex: 'half' }),
               ...(signal === undefined ? {} : { signal }),
@@ -119,12 +122,16 @@ export class FakeAgent {
   readonly token: string;
   readonly #world: World;
   revision = '';
+  /** Undefined for an agent of 0cddb55c. */
+  version: AgentVersion | undefined = currentAgent;
 
   constructor(world: World, launched: LaunchRequest) {
     this.#world = world;
     this.launched = launched;
     this.token = `token-of-${launched.machine.token}`;
-    this.client = world.client(this.token);
+    this.client = world.client(this.token, () =>
+      Object(this.version && { [AGENT_HEADER]: JSON.stringify(this.version) }),
+    );
   }
 
   get id() {

@@ -38,6 +38,8 @@ export class Lab {
   usageOf: (machine: Machine) => DiskUsage | undefined = () => undefined;
   /** The time that a machine needs to pull an image. */
   pullMs = 3_000;
+  /** Whether new machines have the agent of 0cddb55c. */
+  hasOldAgents = false;
   /** All machines so far, by their tokens. */
   readonly #machines = new Map<string, Machine>();
 
@@ -115,6 +117,7 @@ export class Lab {
 
   #newMachine(agent: FakeAgent): Machine {
     const { slot } = agent.id;
+    if (this.hasOldAgents) agent.version = undefined;
     return new Machine(agent, {
       group: () => this.membersOf(prefixOf(slot)),
       usageOf: (machine) => this.usageOf(machine),

@@ -1,12 +1,14 @@
 import json
 import re
-from contextlib import closing
+from contextlib import closing, suppress
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._errors import SkepError
 from ._json import to_json
+
+VERSION = "0.2.0"
 
 
 class Api:
@@ -54,10 +56,24 @@ class Api:
             answer = json.loads(data) if data else None
             if response.status < 300:
                 return answer
-            raise SkepError(answer["detail"], answer["code"])  # type: ignore[index]
+            raise self._error_of(path, answer)
         except (ValueError, KeyError, TypeError):
             raise SkepError(
                 f"{self.url}{path} sent an unexpected response (status {response.status}). "
                 "Check that the URL is a JSON endpoint of the control API.",
                 "bad-response",
             ) from None
+
+    def _error_of(self, path: str, problem: Any) -> SkepError:
+        """Names both versions if the control API may lack the endpoint or a field of the request."""
+        detail = problem["detail"]
+        is_unknown = detail.startswith("Unknown path") or problem["code"] == "method-not-allowed"
+        if path != "/healthz" and (is_unknown or "issues" in problem):
+            with suppress(SkepError):
+                theirs = self.request("GET", "/healthz", timeout=5)["version"]
+                if theirs != VERSION:
+                    detail = (
+                        f"{detail.rstrip('.')}. This package is from Skep {VERSION}, but the control API runs {theirs}. "
+                        "Install the same version of skep-swarm, or run `skep upgrade`."
+                    )
+        return SkepError(detail, problem["code"])
