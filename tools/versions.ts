@@ -12,6 +12,7 @@ const patterns = {
   '*/package.json': /(?<=^ {2}"version": ")[^"]+/gm,
   'package-lock.json': /(?<="name": "(?:skep|@skep\/.+)",\s+"version": ")[^"]+/g,
   'bindings/python/pyproject.toml': /(?<=^version = ")[^"]+/gm,
+  'bindings/python/src/skep_swarm/_api.py': /(?<=^VERSION = ")[^"]+/gm,
   'charts/skep/Chart.yaml': /(?<=^(?:version|appVersion): ).+/gm,
   '{README,*/README,docs/how-to/*,docs/reference/*}.md': /(?<=\bskep(?:-[a-z][\w-]*)?[-:])\d+\.\d+\.\d+/g,
 };
