@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { allCommandLines, isAlive } from '@skep/host/process-identity';
+import { isAlive } from '@skep/host/process-identity';
 import { version } from '@skep/host/version';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -147,17 +147,13 @@ it('`skep up` upgrades first, and Skep’s own nodes follow in turn', async () =
 it('a field that the old release lacks replaces the old agents, and ends the way back', async () => {
   const { skep, skepOld, state, writeSpec, record } = newState();
   expectSuccess(await skepOld('up', writeSpec()));
+  const [uid] = readdirSync(join(state, 'control-api/machines'));
+  const oldAgents = record(`control-api/machines/${uid}/network/agents`);
+  expect(isAlive(oldAgents)).toBe(true);
   const spec = writeSpec({ preStop: 'echo drained >>$SKEP_DATA/hook' });
   const plan = expectSuccess(await skep('up', spec));
   expect(plan).toMatch(/replace +db-1 .*too old for the spec: db-1.*format 3.*before 0\.2\.0/s);
-  const oldAgents = () =>
-    allCommandLines().filter(
-      (line) => line.includes('--holders agents.socket') && line.includes(` ${router} `),
-    );
-  const { pid: router } = record(
-    `control-api/machines/${readdirSync(join(state, 'control-api/machines'))[0]}/network/router`,
-  );
-  await expect.poll(oldAgents).toEqual([]);
+  await expect.poll(() => isAlive(oldAgents)).toBe(false);
   expectSuccess(await skep('nodes', 'stop', 'db-1'));
   expect((await skep('exec', 'db-1', 'cat $SKEP_DATA/hook')).stdout).toBe('drained\n');
 
@@ -167,7 +163,8 @@ it('a field that the old release lacks replaces the old agents, and ends the way
   });
   for (const name of ['supervisor', 'control-api']) process.kill(record(name).pid, 'SIGKILL');
   await expect.poll(() => isAlive(record('control-api'))).toBe(false);
-  expect((await skepOld('status')).stderr).toMatch(/could not start.*format 3/);
+  expect((await skepOld('status')).stderr).toContain('exited during startup');
+  expect(readFileSync(join(state, 'control-api.log'), 'utf8')).toMatch(/name\/lab has the format 3/);
   expectSuccess(await skep('down'));
 });
 
@@ -211,11 +208,11 @@ it('asks before it ends a study, and upgrades the seedbox too', async () => {
   );
   const { url } = record('control-api');
   const headers = { authorization: `Bearer ${readFileSync(join(state, 'admin-token'), 'utf8')}` };
-  const scenario = { name: 'long', cluster: { groups: { app: { command: 'sleep 1d' } } }, duration: '10m' };
+  const scenario = { name: 'long', cluster: { groups: { app: { command: 'sleep 1d' } } }, for: '10m' };
   const created = await fetch(`${url}/v1/studies`, {
     method: 'POST',
     headers,
-    body: JSON.stringify({ id: 'long', scenario }),
+    body: JSON.stringify({ id: 'long', scenario: JSON.stringify(scenario) }),
   });
   expect(created.ok, await created.text()).toBe(true);
 
