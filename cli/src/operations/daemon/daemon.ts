@@ -28,6 +28,7 @@ import { supervise } from '../../api/supervise.ts';
 import { downgradeRefusal, versionAt } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
 import { type CliError, usageError } from '../../basics/failure.ts';
+import { freePort } from '../../basics/free-port.ts';
 import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/private-files.ts';
 import { describeTarget, upgradeCommand } from '../../runners/kubernetes/target.ts';
 import { endSilentTunnels, openTunnel, responds } from '../../runners/kubernetes/tunnel.ts';
@@ -177,8 +178,7 @@ async function startLocally(
     {
       stateDirectory,
       signal,
-      // 0 picks a free port. But if clusters exist, the control API reuses the port that their agents know.
-      port: runner.apiPort ?? 0,
+      port: runner.apiPort ?? (await earlierPort(directory)),
       adminTokenFile: tokenFile(directory),
       logFile: logFile(directory),
       exitWithParent: false,
@@ -188,6 +188,12 @@ async function startLocally(
     join(folder, CONTROL_API),
   );
   return { url: api.url, token, process: api.process };
+}
+
+/** An open page and a bookmark need the port of the last start. Returns 0 for any port, if there is none or it is taken. */
+async function earlierPort(directory: string): Promise<number> {
+  const { url } = readAddress(addressFile(directory)) ?? {};
+  return url === undefined ? 0 : freePort(Number(new URL(url).port)).catch(() => 0);
 }
 
 /** Restarts the daemon after each crash, until it is stopped on purpose. Rejects when `signal` aborts. */
