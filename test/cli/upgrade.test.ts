@@ -223,6 +223,6 @@ it('asks before it ends a study, and upgrades the seedbox too', async () => {
   expect(expectSuccess(await skep('upgrade', '--yes'))).toContain('The seedbox now runs Skep');
   expect(record('ui/control-api')).toMatchObject({ version, url: seedbox });
   const study = await (await fetch(`${url}/v1/studies/long?wait=1m`, { headers })).json();
-  expect(study.state).not.toMatch(/running|queued/);
+  expect(study).toMatchObject({ state: 'finished', verdict: 'inconclusive' });
   expect(expectSuccess(await skep('upgrade'))).toContain('already has this version');
 });

@@ -7,12 +7,11 @@ import { createNodeHost } from '@skep/host/node';
 import { Template } from 'aws-cdk-lib/assertions';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SavedList } from '../../control-api/src/seedbox/saved-list.ts';
-import { requireRunnable } from '../../experiments/src/plan/plan.ts';
 import { renderReport } from '../../experiments/src/report/page.ts';
 import { readResults, StudyFolder } from '../../experiments/src/study/study-folder.ts';
 import { SkepStack } from '../../infra/lib/skep-stack.ts';
 import { newApp } from '../../infra/testing/synthesis.ts';
-import { FORMAT_1, FORMAT_2, fixture, releases } from './releases.ts';
+import { FORMAT_2, fixture, releases } from './releases.ts';
 import { lastingResources } from './templates.ts';
 
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
@@ -76,13 +75,6 @@ describe.each(releases)('%s', (release) => {
     for (const [id, { Properties }] of Object.entries(old))
       if (Properties) expect(readStored(lifecycleFormat, Properties, id).Kind).toBe(Properties.Kind);
   });
-});
-
-it('runs no more of a study whose action has gone', () => {
-  const continuing = (release: string) => () =>
-    requireRunnable(StudyFolder.read(fixture(release, 'study')).study.manifest, '9.0.0');
-  expect(continuing(FORMAT_1)).toThrow(/upgrade/);
-  expect(continuing(FORMAT_2)).not.toThrow();
 });
 
 // The migration of format 1 stops its agents.

@@ -175,14 +175,6 @@ export function planOfManifest(manifest: StudyManifest): StudyPlan {
   return { ...planStudy(manifest.scenario, options), manifest };
 }
 
-/**
- * Throws `ScenarioError` if another version of Skep has begun a study that this one cannot run as it is
- * written.
- */
-export function requireRunnable(manifest: StudyManifest, version: string): void {
-  if (manifest.versions.skep !== version) planStudy(manifest.scenario, { ...manifest, version });
-}
-
 /** Returns the plan of a scenario's first variant. Throws `ScenarioError`. */
 export function parseScenario(text: string): ScenarioPlan {
   return planStudy(text, { seed: '1', runner: 'sim', version: '', repeats: 1 }).variants[0]!.plan;

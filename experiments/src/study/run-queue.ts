@@ -22,7 +22,6 @@ import { SerialQueue, sleep } from '@skep/host/timing';
 import { performRun, type RunListener, runOnCluster } from '../bundle/perform-run.ts';
 import { Subject } from '../cluster/subject.ts';
 import type { PlannedRun } from '../plan/plan.ts';
-import { requireRunnable } from '../plan/plan.ts';
 import type { Shortage } from '../record/audit.ts';
 import type { ExperimentProgress } from '../run/experiment.ts';
 import { analyse } from '../statistics/analyse.ts';
@@ -293,7 +292,12 @@ export class RunQueue {
     const planned = folder.study.runs[run.number - 1]!;
     // The bundle already exists if the control API stopped just after the run.
     const saved = folder.recordOf(planned);
-    if (saved === undefined) requireRunnable(folder.study.manifest, this.#options.version);
+    const { skep } = folder.study.manifest.versions;
+    // The report would pool the runs of two builds.
+    if (saved === undefined && skep !== this.#options.version)
+      throw new Error(
+        `Skep ${skep} has begun this study, but ${this.#options.version} runs now. Start the study again.`,
+      );
     const record = saved ?? (await this.#attempt(active, folder, planned, onInterrupted));
     markMeasured(active);
     const isLast = job.runs.every(
