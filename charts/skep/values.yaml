@@ -15,6 +15,9 @@ offline: false
 # when it installs the chart itself.
 uninstallWhenIdle: false
 
+# The Helm revision to which `skep upgrade --back` returns. `skep upgrade` sets this.
+previousRevision: 0
+
 # The time that an autoscaler gets to make room for a pod, up to 900. Use 0 in a cluster without an autoscaler.
 scheduleTimeoutSeconds: 600
 

@@ -1,21 +1,14 @@
 /** A user of the real 4efb16c0 pulls this version, and follows its advice. */
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { expectEtcdToSurviveUpgrade } from '../compatibility/etcd-upgrade.ts';
-import { FORMAT_1, imageOf, runRelease } from '../compatibility/releases.ts';
-import { loadImage, run } from './cluster.ts';
-import { openLab } from './lab.ts';
+import { FORMAT_1, runRelease } from '../compatibility/releases.ts';
+import { expectSuccess } from '../compatibility/upgrade-journey.ts';
+import { labImageOf, openLab } from './lab.ts';
 
-it('`helm upgrade` brings all keys of etcd along', { timeout: 1_200_000 }, async () => {
-  const oldImage = 'skep-test-lab:format-1';
-  const dockerfile = `FROM ${imageOf(FORMAT_1)}\nCOPY usr/bin/etcd usr/bin/etcdctl /usr/bin/`;
-  const script =
-    'folder=$(mktemp -d); cp --parents /usr/bin/etcd /usr/bin/etcdctl $folder; docker build --quiet --file - --tag "$0" $folder && rm -r $folder';
-  await run('sh', ['-c', script, oldImage], dockerfile);
+it('`skep upgrade` brings all keys of etcd along', { timeout: 1_200_000 }, async () => {
   const { skep, image, name, addDisks, at } = await openLab();
   onTestFinished(() => skep('down', '--delete-disks', '--yes').then(() => undefined), 300_000);
-  await Promise.all([addDisks(3), loadImage(oldImage)]);
+  const [oldImage] = await Promise.all([labImageOf(FORMAT_1), addDisks(3)]);
   const skepOld = (...args: string[]) => runRelease(FORMAT_1, args, at('state'));
   const place = ['--runner', 'kubernetes', '--namespace', name];
   await expectEtcdToSurviveUpgrade({
@@ -25,10 +18,14 @@ it('`helm upgrade` brings all keys of etcd along', { timeout: 1_200_000 }, async
     deployOld: (spec) => skepOld('up', spec, ...place, '--image', oldImage),
     async prepare(deploy) {
       const refusal = await deploy();
-      expect(refusal).toMatch(/format 1.*exit 5$/s);
+      expect(refusal).toMatch(/Nothing was changed.*exit 2$/s);
       expect((await skepOld('status')).stdout).toContain('3 ready');
-      const [command] = /helm upgrade[^`]+/.exec(refusal)!;
-      await promisify(execFile)('sh', ['-c', command.replace('IMAGE', image)]);
+      expect((await skep('status')).stderr).toMatch(/format 1.*`skep upgrade`/);
+      const [, advice] = /`skep (upgrade[^`]+)/.exec(refusal)!;
+      expect(expectSuccess(await skep(...advice!.replace('IMAGE', image).split(' ')))).toContain(
+        'no way back',
+      );
+      expect((await skep('upgrade', '--back')).stderr).toContain('knows no earlier version');
     },
   });
 });

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { studyBench } from '../../cli/src/testing/study-bench.ts';
 import { currentBuild } from '../../tools/current-build.ts';
+import { imageOf } from '../compatibility/releases.ts';
 import { productImage } from '../containers/image.ts';
 import { createNamespace, loadImage, run } from './cluster.ts';
 
@@ -37,6 +38,16 @@ async function buildLabImage(): Promise<string> {
   } finally {
     rmSync(context, { recursive: true });
   }
+}
+
+/** The image of an earlier release, with etcd. */
+export async function labImageOf(release: string): Promise<string> {
+  const image = `skep-test-lab:${release}`;
+  const dockerfile = `FROM ${imageOf(release)}\nCOPY usr/bin/etcd usr/bin/etcdctl /usr/bin/`;
+  const script =
+    'folder=$(mktemp -d); cp --parents /usr/bin/etcd /usr/bin/etcdctl $folder; docker build --quiet --file - --tag "$0" $folder && rm -r $folder';
+  await run('sh', ['-c', script, image], dockerfile);
+  return loadImage(image);
 }
 
 /** `more` is added to the scenario of `studyBench`. */

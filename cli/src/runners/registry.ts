@@ -50,7 +50,7 @@ export function withKubernetesOptions(command: Command): Command {
     );
 }
 
-function parseRegistry(text: string): string {
+export function parseRegistry(text: string): string {
   if (/^[a-z0-9][a-z0-9.:/_-]*$/.test(text) && !text.includes('//')) return text.replace(/\/$/, '');
   throw new InvalidArgumentError(
     'Use a host and an optional path in lower case, such as ghcr.io/me or localhost:5000.',

@@ -1,15 +1,20 @@
 /** `skep upgrade` changes the version of Skep itself. `skep up` changes a cluster. */
+import { join } from 'node:path';
+import type { ApiClient } from '@skep/contract';
 import { shortList } from '@skep/contract/words';
 import { Command, Option } from 'commander';
-import { readDaemonRecord } from '../../api/records.ts';
+import { apiClient } from '../../api/client.ts';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
+import { notFoundError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { describeOlderAgents, describeOutdated } from '../../operations/cluster/live-state.ts';
 import { failUpdate, followUpdate } from '../../operations/cluster/update.ts';
-import { connect } from '../../operations/daemon/connect.ts';
-import { performUpgrade, planAll } from '../../operations/upgrade/upgrade.ts';
+import { usableDaemon } from '../../operations/daemon/daemon.ts';
+import { planControlApi } from '../../operations/upgrade/control-api.ts';
+import { performUpgrade, placeOf, planRemote } from '../../operations/upgrade/upgrade.ts';
 import type { UpgradeFlags } from '../../runners/interface/upgrade.ts';
+import { parseRegistry, runnersFor } from '../../runners/registry.ts';
 
 interface Flags extends UpgradeFlags {
   readonly json?: boolean;
@@ -22,7 +27,21 @@ On AWS, deploy the stack again instead. See docs/how-to/upgrade-skep.md.
 `;
 
 export function upgradeCommand(perform: Perform): Command {
+  const installing = runnersFor('up').filter(({ clusters }) => clusters.installation !== undefined);
   return new Command('upgrade')
+    .addOption(
+      new Option(
+        '--runner <name>',
+        'upgrade the control API there, instead of those that this computer knows',
+      ).choices(installing.map(({ name }) => name)),
+    )
+    .option('--context <name>', 'Kubernetes context for --runner (default: the current one)')
+    .option('--namespace <name>', 'Kubernetes namespace for --runner (default: that of the context)')
+    .option(
+      '--registry <name>',
+      'build the image for Kubernetes, and push it to this registry',
+      parseRegistry,
+    )
     .option('--image <name>', 'image of the wanted version, if your nodes do not use the default one')
     .addOption(
       new Option(
@@ -39,19 +58,38 @@ export function upgradeCommand(perform: Perform): Command {
 }
 
 async function upgrade(context: Context, flags: Flags): Promise<void> {
-  const { output } = context;
-  const steps = await planAll(context, flags);
+  const { host, env, output, interrupts } = context;
+  const directory = stateDirectory(env);
+  const place = await placeOf(context, directory, flags);
+  if (flags.runner === undefined && (flags.context ?? flags.namespace) !== undefined)
+    throw usageError('--context and --namespace require --runner kubernetes.');
+  if (place.findInstallation === undefined && flags.registry !== undefined)
+    throw usageError('--registry requires --runner kubernetes.');
+  const installation = await place.findInstallation?.();
+  if (place.findInstallation !== undefined && installation === undefined)
+    throw notFoundError(
+      'That namespace has no control API. Name another one with --runner kubernetes --namespace NAME.',
+    );
+  const steps = [
+    installation
+      ? await planRemote(context, place, installation, flags)
+      : await planControlApi(context, directory, flags),
+    flags.runner === undefined ? await planControlApi(context, join(directory, 'ui'), flags) : undefined,
+  ].filter((step) => step !== undefined);
   if (steps.length > 0) await performUpgrade(context, steps, flags, (line) => output.line(line));
-  const hasDaemon = readDaemonRecord(stateDirectory(context.env)) !== undefined;
+  const daemon = await (installation ? installation.connect() : usableDaemon(directory, host.clock));
   if (steps.length === 0)
     output.line(
-      hasDaemon
+      daemon
         ? 'The control API already has this version.'
         : 'Nothing of another version runs on this computer. On AWS, deploy the stack again.',
     );
   else if (flags.dryRun) output.line('This was a dry run. Nothing was changed.');
+  const api =
+    daemon &&
+    apiClient(host, daemon.url, daemon.token, interrupts.signal, installation ? undefined : directory);
   // After the way back, the rules of the earlier version decide which nodes it replaces.
-  const replaced = hasDaemon && !flags.dryRun && !flags.back ? await updateOwnNodes(context) : [];
+  const replaced = api && !flags.dryRun && !flags.back ? await updateOwnNodes(context, api) : [];
   output.result({
     steps: steps.map(({ part, from, to, notes, endedStudies }) => ({ part, from, to, notes, endedStudies })),
     isDryRun: flags.dryRun === true,
@@ -60,8 +98,7 @@ async function upgrade(context: Context, flags: Flags): Promise<void> {
 }
 
 /** Replaces the machines that run Skep's own engine in another version. Resolves with the names of their nodes. */
-async function updateOwnNodes(context: Context): Promise<string[]> {
-  const { api } = await connect(context, {});
+async function updateOwnNodes(context: Context, api: ApiClient): Promise<string[]> {
   const replaced: string[] = [];
   for (const { name, owner, state, nodes, update } of await api.listClusters({})) {
     const slots = nodes.filter(({ outdated }) => outdated?.includes('image')).map(({ slot }) => slot);

@@ -114,10 +114,10 @@ export async function up(context: Context, specPath: string | undefined, flags: 
     // Other computers lack this folder. The same file in another clone must not look like a change there.
     if (!runnerAbilities[runner]?.isLocal && spec.directory === dirname(specPath)) delete spec.directory;
   }
-  if (given === undefined && runner === running?.name)
-    await upgradeFirst(context, stateDirectory(context.env), flags);
+  const mayUpgrade = given === undefined && runner === (running?.name ?? runner);
+  const isOutdated = mayUpgrade && (await upgradeFirst(context, stateDirectory(context.env), flags));
   // A dry run leaves the old image in place.
-  const image = (flags.dryRun && runner === running?.name && flags.runner && running.image) || flags.image;
+  const image = isOutdated && flags.dryRun && flags.runner ? running?.image : flags.image;
   const target = given ?? (await connectOrStart(context, { ...flags, image }));
   const project = specPath !== undefined && runnerAbilities[runner]?.isLocal ? dirname(specPath) : undefined;
   await applyAndReport(context, target, {

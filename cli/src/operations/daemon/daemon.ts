@@ -30,7 +30,7 @@ import type { Context } from '../../basics/context.ts';
 import { type CliError, usageError } from '../../basics/failure.ts';
 import { freePort } from '../../basics/free-port.ts';
 import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/private-files.ts';
-import { describeTarget, upgradeCommand } from '../../runners/kubernetes/target.ts';
+import { describeTarget } from '../../runners/kubernetes/target.ts';
 import { endSilentTunnels, openTunnel, responds } from '../../runners/kubernetes/tunnel.ts';
 import { CONTROL_API, isBuild, ownBuild } from './builds.ts';
 import { format1Refusal, hasFormat1 } from './format-1.ts';
@@ -108,8 +108,7 @@ export async function usableDaemon(directory: string, clock: Clock): Promise<Dae
 export async function currentDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
   const record = await usableDaemon(directory, clock);
   if (record === undefined || !(await hasFormat1(record))) return record;
-  const target = readRunner(directory)?.kubernetes;
-  throw format1Refusal(target && upgradeCommand(target));
+  throw format1Refusal();
 }
 
 /** Whether the daemon was started and has not been stopped on purpose. */
@@ -143,8 +142,7 @@ export async function startDaemon(
   writePrivately(runnerFile(directory), JSON.stringify(runner));
   writePrivately(addressFile(directory), JSON.stringify({ url: record.url, ...record.process, ...ofBuild }));
   ensureSupervisor(directory, folder);
-  if (runner.kubernetes && (await hasFormat1(record)))
-    throw format1Refusal(upgradeCommand(runner.kubernetes));
+  if (runner.kubernetes && (await hasFormat1(record))) throw format1Refusal();
   return { ...record, version: ofBuild?.version };
 }
 

@@ -26,15 +26,12 @@ export async function hasFormat1({ url, token, version }: DaemonRecord): Promise
   }
 }
 
-/** `helmUpgrade` is the command for a control API on Kubernetes. */
-export function format1Refusal(helmUpgrade?: string): CliError {
-  const remedy = helmUpgrade
-    ? `To upgrade it, run \`${helmUpgrade}\`, where IMAGE is this version's image.`
-    : '`skep upgrade` upgrades it, and so do `skep up` and `skep down`.';
+export function format1Refusal(): CliError {
   return new CliError(
     'older-format',
     exitCodes.refused,
-    `The control API is from an earlier Skep, with the format 1. Nothing was changed. ${remedy} ` +
+    'The control API is from an earlier Skep, with the format 1. Nothing was changed. ' +
+      '`skep upgrade` upgrades it, and so do `skep up` and `skep down`. ' +
       'The upgrade stops all nodes, and keeps their disks. There is no way back, so read docs/how-to/upgrade-skep.md first.',
   );
 }

@@ -1,16 +1,23 @@
-/** Plans the upgrade of the control API that a state directory names. */
+/** Plans the upgrade of a control API. */
 import type { ApiClient, ClusterView } from '@skep/contract';
 import { isEarlier } from '@skep/contract/versions';
 import { shortList } from '@skep/contract/words';
-import { version } from '@skep/host/version';
+import { build, version } from '@skep/host/version';
 import { apiClient, listUnfinishedStudies } from '../../api/client.ts';
-import { addressFile, readAddress } from '../../api/records.ts';
+import { addressFile, type DaemonRecord, readAddress } from '../../api/records.ts';
 import { downgradeRefusal, versionAt } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { builtFile } from '../../basics/programs.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import type { UpgradeFlags, UpgradeStep } from '../../runners/interface/upgrade.ts';
+import type {
+  Installation,
+  SkepVersion,
+  UpgradeFlags,
+  UpgradeStep,
+} from '../../runners/interface/upgrade.ts';
+import { buildOfInstallation, versionOfBuild } from '../daemon/builds.ts';
 import { readRunner, usableDaemon } from '../daemon/daemon.ts';
 import { hasFormat1 } from '../daemon/format-1.ts';
 import { isService } from '../daemon/supervision.ts';
@@ -23,31 +30,72 @@ export interface PlannedUpgrade extends UpgradeStep {
 
 /** The records of this version name none. */
 const FIRST_VERSION = '0.1.0';
+const MIGRATION =
+  'The store has the format 1. Its migration stops all nodes, keeps their disks, and has no way back.';
 
 /**
- * Resolves with undefined if there is no such control API, or if it has the wanted version. Rejects with `CliError` if the change
- * would be a downgrade that the user has not asked for, or that the store does not allow.
+ * Plans for the local control API of a state directory. Resolves with undefined if there is none, or if it has the wanted version.
+ * Rejects with `CliError` if the change would be a downgrade that the user has not asked for, or that the store does not allow.
  */
 export async function planControlApi(
   context: Context,
   directory: string,
   flags: UpgradeFlags,
 ): Promise<PlannedUpgrade | undefined> {
-  const { host, interrupts } = context;
   const runner = readRunner(directory);
-  if (runner === undefined || runner.kubernetes || isService(directory)) return undefined;
-  const daemon = await usableDaemon(directory, host.clock);
-  const reported = daemon && (await versionAt(daemon.url));
-  const { version: recorded = FIRST_VERSION, build } = readAddress(addressFile(directory)) ?? {};
-  const skep = reported ?? { version: recorded, build };
-  if (isEarlier(version, skep.version) && !flags.downgrade && !flags.back)
-    throw downgradeRefusal(skep.version);
-  const isOld = daemon !== undefined && (await hasFormat1(daemon));
+  if (runner === undefined || isService(directory)) return undefined;
+  const daemon = await usableDaemon(directory, context.host.clock);
+  const address = readAddress(addressFile(directory));
   const part = runner.seedbox === undefined ? 'control API' : 'seedbox';
-  const step = planLocalUpgrade(context, { part, directory, runner, skep, hasFormat1: isOld }, flags);
+  const lastKnown = { version: address?.version ?? FIRST_VERSION, build: address?.build };
+  return planWith(context, { daemon, lastKnown, directory }, flags, (running, hasFormat1) =>
+    planLocalUpgrade(context, { part, directory, runner, skep: running ?? lastKnown, hasFormat1 }, flags),
+  );
+}
+
+/** Like `planControlApi`, for a control API on another computer. */
+export async function planInstallation(
+  context: Context,
+  installation: Installation,
+  flags: UpgradeFlags,
+): Promise<PlannedUpgrade | undefined> {
+  const earlier = typeof flags.back === 'string' ? buildOfInstallation(flags.back) : undefined;
+  const wanted = earlier
+    ? { version: versionOfBuild(earlier), folder: earlier }
+    : { version, build, folder: builtFile('.') };
+  const daemon = await installation.connect();
+  return planWith(context, { daemon, lastKnown: installation }, flags, (running, hasFormat1) =>
+    installation.planUpgrade({ running, hasFormat1, wanted }, flags),
+  );
+}
+
+interface Found {
+  readonly daemon: DaemonRecord | undefined;
+  /** Counts if the control API does not answer. */
+  readonly lastKnown: SkepVersion;
+  readonly directory?: string;
+}
+
+/** Applies the rules that hold for every runner to the step that `plan` returns. */
+async function planWith(
+  { host, interrupts }: Context,
+  { daemon, lastKnown, directory }: Found,
+  flags: UpgradeFlags,
+  plan: (running: SkepVersion | undefined, hasFormat1: boolean) => UpgradeStep | undefined,
+): Promise<PlannedUpgrade | undefined> {
+  const running = daemon && (await versionAt(daemon.url));
+  refuseDowngrade(running ?? lastKnown, flags);
+  const isOld = daemon !== undefined && (await hasFormat1(daemon));
+  const step = plan(running, isOld);
   if (step === undefined) return undefined;
-  if (daemon === undefined || reported === undefined || isOld) return { ...step, endedStudies: [] };
+  if (isOld) return { ...step, notes: [...step.notes, MIGRATION], endedStudies: [] };
+  if (daemon === undefined || running === undefined) return { ...step, endedStudies: [] };
   return withConsequences(step, apiClient(host, daemon.url, daemon.token, interrupts.signal, directory));
+}
+
+/** Throws `CliError` if this command is older than `running`, unless the user has asked for the change. */
+export function refuseDowngrade(running: SkepVersion, { downgrade, back }: UpgradeFlags): void {
+  if (isEarlier(version, running.version) && !downgrade && !back) throw downgradeRefusal(running.version);
 }
 
 async function withConsequences(step: UpgradeStep, api: ApiClient): Promise<PlannedUpgrade> {

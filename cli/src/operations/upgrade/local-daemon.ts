@@ -12,11 +12,15 @@ import { addressFile, readAddress, readDaemonRecord } from '../../api/records.ts
 import { isDefaultImage, type RunnerChoice, withImageOf } from '../../api/runner-choice.ts';
 import { describeVersion } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
-import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
+import { notFoundError, usageError } from '../../basics/failure.ts';
 import { readRecord, writePrivately } from '../../basics/private-files.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import type { SkepVersion, UpgradeFlags, UpgradeStep } from '../../runners/interface/upgrade.ts';
+import {
+  type SkepVersion,
+  type UpgradeFlags,
+  type UpgradeStep,
+  upgradeFailure,
+} from '../../runners/interface/upgrade.ts';
 import {
   buildOf,
   buildOfInstallation,
@@ -59,7 +63,7 @@ export function planLocalUpgrade(
   current: CurrentDaemon,
   flags: UpgradeFlags,
 ): UpgradeStep | undefined {
-  const { part, runner, skep, hasFormat1 } = current;
+  const { part, runner, skep } = current;
   const target = flags.back ? earlierTarget(current, flags) : ownTarget(current, flags);
   const hasSameBuild = target.folder ? target.folder === folderOf(current.directory) : skep.build === build;
   if (skep.version === target.version && hasSameBuild && runner.image === target.runner.image)
@@ -72,9 +76,7 @@ export function planLocalUpgrade(
     from: describe(skep, runner),
     to: describe(target, target.runner),
     version: target.version,
-    notes: hasFormat1
-      ? ['The store has the format 1. Its migration stops all nodes, keeps their disks, and has no way back.']
-      : [],
+    notes: [],
     perform: () => replace(context, current, target),
   };
 }
@@ -173,18 +175,10 @@ async function bringBack(
   old: DaemonSetup,
   cause: unknown,
 ): Promise<unknown> {
-  const { signal, hurry } = context.interrupts;
+  const { hurry } = context.interrupts;
   const outcome = await startDaemon(directory, old, { ...daemonStartOf(context), signal: hurry }).then(
     (daemon) => `The ${part} runs Skep ${printable(daemon.version ?? skep.version)} again.`,
     (error) => `The earlier version does not start either. ${messageOf(error)}`,
   );
-  if (!signal.aborted)
-    return new CliError(
-      'upgrade-failed',
-      exitCodes.failed,
-      `The upgrade has failed. ${messageOf(cause)} ${outcome}`,
-      { cause },
-    );
-  context.output.note(`skep: ${outcome}`);
-  return cause;
+  return upgradeFailure(context, cause, outcome);
 }

@@ -9,6 +9,7 @@ import type { AwsFlags, RegionFlags, RunnerFlags, StackFlags } from './flags.ts'
 import type { Platform } from './platform.ts';
 import type { Requirement } from './requirement.ts';
 import type { RemoteSession, RunnerOptions, RunWorker, StudyRunOptions } from './run-options.ts';
+import type { Installation } from './upgrade.ts';
 
 /**
  * A place where nodes run. Each command offers the runners that have the part that it needs. Commands load all
@@ -65,6 +66,8 @@ export interface LastingClusters {
   settings(context: Context, flags: RunnerFlags, content: readonly string[]): Promise<RunnerChoice>;
   /** Installs the control API, if it runs on another computer. Does nothing if it is already there. */
   install?(context: Context, flags: RunnerFlags, choice: RunnerChoice): Promise<void>;
+  /** Finds the control API that `install` has installed. Resolves with undefined if there is none. */
+  installation?(context: Context, choice: RunnerChoice): Promise<Installation | undefined>;
   /** Says how `skep port-forward` reaches a node's port. */
   forward(node: ExecTarget, choice: RunnerChoice, ports: ForwardedPorts): Promise<WayToPort>;
 }

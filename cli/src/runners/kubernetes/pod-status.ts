@@ -9,10 +9,16 @@ import { call, commandIn, describeTarget, RELEASE } from './target.ts';
 
 type Reason = { readonly reason?: string; readonly message?: string };
 
-/** The fields that Skep reads from pods, volumes, claims, deployments and events. */
+/** The fields that Skep reads from pods, volumes, claims, deployments, secrets and events. */
 export interface Item extends Reason {
   readonly kind: string;
-  readonly metadata: { readonly name: string; readonly uid: string; readonly deletionTimestamp?: string };
+  readonly metadata: {
+    readonly name: string;
+    readonly uid: string;
+    readonly deletionTimestamp?: string;
+    readonly generation?: number;
+  };
+  readonly data?: Record<string, string>;
   readonly spec?: {
     readonly storageClassName?: string;
     readonly resources?: { readonly requests: { readonly storage: string } };
@@ -20,6 +26,8 @@ export interface Item extends Reason {
   };
   readonly status?: {
     readonly phase?: string;
+    readonly observedGeneration?: number;
+    readonly updatedReplicas?: number;
     readonly conditions?: readonly (Reason & { readonly type: string; readonly status: string })[];
     readonly containerStatuses?: readonly Record<'state' | 'lastState', Record<string, Reason | undefined>>[];
   };
@@ -79,7 +87,7 @@ export function awaitControlApi(
         ['deployments,persistentvolumeclaims,pods', CONTROL_API_SELECTOR],
         signal,
       );
-      const [deployment, claim, pod] = ['Deployment', 'PersistentVolumeClaim', 'Pod'].map((kind) =>
+      const [deployment, claim, anyPod] = ['Deployment', 'PersistentVolumeClaim', 'Pod'].map((kind) =>
         items.find(
           (item) => item.kind === kind && !item.metadata.deletionTimestamp && item.status?.phase !== 'Failed',
         ),
@@ -88,6 +96,10 @@ export function awaitControlApi(
         const message = `There is no ${subject}. Install it with \`${commandIn(target, 'skep up --runner kubernetes')}\`.`;
         throw new CliError('not-installed', exitCodes.unreachable, message);
       }
+      // Just after an upgrade, the pod is still that of the earlier revision.
+      const { observedGeneration, updatedReplicas } = deployment.status ?? {};
+      const pod =
+        observedGeneration === deployment.metadata.generation && updatedReplicas ? anyPod : undefined;
       if (conditionOf(pod, 'Ready', 'True')) return pod!.metadata.name;
       const event = (await lastEventOf(claim)) ?? (await lastEventOf(pod));
       const problem =

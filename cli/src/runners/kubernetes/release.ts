@@ -101,9 +101,11 @@ export async function conflictOf(
     // An upgrade would restart the control API, which may be running other people's studies.
     const other = Object.keys(wanted).filter((key) => !contains(installed[key], wanted[key]));
     if (other.length === 0) return undefined;
+    const upgrade = commandIn(target, 'skep upgrade --image IMAGE --runner kubernetes');
     return (
       `Skep is installed in ${describeTarget(target)} with another value of ${other.join(', ')}. ` +
-      `Omit --image and --values, choose another --namespace, or run \`${uninstallCommand(target)}\`.`
+      `Omit --image and --values, choose another --namespace, or run \`${uninstallCommand(target)}\`.` +
+      (other.includes('image') ? ` \`${upgrade}\` changes the image, and keeps programs running.` : '')
     );
   }
   const spec = wanted.storage ? (await claimIn(target, signal))?.spec : undefined;

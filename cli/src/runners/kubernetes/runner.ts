@@ -50,6 +50,8 @@ export const kubernetesRunner: Runner = {
       const { ensureRelease } = await import('./release.ts');
       await ensureRelease(context, kubernetes!, flags, (text) => context.output.note(text));
     },
+    installation: async (context, { kubernetes }) =>
+      (await import('./upgrade.ts')).findRelease(context, kubernetes!),
     async forward({ machine }, { kubernetes }) {
       const { args, env } = (await import('./target.ts')).directTo(kubernetes!, 'kubectl');
       const line = ['kubectl', ...args, 'port-forward', '--address=127.0.0.1', machine];

@@ -7,7 +7,6 @@ import type { KubernetesTarget } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { builtFile } from '../../basics/programs.ts';
 import type { RunnerFlags } from '../interface/flags.ts';
 
 /** The name of the Helm release, and of each of its objects. */
@@ -38,12 +37,6 @@ export function commandIn({ context, namespace }: KubernetesTarget, command: str
   const words = [context && `--${command.startsWith('helm') ? 'kube-' : ''}context=${context}`];
   words.push(namespace && `--namespace=${namespace}`);
   return `${command} ${shellCommand(words.filter(Boolean))}`.trimEnd();
-}
-
-/** The command that brings an installed control API to this version's chart. */
-export function upgradeCommand(target: KubernetesTarget): string {
-  const chart = shellCommand([builtFile('charts/skep')]);
-  return commandIn(target, `helm upgrade ${RELEASE} ${chart} --reuse-values --set image=IMAGE --wait`);
 }
 
 /** The arguments and the environment that direct a program to the target. */
