@@ -3,14 +3,20 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createApiClient } from '@skep/contract';
 import { signalProcess } from '@skep/host/process-identity';
-import { runCli } from 'skep/testing';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { version } from '@skep/host/version';
+import { runCli, startCli } from 'skep/testing';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { root as clone, currentBuild } from '../../tools/current-build.ts';
 import { processesWith } from '../bug-search/process-faults/processes.ts';
+import { FORMAT_2, runRelease } from '../compatibility/releases.ts';
+import { expectSuccess } from '../compatibility/upgrade-journey.ts';
 
 const TIMEOUT = 240_000;
 /** The interfaces of Docker and of other tests come and go, and Docker rewrites the source of their packets. */
@@ -118,6 +124,131 @@ it('a seedbox continues its torrents after a power cut', { timeout: TIMEOUT }, a
   expect(readFileSync(join(root, 'copy/film.bin')).equals(readFileSync(path))).toBe(true);
   await runCli(['ui', '--stop'], root);
   expect(await exited).toEqual([0, null]);
+});
+
+/** Starts the unit that the real 0cddb55c writes. A `systemctl` on the PATH restarts the unit that it has last loaded. */
+async function installOld(kind: 'ring' | 'seedbox', ...options: string[]) {
+  const ports = ['--port', `${port}`, '--api-port', `${port - 1}`];
+  const install = ['service', 'install', kind, ...options, ...ports, '--dry-run', '--json'];
+  const { unit } = JSON.parse((await runRelease(FORMAT_2, install, root)).stdout);
+  const isUser = options.includes('--user');
+  const units = join(root, 'systemd', isUser ? 'user' : 'system');
+  const path = join(units, `skep-${kind}.service`);
+  mkdirSync(units, { recursive: true });
+  writeFileSync(path, unit);
+  const folder = kind === 'ring' ? 'ring' : 'ui';
+  let loaded = unit;
+  let service = await boot(unit, folder);
+  async function restart(text: string) {
+    service.child.kill('SIGTERM');
+    await service.exited;
+    await cutPower();
+    service = await boot(text, folder);
+  }
+  async function systemctl(call: string) {
+    const scope = isUser ? '--user ' : '';
+    if (call === `${scope}daemon-reload`) loaded = readFileSync(path, 'utf8');
+    else if (call === `${scope}restart skep-${kind}.service`) await restart(loaded);
+    else throw new Error(`Unknown call: ${call}`);
+  }
+  const systemd = createServer(({ url }, response) => {
+    systemctl(decodeURIComponent(url!.slice(1))).then(
+      () => response.end(),
+      () => response.writeHead(500).end(),
+    );
+  });
+  await once(systemd.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void systemd.close());
+  const client = `fetch('http://127.0.0.1:${(systemd.address() as AddressInfo).port}/' + process.argv.slice(2).join(' '))
+    .then(({ ok }) => process.exit(ok ? 0 : 1));`;
+  writeFileSync(join(root, 'systemctl'), `#!${process.execPath}\n${client}`, { mode: 0o755 });
+  const env = { XDG_CONFIG_HOME: root, PATH: `${root}:${process.env.PATH}` };
+  return {
+    unit,
+    units,
+    path,
+    env,
+    restart,
+    api: service.api,
+    running: async () => (await service.api.health({})).version,
+  };
+}
+
+const withoutProgram = (unit: string) => unit.replace(/^ExecStart=.* service run/m, '');
+
+it('`skep upgrade` restarts a user unit with its options, or else restores it', {
+  timeout: TIMEOUT,
+}, async () => {
+  const { unit, path, env, api, running } = await installOld(
+    'ring',
+    '--address',
+    host,
+    '--nodes',
+    '1',
+    '--user',
+  );
+  const upgrade = (...args: string[]) => runCli(['upgrade', ...args], root, env);
+  const params = { cluster: 'ring' };
+  const { uid } = await api.getCluster({ params });
+  expect(expectSuccess(await upgrade('--dry-run'))).toMatch(/ring +from 0\.1\.0/);
+  expect(expectSuccess(await runCli(['upgrade'], join(root, 'other'), env))).toContain(
+    'Nothing of another version',
+  );
+
+  const broken = join(root, 'broken');
+  cpSync(await currentBuild(), broken, { recursive: true });
+  symlinkSync(join(clone, 'node_modules'), join(broken, 'node_modules'));
+  writeFileSync(join(broken, 'control-api.mjs'), 'throw new Error("broken");');
+  expect(
+    await startCli(['upgrade'], root, env, [], { script: join(broken, 'skep.mjs') }).finished,
+  ).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/upgrade has failed.*earlier unit is back, and runs Skep 0\.1\.0/),
+  });
+  expect(readFileSync(path, 'utf8')).toBe(unit);
+
+  expect(expectSuccess(await upgrade())).toContain(`The ring now runs Skep ${version}`);
+  expect(await running()).toBe(version);
+  expect(withoutProgram(readFileSync(path, 'utf8'))).toBe(withoutProgram(unit));
+  expect(await api.getCluster({ params })).toMatchObject({ uid, nodes: [{ agent: { version } }] });
+  await expectDhtAnswer(port);
+  expect(expectSuccess(await upgrade())).toContain('Nothing of another version');
+  expect(await upgrade('--back')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(`ExecStart in ${path}`),
+  });
+});
+
+it('`skep upgrade` needs root for a system unit', { timeout: TIMEOUT }, async () => {
+  const { units, env, running } = await installOld('seedbox', '--no-lsd', '--run-as', 'root');
+  // Only the command sees the test's units in /etc.
+  const mount = [
+    'unshare',
+    '--mount',
+    'sh',
+    '-c',
+    'mount --bind "$0" /etc/systemd && exec "$@"',
+    join(units, '..'),
+  ];
+  const upgrade = (...prefix: string[]) => startCli(['upgrade'], root, env, [...mount, ...prefix]).finished;
+  expect(await upgrade('unshare', '--user')).toMatchObject({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringMatching(/still runs Skep 0\.1\.0.*Run `sudo \S+ \S+ upgrade`/),
+  });
+  expect(await running()).toBe('0.1.0');
+  expectSuccess(await upgrade());
+  expect(await running()).toBe(version);
+});
+
+it('`skep upgrade` says how to restart a service that has no unit', { timeout: TIMEOUT }, async () => {
+  const { unit, path, env, restart, running } = await installOld('seedbox', '--no-lsd', '--user');
+  rmSync(path);
+  const { code, stdout, stderr } = await runCli(['upgrade'], root, env);
+  expect([code, stdout]).toEqual([1, '']);
+  const [, command] = /Stop it, and run `([^`]+--no-lsd)`/.exec(stderr)!;
+  await restart(unit.replace(/(?<=^ExecStart=).*/m, command));
+  expect(await running()).toBe(version);
 });
 
 it.each([

@@ -19,6 +19,7 @@ import {
   serviceKinds,
   serviceOf,
 } from '../operations/service/settings.ts';
+import { hasRights, logAdvice, systemctl } from '../operations/service/systemctl.ts';
 import { unitName, unitPath, unitText } from '../operations/service/unit.ts';
 import { parseIpLiteral } from './torrent/torrent-options.ts';
 import { seedboxChoice } from './torrent/ui.ts';
@@ -183,26 +184,9 @@ const enableLingering = (): boolean =>
 
 /** Fails before any file changes if systemd is not available. */
 function requireAccess(flags: UnitFlags): void {
-  if (!flags.user && process.getuid?.() !== 0)
+  if (!hasRights(flags))
     throw new CliError('not-root', exitCodes.machine, 'A system unit needs root. Use sudo, or add --user.');
   systemctl(flags, 'show', '--property=Version');
-}
-
-const logAdvice = ({ user }: UnitFlags, unit: string | undefined) =>
-  `Read the log with \`journalctl ${user ? '--user ' : ''}-u ${unit}\`.`;
-
-function systemctl(flags: UnitFlags, ...args: string[]): string {
-  const { status, stdout, stderr, error } = spawnSync(
-    'systemctl',
-    [...(flags.user ? ['--user'] : []), ...args],
-    { encoding: 'utf8' },
-  );
-  if (status === 0) return stdout;
-  const message =
-    args[0] === 'restart'
-      ? `The service did not start, and systemd keeps trying. ${logAdvice(flags, args[1])}`
-      : `systemctl failed (${error?.message ?? stderr.trim().split('\n')[0]}). Without systemd, use \`skep service run\`.`;
-  throw new CliError('systemd', exitCodes.machine, message);
 }
 
 function parseHost(text: string): string {

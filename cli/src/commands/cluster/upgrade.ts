@@ -6,11 +6,13 @@ import { Command, Option } from 'commander';
 import { apiClient } from '../../api/client.ts';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
 import { notFoundError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { describeOlderAgents, describeOutdated } from '../../operations/cluster/live-state.ts';
 import { failUpdate, followUpdate } from '../../operations/cluster/update.ts';
 import { usableDaemon } from '../../operations/daemon/daemon.ts';
+import { planServices } from '../../operations/service/upgrade.ts';
 import { planControlApi } from '../../operations/upgrade/control-api.ts';
 import { performUpgrade, placeOf, planRemote } from '../../operations/upgrade/upgrade.ts';
 import type { UpgradeFlags } from '../../runners/interface/upgrade.ts';
@@ -23,6 +25,7 @@ interface Flags extends UpgradeFlags {
 const HELP = `
 Programs keep their processes, and the control API keeps its address and its tokens. If the new version does not
 start, the old one returns. Bootstrap nodes, index nodes and peers then get new machines in a rolling update.
+The seedbox and the services of \`skep service install\` restart with the new version.
 On AWS, deploy the stack again instead. See docs/how-to/upgrade-skep.md.
 `;
 
@@ -57,7 +60,7 @@ export function upgradeCommand(perform: Perform): Command {
     .action((flags: Flags) => perform(flags, (context) => upgrade(context, flags)));
 }
 
-async function upgrade(context: Context, flags: Flags): Promise<void> {
+async function upgrade(context: Context, flags: Flags): Promise<number> {
   const { host, env, output, interrupts } = context;
   const directory = stateDirectory(env);
   const place = await placeOf(context, directory, flags);
@@ -70,15 +73,18 @@ async function upgrade(context: Context, flags: Flags): Promise<void> {
     throw notFoundError(
       'That namespace has no control API. Name another one with --runner kubernetes --namespace NAME.',
     );
+  const services =
+    flags.runner === undefined ? await planServices(context, flags) : { steps: [], advice: [] };
   const steps = [
     installation
       ? await planRemote(context, place, installation, flags)
       : await planControlApi(context, directory, flags),
     flags.runner === undefined ? await planControlApi(context, join(directory, 'ui'), flags) : undefined,
+    ...services.steps,
   ].filter((step) => step !== undefined);
   if (steps.length > 0) await performUpgrade(context, steps, flags, (line) => output.line(line));
   const daemon = await (installation ? installation.connect() : usableDaemon(directory, host.clock));
-  if (steps.length === 0)
+  if (steps.length === 0 && services.advice.length === 0)
     output.line(
       daemon
         ? 'The control API already has this version.'
@@ -90,11 +96,14 @@ async function upgrade(context: Context, flags: Flags): Promise<void> {
     apiClient(host, daemon.url, daemon.token, interrupts.signal, installation ? undefined : directory);
   // After the way back, the rules of the earlier version decide which nodes it replaces.
   const replaced = api && !flags.dryRun && !flags.back ? await updateOwnNodes(context, api) : [];
+  for (const advice of services.advice) output.note(`skep: ${advice}`);
   output.result({
     steps: steps.map(({ part, from, to, notes, endedStudies }) => ({ part, from, to, notes, endedStudies })),
     isDryRun: flags.dryRun === true,
     replaced,
+    advice: services.advice,
   });
+  return services.advice.length > 0 && !flags.dryRun ? exitCodes.failed : exitCodes.ok;
 }
 
 /** Replaces the machines that run Skep's own engine in another version. Resolves with the names of their nodes. */

@@ -2,7 +2,13 @@
 import { spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { identifyProcess, isAlive, type ProcessIdentity, signalProcess } from '@skep/host/process-identity';
+import {
+  commandLineOf,
+  identifyProcess,
+  isAlive,
+  type ProcessIdentity,
+  signalProcess,
+} from '@skep/host/process-identity';
 import { logFile, readIdentity } from '../../api/records.ts';
 import { withoutInheritedFiles } from '../../basics/inherited-files.ts';
 import { writePrivately } from '../../basics/private-files.ts';
@@ -16,10 +22,10 @@ function otherSupervisor(directory: string): ProcessIdentity | undefined {
   return known !== undefined && known.pid !== process.pid && isAlive(known) ? known : undefined;
 }
 
-/** Whether `skep service run` supervises the daemon. Only a restart of that service can upgrade it. */
-export function isService(directory: string): boolean {
+/** The command line of the `skep service run` that supervises the daemon, if one does. Only its restart can upgrade the daemon. */
+export function serviceCommandLine(directory: string): string | undefined {
   const supervisor = otherSupervisor(directory);
-  return supervisor !== undefined && buildOf(supervisor) === undefined;
+  return supervisor && buildOf(supervisor) === undefined ? commandLineOf(supervisor.pid) : undefined;
 }
 
 /** Starts the supervisor of a build, unless it runs. It replaces that of another build, which would bring its own control API back. */

@@ -10,11 +10,10 @@ import type { RunnerChoice } from '../../api/runner-choice.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { stateDirectory } from '../../basics/state-directory.ts';
 import { until } from '../../basics/timing.ts';
 import { daemonStartOf, ensureDaemon, stopDaemon, superviseDaemon } from '../daemon/daemon.ts';
 import { becomeSupervisor } from '../daemon/supervision.ts';
-import { publicPorts, type Service } from './settings.ts';
+import { publicPorts, type Service, serviceDirectory } from './settings.ts';
 
 const TIMEOUT_MS = 120_000;
 
@@ -23,8 +22,7 @@ export async function runService(context: Context, service: Service, choice: Run
   const { host, env, output, interrupts } = context;
   const { clock } = host;
   const { signal, hurry } = interrupts;
-  // The seedbox shares the folder of `skep ui`, so that command opens its page and changes its settings.
-  const directory = join(stateDirectory(env), service.kind === 'ring' ? 'ring' : 'ui');
+  const directory = serviceDirectory(service.kind, env);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   // The lock ends with this process.
   await host.files.lock(join(directory, 'service')).catch((error: unknown) => {

@@ -1,11 +1,18 @@
 /** The options of a service. `skep service install` writes them into the unit, for `skep service run`. */
 import { isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
 import type { HostAndPort } from '../../basics/arguments.ts';
+import type { Context } from '../../basics/context.ts';
 import { usageError } from '../../basics/failure.ts';
+import { stateDirectory } from '../../basics/state-directory.ts';
 
 export const serviceKinds = ['ring', 'seedbox'] as const;
 export type ServiceKind = (typeof serviceKinds)[number];
+
+/** The seedbox shares the folder of `skep ui`, so that command opens its page and changes its settings. */
+export const serviceDirectory = (kind: ServiceKind, env: Context['env']): string =>
+  join(stateDirectory(env), kind === 'ring' ? 'ring' : 'ui');
 
 export interface ServiceFlags {
   readonly address?: string;

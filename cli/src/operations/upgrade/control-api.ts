@@ -20,7 +20,7 @@ import type {
 import { buildOfInstallation, versionOfBuild } from '../daemon/builds.ts';
 import { readRunner, usableDaemon } from '../daemon/daemon.ts';
 import { hasFormat1 } from '../daemon/format-1.ts';
-import { isService } from '../daemon/supervision.ts';
+import { serviceCommandLine } from '../daemon/supervision.ts';
 import { planLocalUpgrade } from './local-daemon.ts';
 
 export interface PlannedUpgrade extends UpgradeStep {
@@ -43,7 +43,7 @@ export async function planControlApi(
   flags: UpgradeFlags,
 ): Promise<PlannedUpgrade | undefined> {
   const runner = readRunner(directory);
-  if (runner === undefined || isService(directory)) return undefined;
+  if (runner === undefined || serviceCommandLine(directory) !== undefined) return undefined;
   const daemon = await usableDaemon(directory, context.host.clock);
   const address = readAddress(addressFile(directory));
   const part = runner.seedbox === undefined ? 'control API' : 'seedbox';
