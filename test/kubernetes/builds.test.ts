@@ -3,14 +3,18 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { version } from '@skep/host/version';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { rehearseRelease } from '../cli/releases.ts';
 import { expectSecretsAndAccess } from '../cli/secrets-and-access.ts';
+import { FORMAT_2, runRelease } from '../compatibility/releases.ts';
+import { expectSuccess } from '../compatibility/upgrade-journey.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
 import { expectWholeLife } from '../containers/journey.ts';
 import { createNamespace, run } from './cluster.ts';
+import { labImageOf } from './lab.ts';
 
 const REGISTRY = '127.0.0.1:5108';
 const folder = mkdtempSync(join(tmpdir(), 'skep-registry-'));
@@ -89,6 +93,18 @@ describe('a lasting cluster', { timeout: 1_200_000 }, () => {
     await expectWholeLife({ ...cluster, image }, ({ slot }) =>
       cluster.kubectl('delete', 'pods,pvc', `--selector=skep.slot=${slot}`),
     );
+  });
+
+  it('gets a new image of Skep from `skep upgrade`, also for its bootstrap node', async () => {
+    const [{ name, skep }, oldImage] = await Promise.all([openCluster(0), labImageOf(FORMAT_2)]);
+    const options = ['--runner', 'kubernetes', '--namespace', name, '--image', oldImage];
+    const up = ['up', '--bootstrap', '1', '--peers', '0', ...options];
+    expectSuccess(await runRelease(FORMAT_2, up, join(folder, name)));
+    expectSuccess(await skep('upgrade', '--registry', `${REGISTRY}/lab`));
+    expect(JSON.parse((await skep('status', '--json')).stdout)).toMatchObject({
+      version,
+      clusters: [{ nodes: [{ generation: 2, agent: { version } }] }],
+    });
   });
 
   it('gives nodes their secrets, and lets their operator in', async () => {
