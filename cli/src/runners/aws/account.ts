@@ -1,5 +1,6 @@
 /** Access to one AWS account in one region. The SDK is slow to load, so each client loads on first use. */
 import type { CloudFormationClient } from '@aws-sdk/client-cloudformation';
+import { parseIgnoringUnknownFields } from '@skep/contract/stored/unknown-fields';
 import { jsonOf } from '@skep/contract/unknown-values';
 import type * as z from 'zod';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -144,7 +145,7 @@ export class AwsAccount {
         `The function ${functionName} failed: ${reason}. Read its log with \`aws logs tail ${await this.logGroup(stack)}\`.`,
       );
     }
-    const checked = answer.safeParse(value);
+    const checked = parseIgnoringUnknownFields(answer, value);
     if (checked.success) return checked.data;
     throw new CliError(
       'bad-answer',

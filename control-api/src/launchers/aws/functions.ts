@@ -1,5 +1,6 @@
 /** Invokes the Lambda functions of a deployment and converts their failures to readable errors. */
 import { InvokeCommand, type LambdaClient } from '@aws-sdk/client-lambda';
+import { parseIgnoringUnknownFields } from '@skep/contract';
 import * as z from 'zod';
 
 export type FunctionErrorCode =
@@ -50,7 +51,8 @@ export class AwsFunctions {
         { cause: { name: thrown?.errorType } },
       );
     }
-    const read = answer.safeParse(payload);
+    // During a deployment, the function may already have a later version than its caller.
+    const read = parseIgnoringUnknownFields(answer as z.ZodType<z.infer<Answer>>, payload);
     if (read.success) return read.data;
     const why = z.prettifyError(read.error).replaceAll('\n', ' ');
     throw new FunctionError('no-answer', `${name} returned an invalid response: ${why}; deploy it again`);
