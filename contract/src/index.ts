@@ -16,6 +16,7 @@ export * from './api/watch-endpoints.ts';
 export * from './aws/ipv4.ts';
 export * from './aws/lambdas.ts';
 export * from './aws/stack-plan.ts';
+export * from './aws/stack-version.ts';
 export * from './aws/subnet.ts';
 export * from './cluster/agent.ts';
 export * from './cluster/attackers.ts';

@@ -20,6 +20,7 @@ const changes: Record<keyof typeof DeploymentContext.shape, [unknown, ...string[
   cluster: [false, 'UpdateCheck', 'Runningskep'],
   rollingUpdate: [false, 'UpdateCheck', 'Runningskep'],
   replace: ['old', 'UpdateCheck'],
+  downgradeFrom: ['9.0.0', 'UpdateCheck'],
   removalPolicy: ['destroy', 'Disks', 'Runningskep', 'FunctionsTeardown'],
   allowEmptyMembers: [true, 'Runningskep'],
   unset: ['spec', 'UpdateCheck'],

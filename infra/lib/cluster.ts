@@ -1,4 +1,5 @@
 import * as contract from '@skep/contract';
+import { version } from '@skep/contract/versions';
 import * as backup from 'aws-cdk-lib/aws-backup';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import type * as ecr from 'aws-cdk-lib/aws-ecr';
@@ -56,6 +57,11 @@ export interface ClusterProps extends VolumeProps, AlertProps {
    * @default - no cluster may be deleted
    */
   readonly replace?: string;
+  /**
+   * The later version of Skep that the stack has now. A deployment of an earlier version fails without this property.
+   * @default - the stack never goes back to an earlier version, except in a rollback
+   */
+  readonly downgradeFrom?: string;
   /**
    * What happens to the disks of programs in a destroy, with `replace`, and in a call of the `teardown` function. A later
    * cluster of the same name and deployment gets the disks that stay. `SNAPSHOT` is not possible.
@@ -379,6 +385,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       ...(replace && { ReplacedCluster: replace }),
       ...(addresses.length > 0 && { ElasticIps: addresses.join(' ') }),
       Deployment: this.deploymentName,
+      SkepVersion: version,
       DiskPolicy: this.#disks.policy,
       ControlSettings: Lazy.string({ produce: () => controlPlane.settingsHash }),
       ControlGroup: controlPlane.group.autoScalingGroupName,
@@ -483,6 +490,8 @@ export class Cluster extends Construct implements ec2.IConnectable {
       Cluster: spec?.name,
       Declared: spec && this.#declared(props, this.imageBuilder?.sourceHash ?? this.image),
       Replace: replace,
+      Version: version,
+      DowngradeFrom: props.downgradeFrom,
       Given: options?.given,
       Unset: options?.unset,
       Fixed: { deploymentName: this.deploymentName, ...place },

@@ -117,6 +117,8 @@ export const DeploymentContext = Settings.extend({
   stack: DeploymentName.default('Skep'),
   /** The name of the deployed cluster, if this deployment may delete it. */
   replace: ClusterName.optional(),
+  /** The deployed version of Skep, if this deployment may replace it with an earlier one. */
+  downgradeFrom: z.string().min(1).optional(),
   /** Lets a new cluster start although only some nodes of a group find their disks. */
   allowEmptyMembers: flag.optional(),
   /** Keys of the last deployment that return to their defaults. */

@@ -34,6 +34,7 @@ export async function createOutputsStack(
   const none: Record<
     keyof Omit<
       StackOutputs,
+      | 'SkepVersion'
       | 'ClusterName'
       | 'ElasticIps'
       | 'OutdatedNodes'

@@ -261,7 +261,8 @@ export const DescribeAnswer = z.object({
 /** `revision` names the image and the instance's settings of the control API that has answered. */
 export const PingAnswer = z.object({ serving: z.boolean(), revision: z.string().optional() });
 export const ClustersAnswer = z.object({
-  clusters: z.array(z.object({ name: ClusterName, uid: ClusterUid })),
+  /** `format` is that of the cluster's rows. The function of 0cddb55c does not report it. */
+  clusters: z.array(z.object({ name: ClusterName, uid: ClusterUid, format: z.int().optional() })),
 });
 export const DisksAnswer = z.object({ disks: z.array(Disk) });
 export const SourcesAnswer = z.object({ sources: z.array(RestoreSource) });
@@ -481,6 +482,10 @@ export const LifecycleProperties = z.discriminatedUnion('Kind', [
     Unset: z.array(z.string()).optional(),
     /** The settings that cannot change, by their names. */
     Fixed: z.record(z.string(), z.string()),
+    /** The version of Skep. The releases 0.1.0 did not record it. */
+    Version: z.string().optional(),
+    /** The later version that the user allows this update to replace. */
+    DowngradeFrom: z.string().optional(),
     /** Set together with `Defaults`. */
     Architecture: OutputValue.optional(),
     /** The properties that the user has not set, and whose change would replace machines. */

@@ -158,13 +158,13 @@ export class LaunchAgreements {
   }
 
   /** The control API's clusters. A closed one stays in the list until the control API has deleted it. */
-  async clusters(): Promise<{ name: string; uid: string }[]> {
+  async clusters(): Promise<{ name: string; uid: string; format: number }[]> {
     const rows = await this.#store.list(tableKeys.names);
-    return rows.map((row) => ({ name: row.key.slice(tableKeys.names.length), uid: readNameRow(row).uid }));
+    return rows.map((row) => ({ name: row.key.slice(tableKeys.names.length), ...readNameRow(row) }));
   }
 
   /** The control API's clusters, without the closed ones. */
-  async openClusters(): Promise<{ name: string; uid: string }[]> {
+  async openClusters(): Promise<{ name: string; uid: string; format: number }[]> {
     const open = [];
     for (const cluster of await this.clusters()) {
       if (!(await this.isClosed(cluster.uid))) open.push(cluster);

@@ -1,4 +1,12 @@
-import { ClusterSpec, CONSTRUCT_OUTPUT, rulesOf, runnerAbilities, runnerSettingsOf } from '@skep/contract';
+import {
+  ClusterSpec,
+  CONSTRUCT_OUTPUT,
+  LATEST_FORMAT,
+  rulesOf,
+  runnerAbilities,
+  runnerSettingsOf,
+} from '@skep/contract';
+import { version } from '@skep/contract/versions';
 import { FunctionError } from '@skep/control-api/launchers/aws-functions';
 import { createVirtualHost } from '@skep/control-api/testing';
 import type { Http, HttpInit } from '@skep/host';
@@ -32,7 +40,7 @@ interface Call {
 
 /**
  * Handles one event. `answer` fakes the other functions. The response URL fails `refusals` times.
- * `listed` has the uid of the cluster bees for each time that the clusters are listed.
+ * `listed` has the uid of the cluster bees for each time that the clusters are listed. Another cluster has `format`.
  */
 async function serve(
   event: Partial<LifecycleEvent>,
@@ -42,6 +50,7 @@ async function serve(
     refusals = 0,
     callsTakeTime = false,
     listed = [] as (string | undefined)[],
+    format = LATEST_FORMAT as number,
     parts = { isRollingBack: async () => false } as Partial<StackParts>,
     writeLog = (_stream: string, _line: string): Promise<void> => Promise.reject(new Error('no log group')),
   } = {},
@@ -54,7 +63,7 @@ async function serve(
       const call = { name, request: request as Record<string, unknown> };
       if (call.request.action === 'clusters') {
         const found = listed.shift();
-        const others = [{ name: 'wasps', uid: 'd'.repeat(32) }];
+        const others = [{ name: 'wasps', uid: 'd'.repeat(32), format }];
         return { clusters: found ? [...others, { name: 'bees', uid: found }] : others } as never;
       }
       if (call.request.action === 'disks') return { disks: [] } as never;
@@ -356,8 +365,11 @@ describe('a rolling update', () => {
     [1, { image: 'store:2' }, {}, 'false', 'SUCCESS'],
     [3, { scrape: ':80/metrics', metrics: { up: 'up' } }, {}, 'true', 'SUCCESS'],
     [30, {}, {}, 'true', 'SUCCESS'],
-    [30, {}, { image: 'v2' }, 'true', 'about 90 minutes'],
-    [30, { maxUnavailable: 5 }, { image: 'v2' }, 'true', 'SUCCESS'],
+    [30, {}, { ami: 'ami-2' }, 'true', 'about 90 minutes'],
+    [30, { maxUnavailable: 5 }, { ami: 'ami-2' }, 'true', 'SUCCESS'],
+    // A new version of Skep replaces no machine of a program, and neither does a new default AMI.
+    [300, {}, { image: 'v2', defaultAmi: 'ami-2' }, 'true', 'SUCCESS'],
+    [1, {}, { image: 'v2' }, 'true', 'SUCCESS'],
   ])(
     'is checked first, for %i programs with %j and %j',
     async (count, fields, revision, RollingUpdate, expected) => {
@@ -475,6 +487,57 @@ describe('the check of an update', () => {
     };
     expect(await change(before, after, false)).toContain(expected);
     expect(await change(after, before, true)).toBe('SUCCESS');
+  });
+});
+
+describe('the check of Skep’s version', () => {
+  const declaring = (db: object) => ({
+    Cluster: 'bees',
+    Declared: {
+      ...properties,
+      Spec: JSON.stringify({ name: 'bees', groups: { db: { command: 'db', ...db } } }),
+    },
+  });
+  const withHook = declaring({ preStop: 'drain' });
+  const [first, later] = [{ Version: undefined }, { Version: '90.0.0' }];
+
+  it.each([
+    [first, declaring({}), 0, 'SUCCESS'],
+    [
+      { ...first, ...declaring({}) },
+      withHook,
+      0,
+      /preStop.* format 3.*upgrades Skep from 0\.1\.0.*Deploy twice/,
+    ],
+    // The rollback would also find the rows of a new cluster.
+    [first, withHook, 0, 'Deploy twice'],
+    [declaring({}), withHook, 0, 'SUCCESS'],
+    [later, {}, 0, "the property downgradeFrom: '90.0.0'"],
+    [{ ...later, Given: ['laterOption'] }, { Given: [] }, 0, 'add --set downgradeFrom=90.0.0'],
+    [later, { DowngradeFrom: '80.0.0' }, 0, 'The stack has Skep 90.0.0'],
+    [later, { DowngradeFrom: '90.0.0' }, 0, 'SUCCESS'],
+    [later, { DowngradeFrom: '90.0.0' }, 1, /Cluster wasps has the format.*skep down -c wasps/],
+  ])('answers case %#, and allows it in a rollback', async (before, after, formatsAhead, expected) => {
+    const deployed = { Kind: 'update-check', Version: version, Fixed: { deploymentName: 'Bees' } };
+    const event = {
+      RequestType: 'Update',
+      OldResourceProperties: { ...deployed, ...before },
+      ResourceProperties: { ...deployed, ...after },
+    } as const;
+    const logged: string[] = [];
+    const change = async (isRollingBack: boolean) => {
+      const { answer } = await serve(event, () => ({}), {
+        format: LATEST_FORMAT + formatsAhead,
+        parts: {
+          isRollingBack: async () => isRollingBack,
+          outputs: async () => new Map([['The deploy function of Bees', 'deploy-function']]),
+        },
+        writeLog: async (_, line) => void logged.push(line),
+      });
+      return answer.Reason ?? answer.Status;
+    };
+    expect([await change(true), logged]).toEqual(['SUCCESS', []]);
+    expect(await change(false)).toMatch(expected);
   });
 });
 

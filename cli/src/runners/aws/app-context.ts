@@ -21,8 +21,8 @@ export const reservedKeys: Readonly<Record<string, string>> = {
 
 /** The app's other keys. The app would reject a typo only after the user has agreed to a wrong price. */
 export const contextKeys = (
-  'alertEmail amiParameter architecture baseImage budgetUsd cidr cluster domain image network onDemandFallback ' +
-  'readableSecrets removalPolicy replace rollingUpdate spot unset volumeGiB volumeKeyArn volumeThroughput'
+  'alertEmail amiParameter architecture baseImage budgetUsd cidr cluster domain downgradeFrom image network ' +
+  'onDemandFallback readableSecrets removalPolicy replace rollingUpdate spot unset volumeGiB volumeKeyArn volumeThroughput'
 ).split(' ');
 
 /** Parses one `KEY=VALUE` and adds it to the previous values. */

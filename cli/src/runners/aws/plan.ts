@@ -2,6 +2,7 @@
 import {
   type ClusterPlan,
   type ClusterSpec,
+  ClustersAnswer,
   DeclaredCluster,
   DescribeAnswer,
   type Disk,
@@ -11,11 +12,17 @@ import {
   planCreation,
   planDisks,
   planStackUpdate,
+  type RunningCluster,
+  runsProgram,
+  versionRefusal,
   withDiskPlan,
 } from '@skep/contract';
-import { countOf } from '@skep/contract/words';
+import { isEarlier, version } from '@skep/contract/versions';
+import { countOf, shortList } from '@skep/contract/words';
+import type * as z from 'zod';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import { describePlan } from '../../basics/terminal/plan.ts';
 import type { AwsAccount } from './account.ts';
 import type { Template } from './cdk.ts';
@@ -25,6 +32,8 @@ import type { StackChange } from './stack-change.ts';
 
 export interface Plan extends ClusterPlan {
   readonly controlApi: 'starts' | 'restarts' | 'keeps running';
+  /** The stack's version of Skep, if the deployment changes it. */
+  readonly fromVersion?: string | undefined;
   /** The estimated time of the replacements. */
   readonly estimatedMs: number;
 }
@@ -48,12 +57,21 @@ export async function planUpdate(
 ): Promise<Plan> {
   const { account, stack } = change.deployment;
   const outputs = await account.outputs(stack);
-  const request = { action: 'describe', cluster: outputs.ClusterName };
-  const { cluster, baseRevision } = await account.invoke(outputs.DeployFunction, request, {
-    stack,
-    answer: DescribeAnswer,
-    timeoutMs: DESCRIBE_MS,
+  const ask = <T>(request: object, answer: z.ZodType<T>) =>
+    account.invoke(outputs.DeployFunction, request, { stack, answer, timeoutMs: DESCRIBE_MS });
+  const refusal = await versionRefusal({
+    deployed: outputs.SkepVersion,
+    spec,
+    downgradeFrom: propertiesOf(template, 'Custom::SkepUpdateCheck').DowngradeFrom as string | undefined,
+    hasOptions: true,
+    listClusters: () => ask({ action: 'clusters' }, ClustersAnswer),
   });
+  if (refusal !== undefined) throw updateRefusal(refusal);
+  const fromVersion = outputs.SkepVersion === version ? undefined : outputs.SkepVersion;
+  const { cluster, baseRevision } = await ask(
+    { action: 'describe', cluster: outputs.ClusterName },
+    DescribeAnswer,
+  );
 
   const { SourceHash, Image, ControlSettings, ClusterName } = template.Outputs;
   const source = String((SourceHash ?? Image)!.Value);
@@ -72,13 +90,27 @@ export async function planUpdate(
     const remove = cluster?.nodes.map(({ slot }) => slot) ?? [];
     const deleted = cluster ? [`Cluster ${cluster.spec.name} is deleted.`] : [];
     const first = firstPlan(spec);
-    return { ...first, controlApi, remove, notes: [...deleted, ...first.notes] };
+    return { ...first, controlApi, fromVersion, remove, notes: [...deleted, ...first.notes] };
   }
   const declared = declaredIn(template, { image, ami }, change);
   const plan = planStackUpdate(cluster, declared, declared.BaseRevision);
-  if ('refusal' in plan)
-    throw new CliError('update-not-possible', exitCodes.refused, `${plan.refusal} Nothing was changed.`);
-  return { ...plan, controlApi };
+  if ('refusal' in plan) throw updateRefusal(plan.refusal);
+  const notes = image === baseRevision.image ? plan.notes : [...notesOnNewSkep(cluster, plan), ...plan.notes];
+  return { ...plan, controlApi, fromVersion, notes };
+}
+
+const updateRefusal = (reason: string) =>
+  new CliError('update-not-possible', exitCodes.refused, `${reason} Nothing was changed.`);
+
+const propertiesOf = ({ Resources }: Template, type: string) =>
+  Object.values(Resources).find(({ Type }) => Type === type)!.Properties;
+
+/** Names the programs that a new image of Skep leaves alone. */
+function notesOnNewSkep({ nodes, stopped }: RunningCluster, plan: ClusterPlan): string[] {
+  const updated = [...plan.restart, ...plan.replace].map(({ slot }) => slot);
+  const affected = new Set([...updated, ...plan.remove, ...stopped]);
+  const slots = nodes.map(({ slot }) => slot).filter((slot) => runsProgram(slot) && !affected.has(slot));
+  return slots.length > 0 ? [`These programs keep running, with their old agents: ${shortList(slots)}.`] : [];
 }
 
 /**
@@ -114,11 +146,11 @@ export function withDisks(
 
 /** `resolved` has the values that the template only refers to. */
 function declaredIn(
-  { Resources }: Template,
+  template: Template,
   resolved: { image: string; ami: string | undefined },
   { account, deployment: { region } }: Pick<StackChange, 'account' | 'deployment'>,
 ): DeclaredCluster {
-  const { Properties } = Object.values(Resources).find(({ Type }) => Type === 'Custom::SkepCluster')!;
+  const properties = propertiesOf(template, 'Custom::SkepCluster');
   const pseudoParameters: Record<string, string> = {
     AccountId: account,
     Region: region,
@@ -128,8 +160,8 @@ function declaredIn(
   const substitute = (text?: string) =>
     text?.replace(/\$\{AWS::(\w+)\}/g, (_, name) => pseudoParameters[name]!);
   return DeclaredCluster.parse({
-    ...JSON.parse(JSON.stringify(Properties), (_, value) => substitute(value?.['Fn::Sub']) ?? value),
-    BaseRevision: { ...(Properties.BaseRevision as object), ...resolved },
+    ...JSON.parse(JSON.stringify(properties), (_, value) => substitute(value?.['Fn::Sub']) ?? value),
+    BaseRevision: { ...(properties.BaseRevision as object), ...resolved },
   });
 }
 
@@ -145,8 +177,12 @@ async function declaredAmi(account: AwsAccount, template: Template): Promise<str
   return Parameters[0]?.Value;
 }
 
-export function describeDeployment({ controlApi, estimatedMs, ...plan }: Plan): string[] {
+export function describeDeployment({ controlApi, fromVersion, estimatedMs, ...plan }: Plan): string[] {
   return describePlan(plan, [
+    [
+      isEarlier(version, fromVersion ?? version) ? 'downgrade' : 'upgrade',
+      fromVersion ? `Skep from ${printable(fromVersion)} to ${version}` : '',
+    ],
     ['control API', controlApi === 'restarts' ? 'restarts, while the nodes keep running' : controlApi],
     [
       'time',

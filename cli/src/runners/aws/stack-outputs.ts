@@ -1,5 +1,5 @@
 /** Validates the stack outputs that infra/ defines. They come from the CDK CLI or from CloudFormation. */
-import { Architecture } from '@skep/contract';
+import { Architecture, FIRST_STACK_VERSION } from '@skep/contract';
 import * as z from 'zod';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -7,6 +7,7 @@ import { CliError } from '../../basics/failure.ts';
 const text = z.string().min(1).max(2_048);
 
 export const StackOutputs = z.object({
+  SkepVersion: text.default(FIRST_STACK_VERSION),
   /** The cluster that the stack declares, if any. */
   ClusterName: text.optional(),
   /** The nodes of that cluster that the last deployment has left outdated, or `none`. */

@@ -1,13 +1,17 @@
 /** Compares an update with the deployed settings. The CDK cannot do that, because it does not know the old values. */
 import {
+  ClustersAnswer,
   CONSTRUCT_OUTPUT,
   type DeclaredCluster,
   DescribeAnswer,
   deployOutputDescription,
+  FIRST_STACK_VERSION,
   planStackUpdate,
+  versionRefusal,
 } from '@skep/contract';
 import type * as z from 'zod';
 import {
+  isRollback,
   type PropertiesOf,
   type Resource,
   type ResourceRequest,
@@ -20,6 +24,8 @@ type Settings = PropertiesOf<'update-check'>;
 
 export const updateCheck: Resource<'update-check'> = {
   async apply(request, settings) {
+    // A rollback undoes the update, so it would look like a downgrade, or like a forgotten option.
+    if (await isRollback(request)) return;
     await (request.event.RequestType === 'Create' ? checkNewConstruct : checkChanges)(request, settings);
   },
 };
@@ -39,24 +45,45 @@ async function checkNewConstruct(request: ResourceRequest, { Constructs, Fixed }
 }
 
 async function checkChanges(request: ResourceRequest, after: Settings): Promise<void> {
-  const { parts, functions, event } = request;
-  const before = readProperties(event, event.OldResourceProperties) as Settings;
+  const before = readProperties(request.event, request.event.OldResourceProperties) as Settings;
+  const refusal = await versionRefusal({
+    deployed: before.Version ?? FIRST_STACK_VERSION,
+    spec: after.Declared && JSON.parse(after.Declared.Spec),
+    downgradeFrom: after.DowngradeFrom,
+    hasOptions: after.Given !== undefined,
+    listClusters: () => askDeployed(request, after, { action: 'clusters' }, ClustersAnswer),
+  });
+  if (refusal !== undefined) throw new Error(refusal);
   checkUpdate(before, after);
   await checkUpgrade(request, before, after);
   if (before.Declared === undefined || after.Declared === undefined || before.Cluster !== after.Cluster)
     return;
-  const describe = async () => {
-    // The function waits for this resource, so a property with its name would be a dependency cycle.
-    const name = (await parts.outputs(event.StackId)).get(
-      deployOutputDescription(after.Fixed.deploymentName!),
-    );
-    return name
-      ? functions.call(name, { action: 'describe', cluster: after.Cluster }, DescribeAnswer)
-      : undefined;
-  };
-  // This update may be the repair of that function. The control API checks the plan again in any case.
-  const running = await describe().catch(() => undefined);
+  const running = await askDeployed(
+    request,
+    after,
+    { action: 'describe', cluster: after.Cluster },
+    DescribeAnswer,
+  );
   if (running !== undefined) checkPlan(running, before.Declared, after.Declared);
+}
+
+/**
+ * Calls the `deploy` function of the last deployment. Resolves with undefined if that fails, because this update may be the
+ * function's repair. The control API checks the store and the plan again in any case.
+ */
+async function askDeployed<Answer extends z.ZodType>(
+  { parts, functions, event }: ResourceRequest,
+  { Fixed }: Settings,
+  payload: object,
+  answer: Answer,
+): Promise<z.infer<Answer> | undefined> {
+  try {
+    // The function waits for this resource, so a property with its name would be a dependency cycle.
+    const name = (await parts.outputs(event.StackId)).get(deployOutputDescription(Fixed.deploymentName!));
+    return name ? await functions.call(name, payload, answer) : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Throws if the update would lose a cluster or an option that the user has not named, or change a fixed setting. */
