@@ -31,12 +31,16 @@ export interface JourneyRunner extends OldRunner {
 
 const members = ['db-1', 'db-2', 'db-3'];
 
-/** Each member writes its own keys, and lists the acknowledged ones. `starts` has a line for each start of etcd. */
+/** Each member writes its own keys, and lists the acknowledged ones durably. `starts` has a line for each start of etcd. */
 const WRITER = `n=0; while sleep 0.5; do n=$((n + 1)); key=key-$SKEP_SLOT-$SKEP_INCARNATION-$n
-etcdctl put $key x >/dev/null 2>&1 && echo $key >>$SKEP_DATA/acknowledged; done`;
+etcdctl put $key x >/dev/null 2>&1 && echo $key >>$SKEP_DATA/acknowledged && sync $SKEP_DATA/acknowledged; done`;
 const COMMAND = `echo $SKEP_INCARNATION $$ >>$SKEP_DATA/starts; (${WRITER}) & ${ETCD}`;
-/** Prints the lost keys, and whether the etcd of the last start runs. The list is read first, so the store must have all of it. */
-const INSPECT = `cd $SKEP_DATA; sort acknowledged >written; etcdctl get key- --prefix --keys-only >found || exit
+/**
+ * Prints the lost keys, and whether the etcd of the last start runs. The list is read first, so the store must have all of it.
+ * A power cut can leave zeros in place of the list's last line.
+ */
+const INSPECT = `cd $SKEP_DATA; grep -ax 'key-db-[0-9-]*' acknowledged | sort >written
+etcdctl get key- --prefix --keys-only >found || exit
 kill -0 $(tail -n 1 starts | cut -d ' ' -f 2) || exit
 echo '{"starts": "'$(cat starts)'", "written": '$(wc -l <written)', "lost": "'$(sort found | comm -23 written -)'"}'`;
 
