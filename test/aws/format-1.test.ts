@@ -1,19 +1,15 @@
 /** A stack of the real 4efb16c0 gets this version, on an emulated account (see README.md). */
 
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
 import type { Running } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import type { EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
-import { root } from '../../tools/current-build.ts';
 import { expectEtcdToSurviveUpgrade } from '../compatibility/etcd-upgrade.ts';
 import { FORMAT_1, runRelease, startRelease } from '../compatibility/releases.ts';
 import { STEP_MS, useAccount } from './open-account.ts';
 import { etcdImage } from './redis-image.ts';
 
 let user: EmulatedUser;
-const { skep, deploy } = useAccount((opened) => {
+const { skep, deploy, cdkDeploy } = useAccount((opened) => {
   user = opened;
 });
 
@@ -56,24 +52,9 @@ it('`skep aws migrate` brings all keys of etcd along, and a deployment refuses b
       expect(await deployAgain()).toMatch(/skep aws migrate.*exit 5$/s);
       expect(await skep('disks', '--runner', 'aws')).toMatchObject({ code: 5 });
       expect(await skep('aws', 'destroy', '--yes')).toMatchObject({ code: 5 });
-      const context = [`spec=${specPath}`, architecture, 'expiresAt=2100-01-01T00:00:00Z'].flatMap((each) => [
-        '--context',
-        each,
-      ]);
-      const options = [
-        ...user.context,
-        ...context,
-        '--require-approval=never',
-        '--output',
-        join(user.environment.HOME!, 'assembly'),
-      ];
-      const env = { ...process.env, ...user.environment, CI: 'false', CDK_VALIDATION: 'false' };
-      await expect(
-        promisify(execFile)(process.execPath, ['node_modules/aws-cdk/bin/cdk', 'deploy', ...options], {
-          cwd: root,
-          env,
-        }),
-      ).rejects.toThrow('skep aws migrate --stack Skep');
+      await expect(cdkDeploy(`spec=${specPath}`, architecture)).rejects.toThrow(
+        'skep aws migrate --stack Skep',
+      );
       expect(user.machines()).toEqual(machines);
 
       for (const _ of ['first', 'repeated'])

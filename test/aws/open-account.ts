@@ -1,7 +1,11 @@
 /** One emulated account for all tests of a file (see README.md). */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { type Running, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from 'vitest';
 import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
+import { root } from '../../tools/current-build.ts';
 
 /** This only ends a test or a hook that hangs. */
 export const STEP_MS = 1_800_000;
@@ -32,6 +36,18 @@ export function useAccount(prepare: (user: EmulatedUser) => unknown) {
     return finished;
   }
 
+  /** Runs `cdk deploy` with these context values, and so without the checks of `skep aws deploy`. Rejects if it fails. */
+  function cdkDeploy(...values: string[]) {
+    const context = [...values, 'expiresAt=2100-01-01T00:00:00Z'].flatMap((each) => ['--context', each]);
+    const output = ['--output', join(user.environment.HOME!, 'assembly')];
+    const args = ['deploy', ...user.context, ...context, '--require-approval=never', ...output];
+    const env = { ...process.env, ...user.environment, CI: 'false', CDK_VALIDATION: 'false' };
+    return promisify(execFile)(process.execPath, ['node_modules/aws-cdk/bin/cdk', ...args], {
+      cwd: root,
+      env,
+    });
+  }
+
   beforeAll(async () => {
     user = await emulatedUser();
     await user.bootstrap();
@@ -42,7 +58,7 @@ export function useAccount(prepare: (user: EmulatedUser) => unknown) {
     await disconnect();
     expect((await user?.stop()) ?? []).toEqual([]);
   }, STEP_MS);
-  return { start, skep, deploy, connect, disconnect };
+  return { start, skep, deploy, cdkDeploy, connect, disconnect };
 }
 
 /** For tests that are the steps of one journey. After a failure, the other steps would only fail for the same reason. */
