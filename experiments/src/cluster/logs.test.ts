@@ -24,7 +24,12 @@ function world(keptBytes = Infinity) {
         log.push(`${JSON.stringify({ time, message: 'output', line, number: log.length + 1 })}\n`);
     },
     read: async (generation = 1, tailBytes?: number) =>
-      (await follower.read({ slot: 'app-1', generation }, tailBytes)).map(({ text }) => text),
+      (
+        await follower.read(
+          { slot: 'app-1', generation },
+          tailBytes === undefined ? undefined : { bytes: tailBytes },
+        )
+      ).map(({ text }) => text),
   };
 }
 

@@ -10,6 +10,9 @@ const RECENT_BYTES = 262_144;
 const OVERLAP = 1_000;
 const MAX_REQUESTS = 8;
 
+/** How much of the end of a log to read. */
+export type Tail = { readonly bytes: number } | { readonly lines: number };
+
 interface Position {
   readonly generation: number;
   /** The end of the text that has been read. */
@@ -37,14 +40,17 @@ export class LogFollower {
 
   /**
    * Returns the lines of a slot that no earlier call has returned, up to those of this generation. A line says so
-   * where others are missing. With `tailBytes`, the first call returns only the end of this generation's log.
+   * where others are missing. With `tail`, the first call returns only the end of this generation's log.
    * Rejects if the control API fails. The next call then loses nothing.
    */
-  read({ slot, generation }: MachineId, tailBytes = this.#sinceMs && RECENT_BYTES): Promise<LogLine[]> {
+  read(
+    { slot, generation }: MachineId,
+    tail: Tail | undefined = this.#sinceMs ? { bytes: RECENT_BYTES } : undefined,
+  ): Promise<LogLine[]> {
     return this.#turns.run(slot, async () => {
       const known = this.#positions.get(slot);
-      let position = known ? { ...known } : { generation: tailBytes ? generation : 1, end: '', number: 0 };
-      let lines = await this.#readOn(slot, position, generation, known ? undefined : tailBytes);
+      let position = known ? { ...known } : { generation: tail ? generation : 1, end: '', number: 0 };
+      let lines = await this.#readOn(slot, position, generation, known ? undefined : tail);
       while (position.generation < generation) {
         position = { generation: position.generation + 1, end: '', number: 0 };
         lines = lines.concat(await this.#readOn(slot, position, generation));
@@ -54,7 +60,8 @@ export class LogFollower {
     });
   }
 
-  async #readOn(slot: string, position: Position, newest: number, onlyBytes?: number): Promise<LogLine[]> {
+  async #readOn(slot: string, position: Position, newest: number, tail?: Tail): Promise<LogLine[]> {
+    const { bytes: onlyBytes, lines: onlyLines }: { bytes?: number; lines?: number } = tail ?? {};
     const { generation, end } = position;
     for (
       let tailBytes = onlyBytes ?? FIRST_TAIL_BYTES;
@@ -69,15 +76,18 @@ export class LogFollower {
       const log = new TextDecoder().decode(bytes);
       const endsAt = end === '' ? -1 : log.lastIndexOf(end);
       const isCut = endsAt < 0 && (bytes?.byteLength ?? 0) >= tailBytes;
-      if (isCut && onlyBytes === undefined && tailBytes < MAX_LOG_BYTES) continue;
+      const canReadMore = isCut && onlyBytes === undefined && tailBytes < MAX_LOG_BYTES;
+      if (canReadMore && onlyLines === undefined) continue;
       const from = endsAt >= 0 ? endsAt + end.length : isCut ? log.indexOf('\n') + 1 : 0;
       const to = log.lastIndexOf('\n') + 1;
       const lines = agentLinesOf(log.slice(from, to), this.#clock.wallTime());
+      if (canReadMore && (to === 0 || lines.length < onlyLines!)) continue;
       if (to === 0) return [];
       const first = lines.find(({ number }) => number);
       const missing = (first?.number ?? 0) - position.number - 1;
       position.end = log.slice(Math.max(0, to - OVERLAP), to);
       position.number = lines.findLast(({ number }) => number)?.number ?? position.number;
+      if (onlyLines !== undefined) return lines.slice(Math.max(0, lines.length - onlyLines));
       if (missing <= 0 || endsAt >= 0 || onlyBytes !== undefined) return lines;
       const text = `skep: ${missing} lines are missing here, because the runner did not keep them`;
       return [{ atMs: first!.atMs, text }, ...lines];

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import { isNamed, MAX_LOG_BYTES } from '@skep/contract';
-import { LogFollower } from '@skep/experiments/logs';
+import { LogFollower, type Tail } from '@skep/experiments/logs';
 import { sleep } from '@skep/host/timing';
 import { type Command, Option } from 'commander';
 import { parseInteger, parseSize } from '../../basics/arguments.ts';
@@ -11,7 +11,7 @@ import { inspectCluster, stillExists } from '../../operations/daemon/find-cluste
 import { nodeNamed, selectNodes } from './selection.ts';
 
 interface LogsFlags extends ClusterFlags {
-  readonly tail: number;
+  readonly tail: Tail;
   readonly generation?: number;
   readonly follow?: boolean;
   readonly timestamps?: boolean;
@@ -19,15 +19,20 @@ interface LogsFlags extends ClusterFlags {
 
 const FOLLOW_MS = 500;
 
+function parseTail(text: string): Tail {
+  if (/^\d+$/.test(text)) return { lines: Number(text) };
+  return { bytes: parseInteger(1, MAX_LOG_BYTES)(String(parseSize(text))) };
+}
+
 export function logsCommand(perform: Perform): Command {
   return clusterCommand('logs')
     .argument('[nodes]', 'a node such as peer-1, a group or a role (default: all nodes)')
     .option('-f, --follow', 'keep printing new lines until Ctrl-C')
     .option('-t, --timestamps', 'show when the agent read each line')
     .addOption(
-      new Option('--tail <bytes>', 'how much of the end of each log to read')
-        .argParser((text) => parseInteger(1, MAX_LOG_BYTES)(String(parseSize(text))))
-        .default(65_536, '64K'),
+      new Option('--tail <lines>', 'number of lines from the end of each log, or a size such as 1M')
+        .argParser(parseTail)
+        .default({ bytes: 65_536 }, '64K'),
     )
     .addOption(
       new Option('--generation <n>', 'show the log of an earlier machine of this node')
