@@ -212,6 +212,25 @@ describe('readiness', () => {
 
 describe('an exit', () => {
   it.each([
+    [true, 3_000, [1, 2, 4, 8, 16, 30]],
+    [true, 61_000, [1, 1, 1, 1, 1, 1]],
+    [undefined, 3_000, [1, 1, 1, 1, 1, 1]],
+  ] as const)(
+    'of a ready program (lasting: %s) after %i ms gives the pauses %j',
+    (isLasting, ranMs, seconds) => {
+      const world = new World({ isLasting, restartsOnFailure: true });
+      const pauses = seconds.map(() => {
+        world.run(ranMs).exit(1);
+        const { start } = world.life;
+        const exitedAtMs = world.nowMs;
+        while (world.life.start === start) world.run(500);
+        return (world.nowMs - exitedAtMs) / 1_000;
+      });
+      expect(pauses).toEqual(seconds);
+    },
+  );
+
+  it.each([
     [0, 0, 'program-ready 1'],
     [0, 2, 'failed (exit): ended with exit code 2 before it was ready'],
     [1_000, 2, 'failed (exit): ended with exit code 2'],

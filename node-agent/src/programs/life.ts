@@ -36,6 +36,8 @@ import { endingOf, endOfStop } from './exits.ts';
 import type { Failure, LifeCommand, LifeInput, LifeOutput, StartNews, Task } from './life-step.ts';
 
 const restartAfterFailure: Backoff = { firstMs: 1_000, maxMs: 30_000 };
+/** In a lasting cluster, the pauses start again at their shortest only after a ready program has run for this long. */
+const STABLE_MS = 60_000;
 /** A program without `ready` is ready when it has run for this long. */
 const DEFAULT_READY_MS = 1_000;
 const EXPLAIN_AFTER_MS = 5_000;
@@ -123,7 +125,7 @@ export class ProgramLife {
     holding: [] as HoldingFault[],
     applied: [] as string[],
   };
-  /** `failures` counts the failed starts since the program was last ready. */
+  /** `failures` counts the failed starts since the program was last ready, or in a lasting cluster last stable. */
   readonly #history: {
     start: number;
     failures: number;
@@ -334,6 +336,9 @@ export class ProgramLife {
   }
 
   #fail(nowMs: number, failure: Failure, outputs: LifeOutput[]): void {
+    const phase = this.#phase;
+    if (phase.name === 'running' && phase.wasReady && runTimeMs(phase, nowMs) >= STABLE_MS)
+      this.#history.failures = 0;
     const delayMs = backoffMs(restartAfterFailure, this.#history.failures);
     const startAtMs = this.#command!.restartsOnFailure ? nowMs + delayMs : Infinity;
     this.#history.failures += 1;
@@ -458,7 +463,7 @@ export class ProgramLife {
     running.state = 'ready';
     running.wasReady = true;
     this.#history.hasBeenReady = true;
-    this.#history.failures = 0;
+    if (!this.#command!.isLasting) this.#history.failures = 0;
     outputs.push({ kind: 'event', event: { kind: 'program-ready', data: { start: this.start } } });
   }
 
