@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { identifyProcess, isAlive } from '@skep/host/process-identity';
-import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { guardedPrograms, nodePrograms } from './local-programs.ts';
 import { MAX_OUTPUT_BYTES, ProgramNotFound } from './programs.ts';
 import { execScript, exportsOf } from './shell.ts';
@@ -182,4 +182,33 @@ it('lets other work run between the starts of several processes', async () => {
     },
   });
   await Promise.all([1, 2, 3].map(async () => (await programs.start(shell(''))).exited));
+});
+
+describe.runIf(process.platform === 'linux')('a stop', () => {
+  const server = `sh -c 'trap "echo server; exit" TERM; echo up; while :; do sleep 0.05; done 2>/dev/null'`;
+  const drain = 'trap "sleep 0.4; echo drained; exit" TERM';
+  writeFileSync(join(directory, 'entry.sh'), `${drain}; ${server} & wait`);
+
+  async function linesOfStop(source: string, graceMs: number): Promise<string[]> {
+    const program = await nodePrograms.start({ ...shell(source), mayDetach: true });
+    await expect.poll(() => program.output(), patient).toContain('up');
+    await program.stop(graceMs);
+    return program.output().trim().split('\n').slice(1);
+  }
+
+  it.each([
+    ['its child', 'exec sh entry.sh'],
+    ['its child, also behind a plain shell', 'sh entry.sh; true'],
+    ['a daemon', `${drain}; sleep 0.05; (setsid ${server} &); sleep 99 & wait`],
+  ])('reaches an entry script before %s', async (_, source) => {
+    expect(await linesOfStop(source, 60_000)).toEqual(['drained', 'server']);
+  });
+
+  it('reaches the server behind a plain shell, and behind a script that does not pass the signal on', async () => {
+    expect(await linesOfStop(`${server}; true`, 600_000)).toEqual(['server']);
+    expect(await linesOfStop(`trap "echo script" TERM; ${server}; true`, 6_000)).toEqual([
+      'server',
+      'script',
+    ]);
+  });
 });

@@ -133,7 +133,12 @@ export function localPrograms(user?: string, access?: NodeAccess): Programs {
   const programs = guardedPrograms({
     isProxy: false,
     makeDirectory: (path) => mkdir(pathOf(path), { recursive: true }),
-    run(script, mark, stdio, { command, args = [], directory, startIn, env: given = {} } = {}) {
+    run(
+      script,
+      mark,
+      stdio,
+      { command, args = [], directory, startIn, searchPath = process.env.PATH, env: given = {} } = {},
+    ) {
       // Inside a node, `access` decides which session and which process group a command gets.
       const startLine = ([tool, ...words]: string[], cwd: string, env: NodeJS.ProcessEnv) =>
         spawn(tool!, words, { cwd, env, stdio, detached: access === undefined });
@@ -143,9 +148,12 @@ export function localPrograms(user?: string, access?: NodeAccess): Programs {
       const home = resolve(directory!);
       const cwd = startIn !== undefined && exists(startIn) ? startIn : home;
       const env: NodeJS.ProcessEnv = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8' };
-      for (const [name, value] of Object.entries(given))
-        env[HIDDEN + name] = splitAtOwnName(name, value).join(env[name] ?? '');
-      const path = env[`${HIDDEN}PATH`] ?? env.PATH;
+      // The tools that start the command keep the agent's PATH.
+      const inherited: NodeJS.ProcessEnv = { ...env, PATH: searchPath };
+      const own = { PATH: '$PATH', ...given };
+      for (const [name, value] of Object.entries(own))
+        env[HIDDEN + name] = splitAtOwnName(name, value).join(inherited[name] ?? '');
+      const path = env[`${HIDDEN}PATH`];
       const file = command === 'node' ? process.execPath : command;
       const folders = file.includes('/') ? [''] : (path ?? '/usr/bin').split(delimiter);
       if (!folders.some((folder) => exists(resolve(cwd, folder, file))))
@@ -153,7 +161,7 @@ export function localPrograms(user?: string, access?: NodeAccess): Programs {
       const { enter = [], lowerPriority = [] } = access?.asProgram(cwd) ?? {};
       // The script sets the mark first. With a low priority, it would be starved by the guards that search for that mark.
       line.push(...lowerPriority, ...(user === undefined ? [] : asUser(user)));
-      line.push(...withVariables(Object.keys(given)), file, ...args);
+      line.push(...withVariables(Object.keys(own)), file, ...args);
       return startLine([...enter, ...line], access ? '/' : cwd, env);
     },
   });
@@ -214,8 +222,22 @@ class Guard {
   }
 
   /** Returns whether the program has a process. As in kill(2), the signal `0` only asks that. */
-  async send(signal: '0' | 'STOP' | 'CONT' | 'TERM'): Promise<boolean> {
+  async send(signal: '0' | 'STOP' | 'CONT'): Promise<boolean> {
     return Boolean(await this.#ask(signal));
+  }
+
+  /**
+   * Sends the stop signal. An entry script that handles it gets it alone, so that it can drain its server. The other processes get it
+   * when that has ended, or after `shieldMs`.
+   */
+  async terminate(shieldMs: number): Promise<void> {
+    const untilMs = performance.now() + shieldMs;
+    let waiting = await this.#ask('TERM');
+    while (waiting !== '') {
+      const leftMs = untilMs - performance.now();
+      if (leftMs > 0) await setTimeout(Math.min(QUICK_POLL_MS, leftMs));
+      waiting = await this.#ask(leftMs > 0 ? 'UNSHIELDED' : 'REST');
+    }
   }
 
   async usage(request: 'USAGE' | 'LOAD'): Promise<ProcessLoad[]> {
@@ -288,7 +310,14 @@ function supervise(child: ChildProcess, output: Output, guard: Guard, spec: Prog
     load: () => guard.usage('LOAD'),
     async stop(graceMs = 0) {
       isStopping = true;
-      if (graceMs > 0 && (await guard.send('TERM'))) await waitAtMost(graceMs, exited);
+      if (graceMs > 0) {
+        // After the command has exited, only daemons are left, and none of them is an entry script.
+        const isRunning = (child.exitCode ?? child.signalCode) === null;
+        await waitAtMost(
+          graceMs,
+          guard.terminate(isRunning ? graceMs / 2 : 0).then(() => exited),
+        );
+      }
       await guard.killAll();
       // If another process has killed the guard, `killAll` did nothing. Then end at least the first process.
       void waitAtMost(DRAIN_MS, exited).then(() => child.kill('SIGKILL'));

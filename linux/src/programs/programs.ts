@@ -36,6 +36,8 @@ export interface ProgramSpec {
   readonly hasInput?: boolean;
   /** Receives each chunk of stdout and stderr. */
   readonly onOutput?: (chunk: Uint8Array, stream: 'stdout' | 'stderr') => void;
+  /** Replaces the agent's PATH. An image keeps its own. */
+  readonly searchPath?: string | undefined;
   /** The program inherits only PATH from the agent. In the value of NAME, `$NAME` stands for the inherited value. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -59,7 +61,7 @@ export interface Program {
   memoryBytes(): Promise<number>;
   /** Like `usage`, with their waits. It is much cheaper, but may miss a daemon that has left a running parent. */
   load(): Promise<ProcessLoad[]>;
-  /** Kills all its processes. With `graceMs`, first sends SIGTERM to them and waits up to that long. */
+  /** Kills all its processes. With `graceMs`, first sends SIGTERM, and waits up to that long. A process that handles it gets it before its descendants. */
   stop(graceMs?: number): Promise<ProgramExit>;
 }
 

@@ -38,7 +38,7 @@ export const asUser = (user: string): string[] => [
  * processes end with their container.
  */
 export function execScript(
-  { env, directory, startIn }: ProgramSpec,
+  { env, directory, startIn, searchPath }: ProgramSpec,
   { image, user }: { image?: string | undefined; user?: string | undefined },
   mark: number,
 ): string {
@@ -48,6 +48,7 @@ export function execScript(
   );
   return [
     ...(isImage ? [] : exportsOf({ HOME: directory, TMPDIR: directory, LANG: 'C.UTF-8' })),
+    ...(isImage || searchPath === undefined ? [] : [`export PATH=${quote(searchPath)}`]),
     ...exportsOf(env, isImage ? '' : HIDDEN),
     isImage ? '' : `ulimit -S -m ${mark} 2>/dev/null`,
     isImage ? '' : `cd ${quote(directory)}`,

@@ -7,6 +7,10 @@
 # Each search reads all of /proc, so one guard can kill several programs. The line `ADOPT MARK [GROUP]` gives it the
 # processes of another guard, and `LEAVE` ends that guard without a search. These two lines get no answer.
 #
+# A stop has three lines. After `TERM`, a process that handles the signal shields the rest: its descendants, and if it is the
+# first process, the daemons too. `UNSHIELDED` signals those whose shield has ended, and `REST` all others. Each process gets the
+# signal once. These lines answer with the processes that still wait for it.
+#
 # The answer to `USAGE` is a line with `PID PARENT START OWN_MS CHILDREN_MS,` for each process.
 # The answer to `MEMORY` is the number of KiB that the processes of the last `USAGE` have together.
 # The answer to `LOAD` is like that to `USAGE`, with `WAIT_MS` in each entry. It lacks the daemons that no search has found yet.
@@ -19,6 +23,7 @@ mark=$(($1 * 1024))
 marks=$mark
 # In the container of an image, the launcher passes on its STOPSIGNAL.
 stop_signal=${SKEP_STOP_SIGNAL:-TERM}
+stop_signal=${stop_signal#SIG}
 # Another mark protects this guard when the agent itself runs under a guard, as in `skep torrent check`.
 # shellcheck disable=SC3045 # dash, bash and BusyBox all have these options.
 ulimit -S -m $(($1 + 1)) 2>/dev/null
@@ -76,6 +81,59 @@ freeze() {
   before=none
   while send STOP; [ "$pids" != "$before" ]; do before=$pids; done
 }
+
+# Prints the bit of the stop signal in the masks of proc_pid_stat(5), or 0 for a signal that these lack.
+stop_bit() {
+  [ "$stop_signal" != TERM ] || { echo $((1 << 14)) && return; }
+  number=1
+  while [ $number -le 31 ]; do
+    case $stop_signal in "$number" | "$(kill -l $number)") echo $((1 << (number - 1))) && return ;; esac
+    number=$((number + 1))
+  done
+  echo 0
+}
+
+# Sets `parent`, `started` and `handled` for the process `pid`, or fails if that has ended. Without /proc, nothing is handled.
+read_signals() {
+  parent=0 started=0 handled=0
+  [ -d /proc/self ] || return 0
+  read -r stat <"/proc/$pid/stat" || return
+  # shellcheck disable=SC2086 # Each field is an argument.
+  set -- ${stat##*) }
+  parent=$2 started=${20} handled=${32}
+  [ "$1" != Z ]
+}
+
+begin_stop() {
+  send
+  waiting=$pids shields='' first='' first_started='' bit=$(stop_bit)
+  for pid in $pids; do
+    read_signals && [ "$started" -lt "${first_started:-$((started + 1))}" ] && first=$pid first_started=$started
+  done 2>/dev/null
+  # A paused process handles its signal only after it resumes.
+  # shellcheck disable=SC2086 # Each ID is an argument.
+  [ -z "$pids" ] || kill -s CONT $pids 2>/dev/null
+}
+
+# Parents come first in `waiting`, so one pass decides about a whole tree. A plain shell does not handle the signal, and so shields nothing.
+signal_unshielded() {
+  still='' due=''
+  pid=$first has_first=''
+  if read_signals && [ $((handled & bit)) != 0 ]; then has_first=yes; fi
+  for pid in $waiting; do
+    read_signals || continue
+    case " $shields$still " in *" $parent "*) is_shielded=yes ;; *) is_shielded=$has_first ;; esac
+    if [ -n "$is_shielded" ] && [ "$pid" != "$first" ]; then
+      still="$still $pid"
+    else
+      due="$due $pid"
+      [ $((handled & bit)) = 0 ] || shields="$shields $pid"
+    fi
+  done
+  waiting=$still
+  # shellcheck disable=SC2086 # Each ID is an argument.
+  [ -z "$due" ] || kill -s "$stop_signal" $due
+} 2>/dev/null
 
 # Sets `entry` to the usage of the process `pid`, or fails if that has ended.
 read_usage() {
@@ -171,12 +229,17 @@ while read -r signal other_mark other_group; do
       print_load
       continue
       ;;
+    TERM | UNSHIELDED | REST)
+      [ "$signal" != TERM ] || begin_stop
+      [ "$signal" != REST ] || bit=0 shields=''
+      signal_unshielded
+      echo "$waiting"
+      continue
+      ;;
     LEAVE) exit ;;
     0) knows_living_process || send ;;
     STOP) freeze ;;
     CONT) resume ;;
-    # A paused process handles SIGTERM only after it resumes.
-    TERM) send "${stop_signal#SIG}" CONT ;;
   esac
   echo "$pids"
 done
