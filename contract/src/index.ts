@@ -47,6 +47,7 @@ export * from './cluster/node-list.ts';
 export * from './cluster/owner.ts';
 export * from './cluster/piece-map.ts';
 export * from './cluster/plan.ts';
+export * from './cluster/program-texts.ts';
 export * from './cluster/programs.ts';
 export * from './cluster/protocol.ts';
 export * from './cluster/public-access.ts';

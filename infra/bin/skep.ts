@@ -1,15 +1,12 @@
 /** The CDK app. It defines one stack from the context keys in ../lib/deployment-context.ts. */
-import { readFileSync } from 'node:fs';
 import { Annotations, App } from 'aws-cdk-lib/core';
-import { readDeployment } from '../lib/deployment-context.ts';
+import { readDeployment, readText } from '../lib/deployment-context.ts';
 import { SkepStack } from '../lib/skep-stack.ts';
 
 // A stack trace would follow the reason of a failed deployment, and hide it. The CDK warns if cdk.json has this key.
 const app = new App({ context: { 'aws:cdk:disable-creation-stack-traces': true } });
 try {
-  const { props, ...deployment } = readDeployment(app.node.getAllContext(), (path) =>
-    readFileSync(path, 'utf8'),
-  );
+  const { props, ...deployment } = readDeployment(app.node.getAllContext(), readText);
   const stack = new SkepStack(app, 'Skep', {
     ...props,
     ...deployment,

@@ -9,16 +9,16 @@ import {
   buildFields,
   ClusterFile,
   ClusterName,
+  EMPTY_CLUSTER_FILE,
   fileField,
   GroupName,
   Role,
   scenarioIssues,
 } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
-import { yamlOptions } from '@skep/contract/yaml-options';
+import { readYaml } from '@skep/contract/yaml/read-yaml';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { RemovalPolicy } from 'aws-cdk-lib/core';
-import { parse } from 'yaml';
 import * as z from 'zod';
 import { DeploymentName, type OptionNames } from './cluster.ts';
 import type { ClusterSpec } from './declared-cluster.ts';
@@ -204,11 +204,9 @@ function isWithinEdits(a: string, b: string, edits: number): boolean {
  * result has only the top-level fields that the file sets, because a deployment has its own defaults.
  * Throws if the file is invalid, and names the field.
  */
-export function readClusterFile(
-  path: string,
-  readFile = (file: string) => readFileSync(file, 'utf8'),
-): ClusterSpec {
+export function readClusterFile(path: string, readFile = readText): ClusterSpec {
   const given = parseSpec(path, readFile(path));
+  if (given === null) throw new Error(`${path}: ${EMPTY_CLUSTER_FILE}`);
   const spec = checked(ClusterFile, given, path);
   if (spec.setup !== undefined)
     throw new Error(`A deployment runs no setup. Run it yourself, and remove the field from ${path}.`);
@@ -226,9 +224,19 @@ export function readClusterFile(
   return cluster;
 }
 
-function parseSpec(path: string, text: string): object {
+/** Throws if the file is not UTF-8. Otherwise a value could reach its program with other characters. */
+export function readText(path: string): string {
+  const bytes = readFileSync(path);
   try {
-    return parse(text, yamlOptions) ?? {};
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+  } catch {
+    throw new Error(`${path} is not valid UTF-8. Save it with that encoding.`);
+  }
+}
+
+function parseSpec(path: string, text: string): object | null {
+  try {
+    return readYaml(text).value as object | null;
   } catch (error) {
     throw new Error(`${path} is not valid YAML: ${messageOf(error).split('\n')[0]}`);
   }

@@ -51,10 +51,14 @@ it('each new part of a command is in the table, so an old agent never gets it', 
 }, async () => {
   const old = messageParts((await importOld('api/agent-endpoints.ts')).agentEndpoints, 'response');
   const withheld = Object.keys(current.addedFields).map((name) => `report.commands(run-program).${name}`);
-  expect([...messageParts(agentEndpoints, 'response').difference(old)]).toEqual([
-    'health.build',
-    ...withheld,
-  ]);
+  expect(messageParts(agentEndpoints, 'response').difference(old)).toEqual(
+    new Set([
+      'health.build',
+      // An old agent ignores this, and keeps the PATH that it has always had.
+      'report.commands(run-program).searchPath',
+      ...withheld,
+    ]),
+  );
 });
 
 it('each new field of a spec is in the table, so it raises the format', { tags: ['slow'] }, async () => {

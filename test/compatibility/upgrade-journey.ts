@@ -64,6 +64,8 @@ export async function startOldEtcd(runner: OldRunner) {
     count: 3,
     disk: '1GiB',
     command: COMMAND,
+    // The old release stores these as numbers.
+    env: { PORT: 2379, SHARE: 0.5 },
     ready: { command: 'test -s $SKEP_DATA/acknowledged && etcdctl endpoint health', within: '3m' },
     minReady: '1s',
   };

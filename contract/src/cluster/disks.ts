@@ -1,6 +1,6 @@
 /** The disk on which a program of a lasting cluster keeps `SKEP_DATA`. See docs/how-to/keep-data.md. */
 import * as z from 'zod';
-import { sizes } from '../scenario/units.ts';
+import { sizes, standardSizes } from '../scenario/units.ts';
 import { currentDisks } from './disk-names.ts';
 import { Address, ClusterName, SlotName } from './identity.ts';
 
@@ -10,7 +10,11 @@ const DISK_HINT = 'Write a size from 1GiB to 16TiB, or none.';
 
 export const DiskSetting = z
   .string(DISK_HINT)
-  .refine((text) => text === 'none' || (sizes.parse(text) >= 1e9 && sizes.parse(text) <= 2 ** 44), DISK_HINT);
+  .refine((text) => text === 'none' || (sizes.parse(text) >= 1e9 && sizes.parse(text) <= 2 ** 44), DISK_HINT)
+  // The store keeps this text, and 0cddb55c would misread another spelling.
+  .overwrite((text) =>
+    text === 'none' || standardSizes.pattern.test(text) ? text : `${diskGiBOf({ disk: text })}GiB`,
+  );
 
 /** The minimum size of a group's disks, rounded up to whole GiB. 0 for `disk: none`. */
 export function diskGiBOf({ disk = DEFAULT_DISK }: { readonly disk?: string | undefined }): number {

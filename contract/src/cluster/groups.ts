@@ -22,6 +22,7 @@ import {
   programGroups,
   roleOfGroup,
 } from './members.ts';
+import { withTexts } from './program-texts.ts';
 import { PROGRAM_STOP_MS, READY_WITHIN_MS } from './programs.ts';
 import { type PublicAccess, publicAccessOf } from './public-access.ts';
 import type { StrategyConfig } from './strategy.ts';
@@ -200,7 +201,7 @@ function engineOf(spec: GroupsSpec, { uploadBytesPerSecond, attack }: GroupSpec)
 }
 
 function programOf(spec: GroupsSpec, role: Role, group: GroupSpec): ProgramTemplate {
-  const { files, ready, ...fields } = sectionOf(group, 'program');
+  const { files, ready, ...fields } = sectionOf(withTexts(group), 'program');
   const { withinMs: _, ...checks } = ready ?? {};
   // A spec has no packs until the command has packed its files.
   const packs = files?.flatMap((path) => packWith(spec.packs ?? {}, path)?.id ?? []);

@@ -13,6 +13,7 @@ import { type Group, type NodeTemplate, resolveGroups } from './groups.ts';
 import { GroupName, SlotName } from './identity.ts';
 import { hasPrograms, membersOf, Numbering, programGroups } from './members.ts';
 import { Owner, type Ownership, rulesOf } from './owner.ts';
+import { respellings } from './program-texts.ts';
 import { canRepeat } from './programs.ts';
 import { isNarrower, isOpen, OPENS_NOTHING, openGroups, publicAccessOf } from './public-access.ts';
 import { formatPortRange } from './public-fields.ts';
@@ -287,6 +288,7 @@ export function planChange(
   const obstacle = blocking && misplacedDataRefusal(blocking.slot, blocking.emptyData!.imageVolume!);
   const notes = [
     ...notesOn(plan, running, spec, abilities),
+    ...respellings(running.spec, spec),
     ...notesOnData(plan, running),
     ...notesOnAccess(spec, declaration.owner, running.spec),
   ];

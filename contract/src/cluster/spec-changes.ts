@@ -7,6 +7,7 @@ import { type GroupSpec, groupFields } from './group-spec.ts';
 import type { NodeTemplate } from './groups.ts';
 import type { Role } from './identity.ts';
 import { type GroupLayout, isProgram, type Layout, sizedGroups } from './members.ts';
+import { withTexts } from './program-texts.ts';
 import { clusterKindOf } from './roles.ts';
 import type { RunnerSettings } from './runners.ts';
 
@@ -198,7 +199,7 @@ function groupChanges(before: ClusterSpec, after: ClusterSpec, name: string): Sp
   const hasFixedCount = old.attack || (old.client && Math.min(old.count, wanted.count) === 0);
   if (hasFixedCount && old.count !== wanted.count)
     return [{ path: `${path}.count`, change: fixedShapes.swarm }];
-  return changedFields(group, before.groups![name], after.groups![name], `${path}.`);
+  return changedFields(group, withTexts(before.groups![name]!), withTexts(after.groups![name]!), `${path}.`);
 }
 
 /** Skep derives these fields from other fields of the user's file. */

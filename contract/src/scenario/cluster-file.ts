@@ -9,3 +9,6 @@ export const ClusterFile = fileForm(
     .partial({ name: true })
     .extend({ setup: ScenarioForm.shape.setup }),
 );
+
+/** The defaults alone would start eight nodes, although the file may only not have been saved yet. */
+export const EMPTY_CLUSTER_FILE = 'The file is empty. Describe the cluster, as in "peers: 5".';

@@ -33,8 +33,8 @@ describe('quantities', () => {
   });
 
   it.each([
-    [Size, '64 Mi'],
-    [Size, '64 mb'],
+    [Size, '64 Mbit'],
+    [Size, '64 megs'],
     [Size, '-1 MiB'],
     [Size, ''],
     [Size, -1],

@@ -43,7 +43,27 @@ function units(factors: Factors, hint: string, sign = ''): Units {
   return { pattern, hint, parse };
 }
 
-export const sizes = units(byteUnits, 'Write a size such as 64 MiB, 1.5 GB or 16384 (bytes).');
+/**
+ * Sizes as Kubernetes and Docker write them: `20Gi`, `20G` and `20gb`. The two disagree about `20G`. It is the larger amount here, as in
+ * the options of the command.
+ */
+const otherSpellings: Factors = Object.fromEntries(
+  ['K', 'M', 'G', 'T'].flatMap((prefix, index) => {
+    const [decimal, binary] = [1_000 ** (index + 1), 1_024 ** (index + 1)];
+    const amounts = { '': binary, i: binary, iB: binary, B: decimal };
+    return Object.entries(amounts).flatMap(([ending, bytes]) => [
+      [prefix + ending, bytes],
+      [(prefix + ending).toLowerCase(), bytes],
+    ]);
+  }),
+);
+
+/** The sizes that the first releases read too. */
+export const standardSizes = units(byteUnits, '');
+export const sizes = units(
+  { ...otherSpellings, ...byteUnits },
+  'Write a size such as 64 MiB, 1.5 GB or 16384 (bytes).',
+);
 export const rates = units(
   rateUnits,
   'Write a rate such as 10 Mbit/s, 500 kB/s or 1250000 (bytes per second).',

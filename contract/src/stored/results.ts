@@ -32,6 +32,9 @@ export const studyManifestFormat: Format<StudyManifest> = {
     'Restore it, or move the folder away to start the study again. Each run in it can still give its own report.',
 };
 
+/** Whether a saved scenario of this version means its numbers as they were typed. The first one has named a variant `1.10` as `1.1`. */
+export const keptSpelling = (version: string): boolean => version !== FIRST_VERSION;
+
 /**
  * Converts the fields of a scenario that this version of Skep has saved, so that today's schema reads them.
  * The result is good only for a report, which takes the timeline from the events. A run would lack the

@@ -23,7 +23,7 @@ import { placementFor } from './placement.ts';
 import type { AboutRow, SlotPlace, SlotRow } from './rows.ts';
 
 /** What decides the rows of a new cluster. */
-export type NewCluster = { readonly spec: ClusterSpec } & Pick<AboutRow, 'project'> &
+export type NewCluster = { readonly spec: ClusterSpec } & Pick<AboutRow, 'project' | 'searchPaths'> &
   Ownership &
   RunnerSettings;
 

@@ -69,6 +69,8 @@ export const AboutRow = ClusterView.pick({
   deletesDisksAtMs: z.number().optional(),
   /** See `Disk`. */
   project: z.string().optional(),
+  /** By version of the spec, the PATH of the command that has applied it. It is no part of the spec, so it outdates no node. */
+  searchPaths: z.record(z.string(), z.string()).optional(),
   createdAtMs: z.number(),
   lastNumbers: z.record(z.string(), z.number()).readonly(),
   /** The highest `batch` so far. */

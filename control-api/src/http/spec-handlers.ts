@@ -82,8 +82,12 @@ export function createSpecHandlers(
     return { all, own, diskPlan, hasUnknown };
   }
 
-  async function create(spec: ClusterSpec, query: DiskQuery, run?: Ownership['run']) {
-    const { owner, project } = query;
+  async function create(
+    spec: ClusterSpec,
+    query: DiskQuery & { searchPath?: string | undefined },
+    run?: Ownership['run'],
+  ) {
+    const { owner, project, searchPath } = query;
     if (rulesOf({ owner, run }).deletesDisks && (await disks.list(spec.name)).length > 0)
       throw badRequest(
         `There are disks of a cluster ${spec.name}, which this run would delete. Choose another name.`,
@@ -95,6 +99,7 @@ export function createSpecHandlers(
       owner,
       run,
       project,
+      searchPaths: searchPath === undefined ? undefined : { 1: searchPath },
       ...runnerSettingsOf(spec, rulesOf({ owner, run }), launcher.abilities),
     };
     const uid = toHex(host.random.bytes(16));
@@ -151,6 +156,7 @@ export function createSpecHandlers(
         spec,
         owner,
         project,
+        searchPath: query.searchPath,
         rollingUpdate: query.rollingUpdate === 'true',
         isRollback: query.isRollback === 'true',
         declaredAtMs,

@@ -1,8 +1,7 @@
 /** Copies the files that `cluster` and `update` name into a scenario, so that bundles, shards and the REST API need only its text. */
-import { ClusterFile, scenarioIssues } from '@skep/contract';
+import { ClusterFile, EMPTY_CLUSTER_FILE, scenarioIssues } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
-import { yamlOptions } from '@skep/contract/yaml-options';
-import { isMap, isNode, parseDocument } from 'yaml';
+import { isMap, isNode } from 'yaml';
 import { type Fields, isFields, patchBetween, withPatch } from './merge-patch.ts';
 import { describeMistake, fieldName, ScenarioError, ScenarioSource } from './scenario-source.ts';
 import { shellCommand } from './shell-command.ts';
@@ -20,8 +19,12 @@ interface Version {
  * Replaces `cluster` by the fields of its file, and `update` by the difference between the two files. The other fields keep their lines, so
  * mistakes still point into the user's file. Rejects with `ScenarioError`.
  */
-export async function inlineClusters(text: string, read: (file: string) => Promise<string>): Promise<string> {
-  const source = new ScenarioSource(text);
+export async function inlineClusters(
+  given: string,
+  read: (file: string) => Promise<string>,
+): Promise<string> {
+  const source = new ScenarioSource(given);
+  const { text } = source;
   const { cluster, update, setup, network } = Object(source.value);
   const { file, ...overrides } = typeof cluster === 'string' ? { file: cluster } : Object(cluster);
   if (file === undefined && typeof update !== 'string') return text;
@@ -70,6 +73,7 @@ const inSequence = (commands: readonly string[]) =>
 async function readClusterFile(path: string, read: (file: string) => Promise<string>): Promise<Version> {
   if (path.startsWith('/')) throw new Error('it is absolute');
   const source = new ScenarioSource(await read(path));
+  if (source.isEmpty) throw new ScenarioError([{ message: EMPTY_CLUSTER_FILE }]);
   const { error } = ClusterFile.safeParse(source.value);
   if (error !== undefined)
     throw new ScenarioError(
@@ -134,16 +138,16 @@ function describeSecrets({ group, name }: { group: string; name: string }, file:
 function withFields(text: string, fields: Fields): string {
   let result = text;
   for (const [name, value] of Object.entries(fields).filter(([, each]) => each)) {
-    const { contents } = parseDocument(result, yamlOptions);
+    const { contents } = new ScenarioSource(result).document;
     if (!isMap(contents)) return text;
     const pair = contents.items.find(({ key }) => String(key) === name);
     const json = JSON.stringify(value);
-    const [start, end] = isNode(pair?.value) ? pair.value.range : [];
+    const [start, end] = (isNode(pair?.value) && pair.value.range) || [];
     if (start !== undefined) {
       const lineBreaks = result.slice(start, end).replace(/[^\n]/g, '');
       result = result.slice(0, start) + json + lineBreaks + result.slice(end);
     } else if (contents.flow) {
-      const inside = contents.range[0] + 1;
+      const inside = contents.range![0] + 1;
       result = `${result.slice(0, inside)}"${name}": ${json}, ${result.slice(inside)}`;
     } else result = `${result.trimEnd()}\n${name}: ${json}\n`;
   }

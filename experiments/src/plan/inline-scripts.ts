@@ -1,18 +1,15 @@
 /** Copies script files into a scenario, so that bundles, shards and the REST API need only its text. */
 import { scriptLanguage } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { yamlOptions } from '@skep/contract/yaml-options';
-import { type Document, isPair, parseDocument, visit, type YAMLMap } from 'yaml';
-import { type Mistake, ScenarioError } from './scenario-source.ts';
+import { type Document, isPair, visit, type YAMLMap } from 'yaml';
+import { type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 
 /**
  * Adds `source` to each script that has only `file`. Every field outside the scripts keeps its line, so
  * mistakes still point into the user's file. Rejects with `ScenarioError` if `read` rejects.
  */
 export async function inlineScripts(text: string, read: (file: string) => Promise<string>): Promise<string> {
-  const document = parseDocument(text, yamlOptions);
-  // `planStudy` reports syntax errors.
-  if (document.errors.length > 0) return text;
+  const { document } = new ScenarioSource(text);
   const mistakes: Mistake[] = [];
   let inlined = text;
   // Go backwards, so that an edit does not move the scripts that are still to do.

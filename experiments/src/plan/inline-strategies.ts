@@ -1,9 +1,9 @@
 /** Copies strategy files into a scenario, so that bundles, shards and the REST API need only its text. */
 import { StrategyFile } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { yamlOptions } from '@skep/contract/yaml-options';
-import { Document, isMap, isPair, parseDocument, stringify, visit } from 'yaml';
-import { type Mistake, ScenarioError } from './scenario-source.ts';
+import { readYaml } from '@skep/contract/yaml/read-yaml';
+import { Document, isMap, isPair, stringify, visit } from 'yaml';
+import { type Mistake, ScenarioError, ScenarioSource } from './scenario-source.ts';
 
 /**
  * Adds the text of each strategy to `sources`, unless it is there. `vary` holds parameters from outside the file.
@@ -15,9 +15,8 @@ export async function inlineStrategies(
   read: (file: string) => Promise<string>,
   vary: object = {},
 ): Promise<string> {
-  const document = parseDocument(text, yamlOptions);
-  // The caller reports syntax errors.
-  if (document.errors.length > 0 || !isMap(document.contents)) return text;
+  const { document } = new ScenarioSource(text);
+  if (!isMap(document.contents)) return text;
   const sources: Record<string, string> = {};
   const mistakes: Mistake[] = [];
   for (const [file, offset] of new Map([...filesIn(new Document(vary)), ...filesIn(document)])) {
@@ -32,11 +31,17 @@ export async function inlineStrategies(
   }
   if (mistakes.length > 0) throw new ScenarioError(mistakes);
   if (Object.keys(sources).length === 0) return text;
-  const appended = `${text}\n${stringify({ sources }, { lineWidth: 0 })}`;
-  if (parseDocument(appended, yamlOptions).errors.length === 0) return appended;
-  // The file is JSON, or already has some sources.
-  for (const [file, source] of Object.entries(sources)) document.setIn(['sources', file], source);
-  return document.toString();
+  const { flow, range } = document.contents;
+  const isAppendable =
+    !flow &&
+    !document.has('sources') &&
+    !document.directives?.docEnd &&
+    /(^|\n)$/.test(text.slice(0, range![0]));
+  if (isAppendable) return `${text}\n${stringify({ sources }, { lineWidth: 0 })}`;
+  // This moves lines. The file is JSON or indented, or already has some sources.
+  const edited = readYaml(text).document;
+  for (const [file, source] of Object.entries(sources)) edited.setIn(['sources', file], source);
+  return edited.toString();
 }
 
 /** Searches the whole document, because `vary` can also set a strategy. Gives each file with its place. */

@@ -94,7 +94,7 @@ describe('mistakes', () => {
       'timeline:\n- at: 1s\n  fault: { kind: crash,\n   nodes: peer-7 }',
       /:8: timeline\[0\]\.fault\.nodes: There is no peer-7/,
     ],
-    [`a: &a [x]\nb: &b [${'*a, '.repeat(300)}*a]\nc: [${'*b, '.repeat(300)}*b]`, /alias/],
+    [`a: &a [x]\nb: &b [${'*a, '.repeat(900)}*a]\nc: [${'*b, '.repeat(900)}*b]`, /alias/],
     ['vary: &v { limit: [*v] }', /alias/],
     [
       'vary:\n  cluster.grace:\n  - 2s\n  - 1ms',

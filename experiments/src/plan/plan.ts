@@ -2,6 +2,7 @@
 
 import {
   bundleFiles,
+  keptSpelling,
   type RunTarget,
   Scenario,
   type ScenarioIssue,
@@ -108,7 +109,9 @@ export function studyWarnings({ hunt }: StudyPlan): string[] | undefined {
 }
 
 function planAsWritten(text: string, options: StudyOptions, added: readonly Setting[] = []): StudyPlan {
-  const source = new ScenarioSource(text);
+  const source = new ScenarioSource(text, {
+    keepsSpelling: !options.isSaved || keptSpelling(options.version),
+  });
   const fields = z.object(studyFields).safeParse(source.value);
   if (!fields.success) {
     const issues = scenarioIssues(Scenario.safeParse(source.value).error ?? fields.error);

@@ -1,8 +1,8 @@
 /** Reads the YAML of a scenario, and finds the line of each field. */
-import { yamlOptions } from '@skep/contract/yaml-options';
-import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
+import { MAX_YAML_CHARACTERS, readYaml, YamlError, type YamlFile } from '@skep/contract/yaml/read-yaml';
+import { type Document, isMap, isNode, isScalar, isSeq } from 'yaml';
 
-export const MAX_SCENARIO_BYTES = 1_000_000;
+export const MAX_SCENARIO_BYTES = MAX_YAML_CHARACTERS;
 
 export type FieldPath = readonly (string | number)[];
 
@@ -33,43 +33,52 @@ export function describeMistake(file: string, { line, field, message, variants =
   return `${text} (variant ${variants[0]}${variants.length > 1 ? ` and ${variants.length - 1} more` : ''})`;
 }
 
+/** The plan of a study reads its text in five steps. */
+let latest:
+  | { readonly text: string; readonly keepsSpelling: boolean; readonly file: WeakRef<YamlFile> }
+  | undefined;
+
+function readOnce(text: string, keepsSpelling: boolean): YamlFile {
+  const known = latest?.text === text && latest.keepsSpelling === keepsSpelling && latest.file.deref();
+  if (known) return known;
+  const file = readYaml(text, { keepsSpelling });
+  latest = { text, keepsSpelling, file: new WeakRef(file) };
+  return file;
+}
+
 export class ScenarioSource {
   /** The content of the file, not yet validated. */
   readonly value: unknown;
-  readonly #lines = new LineCounter();
-  readonly #document: Document;
+  /** See `YamlFile`. */
+  readonly text: string;
+  /** Sources of the same text may share this and `value`, so edit only a document from `readYaml`. */
+  readonly document: Document;
+  readonly isEmpty: boolean;
+  readonly #file: YamlFile;
 
   /** Throws `ScenarioError` if the text is not valid YAML. */
-  constructor(text: string) {
-    if (text.length > MAX_SCENARIO_BYTES) {
-      throw new ScenarioError([{ message: `The scenario is larger than ${MAX_SCENARIO_BYTES} bytes.` }]);
-    }
-    this.#document = parseDocument(text, { ...yamlOptions, lineCounter: this.#lines, prettyErrors: false });
-    const mistakes = this.#document.errors.map(({ pos, message }) => ({
-      line: this.#lines.linePos(pos[0]).line,
-      message: `${message}.`,
-    }));
-    if (mistakes.length > 0) throw new ScenarioError(mistakes);
+  constructor(text: string, { keepsSpelling = true } = {}) {
     try {
-      this.value = this.#document.toJS(yamlOptions) ?? {};
-      // Throws if an alias contains itself.
-      JSON.stringify(this.value);
-    } catch {
-      const message = `A YAML alias is unknown, circular or used over ${yamlOptions.maxAliasCount} times, or a merge key (<<) does not name a map.`;
-      throw new ScenarioError([{ message }]);
+      this.#file = readOnce(text, keepsSpelling);
+    } catch (error) {
+      throw error instanceof YamlError ? new ScenarioError(error.mistakes) : error;
     }
+    this.text = this.#file.text;
+    this.document = this.#file.document;
+    this.isEmpty = this.#file.value === null;
+    this.value = this.#file.value ?? {};
   }
 
   /** Returns the line of a field, or of its nearest parent if the field is missing. */
   lineOf(path: FieldPath): number | undefined {
     const offset = this.offsetOf(path);
-    return offset === undefined ? undefined : this.#lines.linePos(offset).line;
+    return offset === undefined ? undefined : this.#file.lineAt(offset);
   }
 
   /** Like `lineOf`, but counts characters. */
   offsetOf(path: FieldPath): number | undefined {
-    let node: unknown = this.#document.contents;
-    let offset = this.#document.contents?.range?.[0];
+    let node: unknown = this.document.contents;
+    let offset = this.document.contents?.range?.[0];
     for (const part of path) {
       if (isMap(node)) {
         const pair = node.items.find(({ key }) => isScalar(key) && String(key.value) === String(part));

@@ -1,7 +1,6 @@
 /** Reads faults and selectors as scenarios write them. */
 import { fileForm, scenarioIssues } from '@skep/contract';
-import { yamlOptions } from '@skep/contract/yaml-options';
-import * as yaml from 'yaml';
+import { readYaml } from '@skep/contract/yaml/read-yaml';
 import type * as z from 'zod';
 import { usageError } from '../../basics/failure.ts';
 
@@ -9,7 +8,7 @@ import { usageError } from '../../basics/failure.ts';
 export function parseInFileForm<S extends z.ZodType>(schema: S, text: string, what: string): z.output<S> {
   let value: unknown;
   try {
-    value = yaml.parse(text, yamlOptions);
+    value = readYaml(text).value;
   } catch (error) {
     throw usageError(`The ${what} is neither YAML nor JSON: ${(error as Error).message.split('\n')[0]}`);
   }

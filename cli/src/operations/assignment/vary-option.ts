@@ -1,6 +1,6 @@
 import { VaryParameters } from '@skep/contract';
+import { readYaml } from '@skep/contract/yaml/read-yaml';
 import { InvalidArgumentError } from 'commander';
-import { parse } from 'yaml';
 
 /** Parses one --vary: `FIELD=A,B,C` with values in YAML, or a whole map as in a file. */
 export function parseVary(text: string, previous: VaryParameters = {}): VaryParameters {
@@ -8,7 +8,7 @@ export function parseVary(text: string, previous: VaryParameters = {}): VaryPara
   const yaml = field === undefined ? text : `${JSON.stringify(field)}: [${values}]`;
   let added: VaryParameters;
   try {
-    added = VaryParameters.parse(parse(yaml, { maxAliasCount: 0 }));
+    added = VaryParameters.parse(readYaml(yaml).value);
   } catch {
     throw new InvalidArgumentError('Name a field and its values, as in content.0.seeders=1,2,4.');
   }

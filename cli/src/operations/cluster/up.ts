@@ -13,6 +13,7 @@ import {
   type NodeView,
   prefixOf,
   programTimesOf,
+  respellings,
   runnerAbilities,
   type Session,
   withNodePaths,
@@ -120,12 +121,15 @@ export async function up(context: Context, specPath: string | undefined, flags: 
   const image = isOutdated && flags.dryRun && flags.runner ? running?.image : flags.image;
   const target = given ?? (await connectOrStart(context, { ...flags, image }));
   const project = specPath !== undefined && runnerAbilities[runner]?.isLocal ? dirname(specPath) : undefined;
+  // The control API has the PATH of the command that has started it. One of 0cddb55c, which a dry run may meet, refuses this field.
+  const searchPath =
+    runner === 'process' && given === undefined && !flags.dryRun ? context.env.PATH : undefined;
   await applyAndReport(context, target, {
     spec,
     flags,
     runner,
     hasFile: specPath !== undefined,
-    query: defined({ project }),
+    query: defined({ project, searchPath }),
   });
 }
 
@@ -222,6 +226,8 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
       text: `Remove ${shortList(plan.remove)} from ${known.name}?`,
       yes: flags.yes ?? false,
     });
+  if (respellings(known.spec, wanted.spec).length > 0)
+    await confirm(context, { text: 'Give the programs these values?', yes: flags.yes ?? false });
   const accepted = await acceptRisks(context, plan, flags);
   if (hasFile) await sendPacks(context, api, spec.packs);
   await restartDeadNodes(context, api, known.name, plan);

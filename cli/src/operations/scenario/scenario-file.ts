@@ -213,7 +213,7 @@ export function decode(bytes: Uint8Array): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch {
-    throw new ScenarioError([{ message: 'The file is not valid UTF-8.' }]);
+    throw new ScenarioError([{ message: 'The file is not valid UTF-8. Save it with that encoding.' }]);
   }
 }
 

@@ -2,6 +2,7 @@ import { dirname, resolve } from 'node:path';
 import {
   ClusterFile,
   ClusterSpec,
+  EMPTY_CLUSTER_FILE,
   fileField,
   scenarioIssues,
   scriptLimits,
@@ -41,6 +42,7 @@ export function readSpec(
       throw new ScenarioError(mistakes);
     };
     const { value } = source;
+    if (path && source.isEmpty) throw new ScenarioError([{ message: EMPTY_CLUSTER_FILE }]);
     if (typeof value !== 'object' || Array.isArray(value))
       throw new ScenarioError([{ message: 'The file must contain fields, such as "peers: 5".' }]);
     if (runner !== undefined && ['cluster', 'content', 'timeline', 'expect'].some((key) => key in value!)) {

@@ -22,6 +22,7 @@ import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { localArchitecture, type Platform } from '../../runners/interface/platform.ts';
 import { requireFittingBinaries } from './binaries.ts';
+import { requireUnixLineEnds } from './line-ends.ts';
 import { type CodePlan, packFiles } from './program-files.ts';
 import { Project } from './project.ts';
 import { SecretFiles } from './secret-files.ts';
@@ -78,6 +79,8 @@ export async function prepareCode(context: Context, request: CodeRequest): Promi
     const places = files.map((path) => (path === nodePathOf(path) ? path : `${path} as ${nodePathOf(path)}`));
     context.output.note(printable(`The nodes get ${places.join(', ')} (${describeItems(items)}).`));
   }
+  for (const { cluster } of versions)
+    requireUnixLineEnds(join(dirname(file), cluster.folder ?? ''), Object.values(cluster.groups ?? {}));
   for (const { cluster } of known === undefined ? [] : versions)
     requireFittingBinaries(
       join(dirname(file), cluster.folder ?? ''),

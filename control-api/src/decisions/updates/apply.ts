@@ -37,6 +37,7 @@ export interface ApplyRequest extends Declaration {
   readonly isDryRun?: boolean;
   /** See `Disk`. */
   readonly project?: string | undefined;
+  readonly searchPath?: string | undefined;
 }
 
 export interface Applied {
@@ -73,7 +74,7 @@ export function decideApply(
   } = startUpdate(state, planned, judgeNodes(state, reports, now), now);
   const about = {
     ...stored.about,
-    ...defined({ project: request.project }),
+    ...defined({ project: request.project, searchPaths: searchPathsAfter(state, stored.about, request) }),
     lastBatch: Math.max(stored.about.lastBatch, update?.batch ?? 0),
     ...(declaredAtMs !== undefined && { deployment: defined({ declaredAtMs, update: update?.id }) }),
   };
@@ -82,6 +83,19 @@ export function decideApply(
     changes: [...stored.changes, put.about(about), ...changes],
     events: [...stored.events, ...events],
   };
+}
+
+/** Keeps the PATH of each version that a slot still has. A node of an earlier version must find the same programs as before. */
+function searchPathsAfter(
+  { about, slots }: ClusterState,
+  { specVersion }: AboutRow,
+  request: ApplyRequest,
+): AboutRow['searchPaths'] {
+  const latest = request.searchPath ?? about.searchPaths?.[about.specVersion];
+  if (latest === undefined) return undefined;
+  const inUse = new Set(slots.values().map((slot) => String(slot.specVersion)));
+  const earlier = Object.entries(about.searchPaths ?? {}).filter(([version]) => inUse.has(version));
+  return { ...Object.fromEntries(earlier), [specVersion]: latest };
 }
 
 const ownerAdvice: Record<Owner, string> = {

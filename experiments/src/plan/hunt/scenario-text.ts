@@ -10,8 +10,8 @@ import {
   scriptLimits,
   updatedSlots,
 } from '@skep/contract';
-import { yamlOptions } from '@skep/contract/yaml-options';
-import { type Document, isAlias, isMap, isSeq, parseDocument, visit } from 'yaml';
+import { readYaml, type YamlFile } from '@skep/contract/yaml/read-yaml';
+import { type Document, isAlias, isMap, isSeq, visit } from 'yaml';
 import type { Stages } from './stages.ts';
 import { allNodes, endOfTimeline, faultsIn, type HuntPlan, type Timed, type TimedFault } from './targets.ts';
 
@@ -53,7 +53,7 @@ function append(document: Document, path: string[], value: object): void {
 }
 
 /** Replaces YAML aliases by copies. Otherwise an edit would change every use of the anchor. */
-function expandAliases(document: Document, key: string): void {
+function expandAliases({ document, value }: YamlFile, key: string): void {
   let isShared = isAlias(document.get(key));
   visit(document.get(key) as null, {
     Alias() {
@@ -61,7 +61,7 @@ function expandAliases(document: Document, key: string): void {
     },
   });
   if (!isShared) return;
-  document.set(key, document.createNode(document.toJS(yamlOptions)[key], { aliasDuplicateObjects: false }));
+  document.set(key, document.createNode(Object(value)[key], { aliasDuplicateObjects: false }));
 }
 
 /** Moves the deadlines of the expected metrics behind the faults, which end at `quietMs`. */
@@ -105,11 +105,12 @@ export interface Course {
  * `plan` is the parsed form of `text`. The result keeps the comments and the layout of the user's file.
  */
 export function scenarioWith(text: string, plan: HuntPlan, { timeline, forMs = 0, stages }: Course): string {
-  const document = parseDocument(text, yamlOptions);
-  const actions: object[] = document.toJS(yamlOptions).hunt?.actions ?? [];
+  const source = readYaml(text);
+  const { document } = source;
+  const actions: object[] = Object(source.value).hunt?.actions ?? [];
   const faults = faultsIn(timeline);
-  expandAliases(document, 'expect');
-  expandAliases(document, 'timeline');
+  expandAliases(source, 'expect');
+  expandAliases(source, 'timeline');
   document.delete('hunt');
   // The runs without such a fault get the same disks, so that a control differs only in its faults.
   if (plan.hunt.faults?.some((kind) => kind === 'power' || kind === 'disk') && hasPrograms(plan.cluster))

@@ -10,11 +10,11 @@ import {
   type RunView,
 } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
-import { yamlOptions } from '@skep/contract/yaml-options';
+import { readYaml } from '@skep/contract/yaml/read-yaml';
 import type { RunListener } from '@skep/experiments/study';
 import { type Clock, HostError } from '@skep/host';
 import { sleep } from '@skep/host/timing';
-import * as yaml from 'yaml';
+import { isNode, isScalar, visit } from 'yaml';
 import { obstacleNotes } from '../../../api/refusals.ts';
 import { transferNotes } from '../../../api/transfer-notes.ts';
 import type { Context } from '../../../basics/context.ts';
@@ -233,7 +233,16 @@ export class RemoteStudy {
 
 /** The text of a scenario for a control API, which refuses `setup`. */
 export function withoutSetup(scenario: string): string {
-  // An object would sort the numeric steps of `vary`, and so change the numbers of the runs.
-  const fields: Map<string, unknown> = yaml.parse(scenario, { ...yamlOptions, mapAsMap: true });
-  return fields.delete('setup') ? yaml.stringify(fields) : scenario;
+  const { document } = readYaml(scenario);
+  const setup = document.get('setup', true);
+  if (!isNode(setup)) return scenario;
+  // An alias of the command would lose its anchor.
+  visit(document, {
+    Alias: (_, alias) =>
+      isScalar(setup) && alias.source === setup.anchor && alias.resolve(document) === setup
+        ? document.createNode(setup.value)
+        : undefined,
+  });
+  document.delete('setup');
+  return document.toString();
 }
