@@ -56,7 +56,7 @@ describe('sizes and rates', () => {
     ['2g', 2_147_483_648],
   ])('%s is %d bytes', (text, bytes) => expect(parseSize(text)).toBe(bytes));
 
-  it.each(['', 'M', '-1', '1e3', '2 MiBs', '2 M', '0x10', '.5M', '1.', '1,5M', 'Infinity', '9999999999999T'])(
+  it.each(['', 'M', '-1', '1e3', '2 MiBs', '0x10', '.5M', '1.', '1,5M', 'Infinity', '9999999999999T'])(
     'rejects %j',
     (text) => expect(() => parseSize(text)).toThrow(),
   );

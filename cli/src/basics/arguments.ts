@@ -5,14 +5,10 @@ import { type Address, parseAddress } from '@skep/host';
 import { InvalidArgumentError, Option } from 'commander';
 import { realPath, workingFolder } from './exact-names.ts';
 
-const suffixes: Record<string, number> = { '': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3, T: 1024 ** 4 };
-
 /** Parses `512`, `64K`, `1.5M`, or a size as in scenarios (`64 MiB`), into bytes. Suffixes are powers of 1024. */
 export function parseSize(text: string): number {
-  if (sizes.pattern.test(text)) return sizes.parse(text);
-  const match = /^(\d{1,15}(?:\.\d{1,6})?)([KMGT]?)$/i.exec(text);
-  if (match === null) throw new InvalidArgumentError('Use a size such as 512, 64K, 1.5M or 2G.');
-  const bytes = Math.round(Number(match[1]) * (suffixes[match[2]?.toUpperCase() ?? ''] ?? 1));
+  const bytes = sizes.parse(text.replace(/\d$/, '$&B'));
+  if (Number.isNaN(bytes)) throw new InvalidArgumentError('Use a size such as 512, 64K, 1.5M or 2G.');
   if (!Number.isSafeInteger(bytes)) throw new InvalidArgumentError('The size is too large.');
   return bytes;
 }
