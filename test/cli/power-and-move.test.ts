@@ -177,6 +177,19 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
     await expect.poll(() => save('store-1'), PATIENCE).toBe('OK');
   });
 
+  it('grows with the file, keeps its data, and shows how full it is', async () => {
+    const apply = (disk: string) =>
+      up({ powerCuts: true, groups: { store: { disk, minReady: '1s', command: 'exec sleep 1d' } } });
+    const usage = async () => JSON.parse(await succeed('nodes', '--json')).nodes[0].disk;
+    await apply('10GiB');
+    await inNode('store-1', 'echo kept >$SKEP_DATA/file');
+    await apply('40GiB');
+    expect(await inNode('store-1', 'cat $SKEP_DATA/file')).toBe('kept');
+    await expect.poll(async () => Math.round((await usage())?.totalBytes / 10 / 2 ** 30), PATIENCE).toBe(4);
+    await succeed('fault', JSON.stringify({ ...full, for: '2m' }));
+    await expect.poll(() => succeed('nodes'), PATIENCE).toContain('100%');
+  });
+
   const runWith = (command: string, fields: object) => {
     const timeline = [{ at: '1s', fault: { ...full, for: '2s' } }];
     return run({ cluster: { groups: { store: { command } } }, timeline, recovery: '2s', ...fields });

@@ -120,6 +120,8 @@ export const AgentConfig = z
     user: z.string().optional(),
     /** Set if the program keeps its data on a disk whose power a fault can cut. The agent then needs root. */
     powerCuts: z.literal(true).optional(),
+    /** The size that the spec asks for that disk. */
+    diskGiB: z.int().optional(),
     /** Set if `image` must run as Skep's user instead of its own. */
     replacesUser: z.boolean().optional(),
     /** A file that the launcher mounts at /etc/hosts. The agent keeps the names of all peers in it. */

@@ -8,6 +8,8 @@ import type { NodeAccess } from '../programs/programs.ts';
 export interface Disk {
   /** The folder for the program's data. It is on the disk. */
   readonly dataFolder: string;
+  /** Where the agent sees the file system. Undefined while it is not mounted. */
+  readonly mountedAt: string | undefined;
   /** Formats the disk if it does not exist yet. */
   mount(): Promise<void>;
   sync(): Promise<void>;
@@ -22,8 +24,8 @@ export interface Disk {
   unmount(): Promise<void>;
 }
 
-/** An ext4 file system in a loop device, mounted at `mountPoint`. Its image lies beside that folder. */
-export function loopDisk(mountPoint: string, access?: NodeAccess): Disk {
+/** An ext4 file system in a loop device, mounted at `mountPoint`. Its image lies beside that folder, and grows to `minGiB`. */
+export function loopDisk(mountPoint: string, minGiB: number, access?: NodeAccess): Disk {
   const script = python(join(import.meta.dirname, 'skep-disk.py'));
   const oneAtATime = new Semaphore(1);
 
@@ -31,11 +33,15 @@ export function loopDisk(mountPoint: string, access?: NodeAccess): Disk {
   let isFull = false;
 
   async function run(operation: 'mount' | 'sync' | 'cut' | 'fill' | 'free' | 'unmount') {
-    const { stdout } = await runTool([...(access?.asAdmin() ?? []), ...script, operation, mountPoint]).catch(
-      (error) => {
-        throw new Error(`Cannot ${operation} the node's disk: ${error.stderr?.trim() || error.message}`);
-      },
-    );
+    const { stdout } = await runTool([
+      ...(access?.asAdmin() ?? []),
+      ...script,
+      operation,
+      mountPoint,
+      `${minGiB}`,
+    ]).catch((error) => {
+      throw new Error(`Cannot ${operation} the node's disk: ${error.stderr?.trim() || error.message}`);
+    });
     const lines = stdout.split('\n');
     const killed = new Set(lines.flatMap((line) => /^killed (.+)/.exec(line)?.[1] ?? []));
     return { wasEmpty: lines.includes('empty'), killed: [...killed] };
@@ -56,6 +62,9 @@ export function loopDisk(mountPoint: string, access?: NodeAccess): Disk {
 
   return {
     dataFolder: `${mountPoint}/program`,
+    get mountedAt() {
+      return isMounted ? (access?.pathOf(mountPoint) ?? mountPoint) : undefined;
+    },
     async mount() {
       await oneAtATime.run(() => mountBy('mount'));
     },

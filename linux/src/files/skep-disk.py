@@ -1,4 +1,4 @@
-"""Usage: skep-disk.py (mount | sync | cut | fill | free | unmount) MOUNT_POINT
+"""Usage: skep-disk.py (mount | sync | cut | fill | free | unmount) MOUNT_POINT MIN_GIB
 
 Keeps a program's data on ext4 in a loop device. `cut` shuts the file system down without a flush, as xfstests does,
 and mounts it again. `fill` takes all free space, until `free` or the next mount. `cut` and `fill` print
@@ -27,16 +27,27 @@ EXT4_IOC_SHUTDOWN = 0x8004587D
 EXT4_GOING_FLAGS_NOLOGFLUSH = 2
 
 # The image is a sparse file, so it takes only the space that the program uses.
-SIZE_BYTES = 16 << 30
+MIN_GIB = 16
+SIZE_BYTES = max(MIN_GIB, int(sys.argv[3])) << 30
 BLOCK_BYTES = 4096
 UNMOUNT_SECONDS = 10
 RETRY_SECONDS = 0.02
 
 
-def run(*command: str) -> None:
+def run(*command: str, last_good_code: int = 0) -> None:
     done = subprocess.run(command, text=True, capture_output=True, check=False)
-    if done.returncode != 0:
+    if not 0 <= done.returncode <= last_good_code:
         raise OSError(done.stderr.strip())
+
+
+def grow(image: str) -> None:
+    """Works on a copy, because an interrupted resize2fs can destroy the file system."""
+    copy = f"{image}.new"
+    run("cp", "--sparse=always", image, copy)
+    run("e2fsck", "-fp", copy, last_good_code=1)
+    run("resize2fs", copy, f"{SIZE_BYTES >> 30}G")
+    run("sync", copy)
+    os.rename(copy, image)
 
 
 def mount(folder: str) -> None:
@@ -46,6 +57,8 @@ def mount(folder: str) -> None:
             file.truncate(SIZE_BYTES)
         run("mkfs.ext4", "-qF", "-E", "lazy_itable_init,lazy_journal_init", f"{image}.new")
         os.rename(f"{image}.new", image)
+    if os.path.getsize(image) < SIZE_BYTES:
+        grow(image)
     os.makedirs(folder, exist_ok=True)
     run("mount", "-o", "loop,noinit_itable", image, folder)
     free(folder)
@@ -63,7 +76,7 @@ def fill(folder: str) -> None:
     print_if_empty(folder)
     with open(f"{folder}/ballast", "wb") as ballast:
         end = 0
-        step = SIZE_BYTES
+        step = MIN_GIB << 30
         while step >= BLOCK_BYTES:
             try:
                 os.posix_fallocate(ballast.fileno(), end, step)
@@ -123,7 +136,7 @@ def cut(folder: str) -> None:
 
 def main() -> None:
     operations = {"mount": mount, "sync": sync, "cut": cut, "fill": fill, "free": free, "unmount": unmount}
-    name, mount_point = sys.argv[1:]
+    name, mount_point = sys.argv[1:3]
     try:
         # The kernel lists mounts and open files by their real paths.
         operations[name](os.path.realpath(mount_point))

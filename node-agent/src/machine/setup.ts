@@ -132,7 +132,8 @@ async function writeSecrets(
 
 /** The parts that run the user's commands and hold their files. An agent outside its node needs `access`. */
 export async function programParts(config: AgentConfig, access?: NodeAccess): Promise<MachineParts> {
-  const { image, user, powerCuts, dataDirectory, diskDirectory, hostsFile } = config;
+  const { image, user, powerCuts, diskGiB = 0, dataDirectory, diskDirectory, hostsFile } = config;
+  const disk = powerCuts && loopDisk(`${dataDirectory}/disk`, diskGiB, access);
   // Only the process runner has that socket.
   const isOnProcesses = config.apiSocket !== undefined;
   const common = {
@@ -140,7 +141,8 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
     separateFolders: isOnProcesses ? withoutNamespaces : undefined,
     computerUse: () => computerUse(isOnProcesses),
     countMemoryKills,
-    measureDisk: diskDirectory === undefined ? undefined : () => measureDisk(diskDirectory),
+    measureDisk:
+      diskDirectory === undefined ? undefined : () => measureDisk(disk?.mountedAt ?? diskDirectory),
     unpack,
     stageFiles: ownFiles(`${dataDirectory}/next-files`),
     images: config.imageSocket === undefined ? undefined : imageService(config.imageSocket),
@@ -152,7 +154,6 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
   // The container of an image already runs as the group's user.
   if (image) return { ...common, programs: localPrograms(), groupPrograms: imagePrograms() };
   const programs = localPrograms(user, access);
-  const disk = powerCuts && loopDisk(`${dataDirectory}/disk`, access);
   const parts = { ...common, programs, groupPrograms: programs, disk };
   if (user === undefined) return parts;
   // The slot's previous machine may have had another user.

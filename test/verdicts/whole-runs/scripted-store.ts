@@ -140,6 +140,7 @@ class ScriptedProcess implements Program {
 }
 
 class ScriptedNode implements Programs, KernelTarget, Disk {
+  readonly mountedAt = undefined;
   readonly #slot: string;
   readonly #host: SimHost;
   readonly #store: ScriptedStore;

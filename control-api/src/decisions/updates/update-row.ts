@@ -43,6 +43,8 @@ function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): R
 
 /** A launch that has not returned yet asks for the size in the slot's own spec. */
 function askedGiBOf(state: ClusterState, slot: SlotRow, machine: MachineRow): number | undefined {
+  // The agent sizes such a disk itself, at the start of each machine.
+  if (state.about.spec.powerCuts && state.disks.has(slot.slot)) return templateOf(state, slot).launch.diskGiB;
   const askedGiB = state.disks.get(slot.slot)?.askedGiB;
   if (askedGiB === undefined || machine.name !== undefined) return askedGiB;
   return Math.max(askedGiB, templateOf(state, slot).launch.diskGiB);
