@@ -133,3 +133,22 @@ it('a program has the PATH of the command that has applied its spec, and another
   expect(await skepWith('third', 'up', project.spec)).toContain('No node needs a change.');
   expect(project.read('seen')).toBe('first\nsecond\nsecond\n');
 });
+
+it('uses processes for a file with `build` only on request, and then keeps that runner', async () => {
+  const groups = "groups: { app: { build: ., minReady: 1s, command: 'exec sleep 1d' } }";
+  const { skep, spec } = newProject({
+    Dockerfile: 'FROM scratch\n',
+    'lab.yaml': `name: lab\n${groups}\n`,
+    'other.yaml': `name: other\n${groups}\n`,
+    'test.yaml': `name: test\ncluster: { ${groups} }\ntimeline: []\n`,
+  });
+  const beside = (name: string) => join(dirname(spec), name);
+  const refusal = { code: 7, stderr: expect.stringMatching(/Group app has `build`.*add --runner process/) };
+  const withoutDocker = ['--image', 'skep:absent'];
+  expect(await skep('up', spec, ...withoutDocker)).toMatchObject(refusal);
+  for (const command of ['run', 'hunt'])
+    expect(await skep(command, beside('test.yaml'), ...withoutDocker)).toMatchObject(refusal);
+  expectSuccess(await skep('up', spec, '--runner', 'process'));
+  expect((await skep('up', spec)).stdout).toContain('No node needs a change');
+  expect(await skep('up', beside('other.yaml'))).toMatchObject(refusal);
+});

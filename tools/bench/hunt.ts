@@ -40,7 +40,18 @@ async function hunt(example: string, seed: number, isWhole: boolean) {
   const foundFiles = () => globSync(file.replace(/\.yaml$/, '.found-*.yaml'));
   const earlier = foundFiles();
   const out = mkdtempSync(join(tmpdir(), 'skep-bench-hunt-'));
-  const args = ['hunt', file, '--seed', String(seed), '--for', `${values.minutes}m`, '--out', out, '--json'];
+  const args = [
+    'hunt',
+    file,
+    '--runner=process',
+    '--seed',
+    String(seed),
+    '--for',
+    `${values.minutes}m`,
+    '--out',
+    out,
+    '--json',
+  ];
   const child = spawn(process.execPath, [values.skep, ...args]);
   const startedAtMs = performance.now();
   const seconds = () => Math.round((performance.now() - startedAtMs) / 1_000);

@@ -30,7 +30,8 @@ export function withRunnerOptions(command: Command, use: Use): Command {
   const names = offered.map(({ name }) => name);
   const kinds = offered.map(({ nodeIs }) => nodeIs);
   const fallback = names[0] === 'sim' ? '"sim", or "process" for programs' : `"${names[0]}"`;
-  const help = `each node is ${kinds.slice(0, -1).join(', ')} or ${kinds.at(-1)} (default: ${fallback})`;
+  const forBuilds = use === 'demo' ? '' : ', or "docker" for a file with `build`';
+  const help = `each node is ${kinds.slice(0, -1).join(', ')} or ${kinds.at(-1)} (default: ${fallback}${forBuilds})`;
   command
     .addOption(new Option('--runner <name>', help).choices(names))
     .option('--image <name>', `container image for docker and kubernetes (default: "${DEFAULT_IMAGE}")`);

@@ -27,7 +27,8 @@ import type { ResultFlags } from '../../basics/result-files.ts';
 import { placeOptions, type RunnerFlags, type StackFlags } from '../../runners/interface/flags.ts';
 import type { RunEstimate, Runner } from '../../runners/interface/runner.ts';
 import { chosenRunner, refuseStackFlags } from '../../runners/registry.ts';
-import { defaultRunner, loadStudy, runIssues } from '../scenario/scenario-file.ts';
+import { defaultRunner } from '../scenario/default-runner.ts';
+import { loadStudy, runIssues } from '../scenario/scenario-file.ts';
 import { type PreparedCode, prepareCode } from '../scenario/user-code.ts';
 import { runsOfShard, type Shard } from './shard.ts';
 
@@ -80,7 +81,7 @@ export async function assign(context: Context, source: string, given: RunFlags):
   const original = isFolder && !isStudy ? originalOfBundle(source) : saved?.file;
   const file = original !== undefined && existsSync(dirname(original)) ? original : copy;
   const { seed = '1', out = absolutePath('runs'), vary, repeats, image, shard, variant: patterns } = flags;
-  flags.runner ??= await defaultRunner(context.host, copy);
+  flags.runner ??= await defaultRunner(context, copy, flags);
   const runner = chosenRunner('run', flags);
   const isPicked = (name: string) => patterns?.some((pattern) => matchesVariant(name, pattern)) ?? true;
   const study = await loadStudy(context, copy, {

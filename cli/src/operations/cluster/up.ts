@@ -49,6 +49,7 @@ import {
 } from '../daemon/connect.ts';
 import { readRunner } from '../daemon/daemon.ts';
 import { connectOrStart, type Target } from '../daemon/start.ts';
+import { refuseUnusedBuild, runnerForPrograms } from '../scenario/default-runner.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
 import { readSpec } from '../scenario/spec-file.ts';
 import { prepareCode } from '../scenario/user-code.ts';
@@ -76,19 +77,19 @@ export interface UpFlags extends ClusterFlags, RunnerFlags {
 }
 
 /** Starts or updates a cluster, with a control API if needed, and prints their addresses. */
-export async function up(context: Context, specPath: string | undefined, flags: UpFlags): Promise<void> {
-  if (flags.api === undefined && flags.runner === undefined) await refuseBesideTunnel(context);
+export async function up(context: Context, specPath: string | undefined, typed: UpFlags): Promise<void> {
+  if (typed.api === undefined && typed.runner === undefined) await refuseBesideTunnel(context);
   // A new control API starts only after the build, so that a failed build leaves nothing behind.
-  const given = flags.api === undefined ? undefined : await connectOrStart(context, flags);
+  const given = typed.api === undefined ? undefined : await connectOrStart(context, typed);
   const session = await given?.connection.api.getSession({});
   // A control API that already runs keeps its runner.
   const running = readRunner(stateDirectory(context.env));
-  const runner = session?.runner ?? flags.runner ?? running?.name ?? 'process';
-  const { spec, setup } = await readSpec(context, specPath, overridesOf(flags), runner);
+  const settled = session?.runner ?? typed.runner ?? running?.name;
+  const { spec, setup, runner, flags } = await readRequest(context, specPath, typed, settled);
   // A wrong option must show before a long build.
   if (given === undefined) chosenRunner('up', flags);
   if (given === undefined && running === undefined && groupsWithDisks(spec).length > 0)
-    await checkOtherRunners(context, spec.name, { runner, isChosen: flags.runner !== undefined });
+    await checkOtherRunners(context, spec.name, { runner, isChosen: typed.runner !== undefined });
   if (specPath === undefined && flags.rebuild) throw usageError('--rebuild needs a file with `build`.');
   if (specPath !== undefined) {
     const { context: kubeContext, namespace } = running?.kubernetes ?? {};
@@ -131,6 +132,19 @@ export async function up(context: Context, specPath: string | undefined, flags: 
     hasFile: specPath !== undefined,
     query: defined({ project, searchPath }),
   });
+}
+
+/** Reads the spec. Without a `settled` runner, the spec decides, and the returned flags name a choice other than processes. */
+async function readRequest(context: Context, path: string | undefined, flags: UpFlags, settled?: string) {
+  const read = async (runner: string) => ({
+    ...(await readSpec(context, path, overridesOf(flags), runner)),
+    runner,
+    flags,
+  });
+  const first = await read(settled ?? 'process');
+  const runner = settled ?? (await runnerForPrograms(context, first.spec, flags));
+  // A scenario can have other settings for each runner.
+  return runner === first.runner ? first : { ...(await read(runner)), flags: { ...flags, runner } };
 }
 
 /** Beside `skep aws connect`, other commands act on AWS. Local nodes would be a surprise then, and so would nodes that cost money. */
@@ -213,6 +227,7 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
   const isUnnamed = !hasFile && name === undefined && clusters.length === 1;
   const known = isUnnamed ? clusters[0] : clusters.find((cluster) => cluster.name === spec.name);
   if (known?.state !== 'active') {
+    if (request.runner === 'process' && (flags.runner ?? flags.api) === undefined) refuseUnusedBuild(spec);
     if (flags.dryRun) return { plan: await showPlan(context, api, request) };
     return create(context, target, request);
   }

@@ -19,7 +19,8 @@ import { usageError } from '../../basics/failure.ts';
 import type { ResultFlags } from '../../basics/result-files.ts';
 import type { RunnerFlags, StackFlags } from '../../runners/interface/flags.ts';
 import { chosenRunner, refuseStackFlags } from '../../runners/registry.ts';
-import { defaultRunner, loadStudy, runIssues } from '../scenario/scenario-file.ts';
+import { defaultRunner } from '../scenario/default-runner.ts';
+import { loadStudy, runIssues } from '../scenario/scenario-file.ts';
 import { maxHoursOf } from './budget.ts';
 
 export interface HuntFlags extends RunnerFlags, Partial<StackFlags>, ResultFlags {
@@ -47,7 +48,7 @@ export type HuntAssignment = Awaited<ReturnType<typeof assignHunt>>;
 export async function assignHunt(context: Context, file: string, given: HuntFlags) {
   const flags = {
     ...given,
-    runner: given.runner ?? (await defaultRunner(context.host, file, { isHunt: true })),
+    runner: given.runner ?? (await defaultRunner(context, file, given, { isHunt: true })),
   };
   const runner = chosenRunner('hunt', flags);
   refuseStackFlags(flags, runner);

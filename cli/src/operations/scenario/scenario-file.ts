@@ -86,19 +86,6 @@ export async function loadStudy(context: Context, path: string, options: FileOpt
   return study;
 }
 
-/** The runner for a scenario if the user names none: the simulator, or processes if it has programs. */
-export async function defaultRunner(
-  host: Host,
-  path: string,
-  options: Pick<FileOptions, 'isHunt'> = {},
-): Promise<string> {
-  // A later step reports the mistakes of the file.
-  const study = await planFile(host, path, { ...options, seed: '1', runner: 'sim', repeats: 1 }).catch(
-    () => undefined,
-  );
-  return study && hasPrograms(study.variants[0]!.plan.cluster) ? 'process' : 'sim';
-}
-
 /** If `read` rejects with `ScenarioError`, prints each mistake and rejects with a `CliError` of this `code`. */
 export async function reportingMistakes<T>(
   { output }: Context,
