@@ -30,12 +30,15 @@ it('runs the command of the running version before the signal, and goes on if it
   });
   const orderOf = (slot: string) => run('exec', slot, 'cat $SKEP_DATA/order');
   expect(await apply(groups('one'))).toMatch(/exit 0$/);
-  expect(await apply(groups('two'))).toMatch(/exit 0$/);
+  const warning = /fails-1\S* has stopped without a successful preStop command\..*exit code 3.*exit 0$/s;
+  expect(await apply(groups('two'))).toMatch(warning);
   expect(await orderOf('fails-1')).toBe('signal\nexit 0');
   expect(await orderOf('hangs-1')).toBe('signal\nexit 0');
   const events = await run('events');
   expect(events).toMatch(/pre-stop-failed.*exit code 3\. no socket/);
   expect(events).toMatch(/pre-stop-failed.*did not end within 2\.4 s/);
+
+  expect(await run('nodes', 'stop', 'fails-1')).toMatch(warning);
 
   // `skep down` is a planned stop too.
   expect(await run('down')).toMatch(/exit 0$/);

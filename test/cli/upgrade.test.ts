@@ -139,6 +139,7 @@ it('`skep up` upgrades first, and Skep’s own nodes follow in turn', async () =
   expect(await status()).toMatchObject({ version, api: url, clusters: [{ olderAgents: ['db-1'] }] });
 
   expectSuccess(await skep('upgrade', '--back', checkoutOf(FORMAT_2)));
+  expect(expectSuccess(await skep('upgrade', '--back'))).toContain('already has the earlier version');
   expectSuccess(await skepOld('nodes', 'redeploy', 'bootstrap-1'));
   expect(JSON.parse((await skep('upgrade', '--json')).stdout)).toMatchObject({ replaced: ['bootstrap-1'] });
   expect(await starts()).toBe(before);
@@ -151,7 +152,9 @@ it('a field that the old release lacks replaces the old agents, and ends the way
   const oldAgents = record(`control-api/machines/${uid}/network/agents`);
   expect(isAlive(oldAgents)).toBe(true);
   const spec = writeSpec({ preStop: 'echo drained >>$SKEP_DATA/hook' });
-  const plan = expectSuccess(await skep('up', spec));
+  expect((await skep('up', spec, '--dry-run')).stderr).toMatch(/cannot go back.*run `skep upgrade` first/);
+  expect(await skep('up', spec)).toMatchObject({ code: 2, stderr: expect.stringContaining('--yes') });
+  const plan = expectSuccess(await skep('up', spec, '--yes'));
   expect(plan).toMatch(/replace +db-1 .*too old for the spec: db-1.*format 3.*before 0\.2\.0/s);
   await expect.poll(() => isAlive(oldAgents)).toBe(false);
   expectSuccess(await skep('nodes', 'stop', 'db-1'));

@@ -5,7 +5,7 @@ import type { Revision } from './revision.ts';
 
 const partNames: Record<string, string> = {
   image: 'Skep’s image',
-  agent: 'the agent, which lacks an ability',
+  agent: 'the agent',
   groupImage: 'the group’s image',
   instanceTypes: 'the instance types',
   ami: 'the AMI',

@@ -62,3 +62,8 @@ export const CHANGED_DATA_WARNING =
 export function describeKills(nodes: readonly string[]): string {
   return `Skep killed the program of ${shortList(nodes)}, because it did not end in time. It may have lost data. Increase its stopGracePeriod.`;
 }
+
+/** `message` is that of the event `pre-stop-failed`. */
+export function describeFailedPreStop(node: string, message: string): string {
+  return `${node} has stopped without a successful preStop command. ${message.split('\n')[0]!.slice(0, 300)}`;
+}

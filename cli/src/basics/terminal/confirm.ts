@@ -29,7 +29,7 @@ export async function confirm({ interrupts }: Context, { text, yes }: Question):
   } finally {
     dialogue.close();
   }
-  throw new CliError('declined', exitCodes.refused, 'Cancelled. Nothing was changed.');
+  throw new CliError('declined', exitCodes.refused, 'Cancelled.');
 }
 
 /** Names the disks, and asks. `action` completes "This …", as in `deletes the disks of`. */

@@ -29,6 +29,10 @@ The seedbox and the services of \`skep service install\` restart with the new ve
 On AWS, deploy the stack again instead. See docs/how-to/upgrade-skep.md.
 `;
 
+const AFTER_THE_WAY_BACK =
+  'Use the command of that version from now on, because `skep up` of this one would upgrade again. ' +
+  'The `skep up` of 0.1.0 replaces the machines that have a newer agent.';
+
 export function upgradeCommand(perform: Perform): Command {
   const installing = runnersFor('up').filter(({ clusters }) => clusters.installation !== undefined);
   return new Command('upgrade')
@@ -87,10 +91,11 @@ async function upgrade(context: Context, flags: Flags): Promise<number> {
   if (steps.length === 0 && services.advice.length === 0)
     output.line(
       daemon
-        ? 'The control API already has this version.'
+        ? `The control API already has ${flags.back ? 'the earlier' : 'this'} version.`
         : 'Nothing of another version runs on this computer. On AWS, deploy the stack again.',
     );
   else if (flags.dryRun) output.line('This was a dry run. Nothing was changed.');
+  else if (flags.back) output.line(AFTER_THE_WAY_BACK);
   const api =
     daemon &&
     apiClient(host, daemon.url, daemon.token, interrupts.signal, installation ? undefined : directory);

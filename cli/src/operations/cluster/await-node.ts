@@ -1,8 +1,8 @@
 /** Waits for the result of a request about one node, so that a command reports only what has happened. */
+
 import {
   type ClusterSpec,
   declaredGroup,
-  describeKills,
   healthOf,
   type NodeView,
   obstacleAmong,
@@ -17,6 +17,7 @@ import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, isTransient, notFoundError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
+import { troubleOfStop } from './program-stops.ts';
 import type { UpdateTarget } from './update.ts';
 
 export const START_MS = 120_000;
@@ -57,11 +58,14 @@ export async function awaitStop(context: Context, wait: NodeWait): Promise<NodeV
     if (each.stop === undefined) throw overruled(`started ${slot}`);
     return each.stop === 'complete' || isRefused(each);
   });
-  let wasKilled = false;
-  for await (const event of eventsAfter(api, cluster, 0))
-    if (event.slot === slot && (event.kind === 'stop-requested' || event.kind === 'program-killed'))
-      wasKilled = event.kind === 'program-killed';
-  if (wasKilled) context.output.note(describeKills([slot]));
+  const troubles = new Set<string>();
+  for await (const event of eventsAfter(api, cluster, 0)) {
+    if (event.slot !== slot) continue;
+    if (event.kind === 'stop-requested') troubles.clear();
+    const trouble = troubleOfStop(slot, event);
+    if (trouble !== undefined) troubles.add(trouble);
+  }
+  for (const trouble of troubles) context.output.note(trouble);
   return node;
 }
 

@@ -1,8 +1,18 @@
 /** Lets a command that stops programs say whether they have ended in time. */
-import { describeKills, formatMachineId, type MachineId, programTimesOf, runsProgram } from '@skep/contract';
+
+import {
+  type ClusterEvent,
+  describeFailedPreStop,
+  describeKills,
+  formatMachineId,
+  type MachineId,
+  programTimesOf,
+  runsProgram,
+} from '@skep/contract';
 import { shortList } from '@skep/contract/words';
 import { sleep } from '@skep/host/timing';
 import type { Context } from '../../basics/context.ts';
+import { printable } from '../../basics/terminal/format.ts';
 import type { UpdateTarget } from './update.ts';
 
 const POLL_MS = 250;
@@ -22,20 +32,27 @@ export async function awaitProgramStops(
   const params = { cluster };
   const { spec } = await api.getCluster({ params });
   const untilMs = clock.now() + programTimesOf(spec).stopMs + MARGIN_MS;
-  const awaited = new Set(stopping);
-  const killed = new Set<string>();
+  const troubles = new Map([...stopping].map((name) => [name, new Set<string>()]));
   let after = 0;
   while (stopping.size > 0 && clock.now() < untilMs) {
     const events = await api.listEvents({ params, query: { after, limit: PAGE } });
-    for (const { kind, slot, generation, sequence } of events) {
+    for (const event of events) {
+      const { kind, slot, generation, sequence } = event;
       const name = `${slot}@${generation}`;
       after = sequence;
-      if (kind === 'program-killed') killed.add(name);
-      // That kill belonged to an earlier restart.
-      if (kind === 'program-started') killed.delete(name);
+      const trouble = troubleOfStop(name, event);
+      if (trouble !== undefined) troubles.get(name)?.add(trouble);
+      // Those belonged to an earlier restart.
+      if (kind === 'program-started') troubles.get(name)?.clear();
       if (kind === 'generation-gone') stopping.delete(name);
     }
     if (events.length < PAGE && stopping.size > 0) await sleep(clock, POLL_MS, interrupts.signal);
   }
-  for (const name of killed.intersection(awaited)) output.note(describeKills([name]));
+  for (const trouble of [...troubles.values()].flatMap((own) => [...own])) output.note(trouble);
+}
+
+/** The warning for an event that shows a stop which was not as graceful as planned. */
+export function troubleOfStop(name: string, { kind, data }: ClusterEvent): string | undefined {
+  if (kind === 'program-killed') return describeKills([name]);
+  return kind === 'pre-stop-failed' ? printable(describeFailedPreStop(name, data.message)) : undefined;
 }

@@ -13,6 +13,7 @@ import {
   type NodeView,
   prefixOf,
   programTimesOf,
+  raisedFormat,
   respellings,
   runnerAbilities,
   type Session,
@@ -98,26 +99,15 @@ export async function up(context: Context, specPath: string | undefined, typed: 
       given && !isOwnApi(context, given.connection.url)
         ? platformOfApi(context, given, session!)
         : (chosen?.platform(context, { context: kubeContext, namespace, ...flags }) ?? localPlatform);
-    const plan: CodePlan = { cluster: spec, setup };
-    const code = await prepareCode(context, {
-      file: specPath,
-      plans: [plan],
-      runner,
-      platform,
-      rebuild: flags.rebuild,
-    });
-    await code.buildImages();
-    Object.assign(
-      spec,
-      withNodePaths(spec),
-      plan.packs && { packs: plan.packs },
-      plan.builds && { builds: plan.builds },
+    await addCode(
+      context,
+      { cluster: spec, setup },
+      { file: specPath, runner, platform, rebuild: flags.rebuild },
     );
-    // Other computers lack this folder. The same file in another clone must not look like a change there.
-    if (!runnerAbilities[runner]?.isLocal && spec.directory === dirname(specPath)) delete spec.directory;
   }
   const mayUpgrade = given === undefined && runner === (running?.name ?? runner);
   const isOutdated = mayUpgrade && (await upgradeFirst(context, stateDirectory(context.env), flags));
+  if (isOutdated && flags.dryRun) requireOldFormat(spec);
   // A dry run leaves the old image in place.
   const image = isOutdated && flags.dryRun && flags.runner ? running?.image : flags.image;
   const target = given ?? (await connectOrStart(context, { ...flags, image }));
@@ -134,6 +124,26 @@ export async function up(context: Context, specPath: string | undefined, typed: 
   });
 }
 
+/** Packs the files and builds the images, and writes the results into the plan's spec. */
+async function addCode(
+  context: Context,
+  plan: CodePlan & { cluster: ClusterSpec },
+  request: Omit<Parameters<typeof prepareCode>[1], 'plans'>,
+): Promise<void> {
+  const spec = plan.cluster;
+  const code = await prepareCode(context, { ...request, plans: [plan] });
+  await code.buildImages();
+  Object.assign(
+    spec,
+    withNodePaths(spec),
+    plan.packs && { packs: plan.packs },
+    plan.builds && { builds: plan.builds },
+  );
+  // Other computers lack this folder. The same file in another clone must not look like a change there.
+  if (!runnerAbilities[request.runner]?.isLocal && spec.directory === dirname(request.file))
+    delete spec.directory;
+}
+
 /** Reads the spec. Without a `settled` runner, the spec decides, and the returned flags name a choice other than processes. */
 async function readRequest(context: Context, path: string | undefined, flags: UpFlags, settled?: string) {
   const read = async (runner: string) => ({
@@ -145,6 +155,15 @@ async function readRequest(context: Context, path: string | undefined, flags: Up
   const runner = settled ?? (await runnerForPrograms(context, first.spec, flags));
   // A scenario can have other settings for each runner.
   return runner === first.runner ? first : { ...(await read(runner)), flags: { ...flags, runner } };
+}
+
+/** A dry run does not upgrade, and the old control API would only call the new fields unknown. */
+function requireOldFormat(spec: ClusterSpec): void {
+  const raised = raisedFormat(spec);
+  if (raised !== undefined)
+    throw usageError(
+      `${raised.note} Only the new control API can plan this spec, so run \`skep upgrade\` first.`,
+    );
 }
 
 /** Beside `skep aws connect`, other commands act on AWS. Local nodes would be a surprise then, and so would nodes that cost money. */
@@ -243,6 +262,8 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
     });
   if (respellings(known.spec, wanted.spec).length > 0)
     await confirm(context, { text: 'Give the programs these values?', yes: flags.yes ?? false });
+  if (plan.format !== undefined)
+    await confirm(context, { text: 'End the way back to the earlier Skep?', yes: flags.yes ?? false });
   const accepted = await acceptRisks(context, plan, flags);
   if (hasFile) await sendPacks(context, api, spec.packs);
   await restartDeadNodes(context, api, known.name, plan);

@@ -124,7 +124,7 @@ function requireReadable({ name, format, oldestVersion }: ClusterView, wanted: s
     exitCodes.refused,
     printable(
       `Cluster ${name} has the format ${format}, which needs Skep ${oldestVersion} or later. Nothing was changed. ` +
-        `To go back to ${wanted} anyway, stop it with \`skep down -c ${name}\`, which keeps its disks.`,
+        `To go back to ${wanted} anyway, stop it with \`skep down -c ${name}\`, which keeps its disks. Then start it with the \`skep up\` of ${wanted}.`,
     ),
   );
 }

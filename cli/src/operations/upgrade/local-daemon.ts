@@ -77,7 +77,7 @@ export function planLocalUpgrade(
     to: describe(target, target.runner),
     version: target.version,
     notes: [],
-    perform: () => replace(context, current, target),
+    perform: () => replace(context, current, target, flags),
   };
 }
 
@@ -144,7 +144,12 @@ function folderOf(directory: string): string | undefined {
  * The old supervisor runs until the new control API answers, and waits for the lock meanwhile. So if this command is killed, the
  * supervisor brings the old control API back.
  */
-function replace(context: Context, current: CurrentDaemon, target: Target): Promise<void> {
+function replace(
+  context: Context,
+  current: CurrentDaemon,
+  target: Target,
+  { back }: UpgradeFlags,
+): Promise<void> {
   const { directory, runner, skep, hasFormat1 } = current;
   const start = daemonStartOf(context);
   return locked(directory, start.clock, start.signal, async () => {
@@ -160,10 +165,11 @@ function replace(context: Context, current: CurrentDaemon, target: Target): Prom
       if (!isBuild(oldFolder)) throw error;
       throw await bringBack(context, current, { folder: oldFolder, runner }, error);
     }
-    writePrivately(
-      previousFile(directory),
-      JSON.stringify({ ...skep, folder: oldFolder, image: runner.image }),
-    );
+    // A repeated `--back` must not undo the first one.
+    const previous: z.infer<typeof Previous> = back
+      ? { version: target.version, build: target.build, folder, image: target.runner.image }
+      : { ...skep, folder: oldFolder, image: runner.image };
+    writePrivately(previousFile(directory), JSON.stringify(previous));
     removeUnusedBuilds(directory, [folder, oldFolder ?? folder]);
   });
 }

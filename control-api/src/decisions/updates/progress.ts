@@ -17,6 +17,7 @@
  */
 
 import {
+  describeFailedPreStop,
   formatMachineId,
   formatTime,
   isUpdating,
@@ -199,7 +200,7 @@ function isSuspect({ slot, sinceMs, readySinceMs }: Starting, { now, minReadyMs 
 /** The longest time for which a program must prove itself again after a crash. */
 const MAX_WATCH_MS = 600_000;
 
-/** Notes the kills and the crashes among a machine's new events. Its state could hide a crash, because a restart is quick. */
+/** Notes the troubled stops and the crashes among a machine's new events. Its state could hide a crash, because a restart is quick. */
 export function followProgram(
   { update }: ClusterState,
   machine: MachineRow,
@@ -210,6 +211,8 @@ export function followProgram(
   let next = update;
   for (const { kind, data } of events) {
     if (kind === 'program-killed') next = afterKill(next, machine);
+    if (kind === 'pre-stop-failed' && next.warnings.length < MAX_WARNINGS)
+      next = { ...next, warnings: [...next.warnings, describeFailedPreStop(machine.slot, data.message)] };
     if (kind === 'program-failed') next = afterCrash(next, machine, firstLineOf(data.message), now);
   }
   return next === update ? [] : [put.update(next)];
