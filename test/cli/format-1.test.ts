@@ -96,6 +96,6 @@ it('`skep ui` replaces the seedbox, and keeps its settings', async () => {
   expect([code, stdout, stderr]).toEqual([
     0,
     expect.stringContaining(folder),
-    expect.stringContaining('Replacing the control API'),
+    expect.stringContaining('Replacing the seedbox'),
   ]);
 });

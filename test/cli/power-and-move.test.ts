@@ -178,16 +178,18 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
   });
 
   it('grows with the file, keeps its data, and shows how full it is', async () => {
-    const apply = (disk: string) =>
-      up({ powerCuts: true, groups: { store: { disk, minReady: '1s', command: 'exec sleep 1d' } } });
-    const usage = async () => JSON.parse(await succeed('nodes', '--json')).nodes[0].disk;
-    await apply('10GiB');
+    onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes')));
+    const path = file({
+      powerCuts: true,
+      groups: { store: { disk: '10GiB', minReady: '1s', command: 'exec sleep 1d' } },
+    });
+    await succeed('up', path);
     await inNode('store-1', 'echo kept >$SKEP_DATA/file');
-    await apply('40GiB');
+    writeFileSync(path, readFileSync(path, 'utf8').replace('10GiB', '40GiB'));
+    await succeed('up', path);
     expect(await inNode('store-1', 'cat $SKEP_DATA/file')).toBe('kept');
-    await expect.poll(async () => Math.round((await usage())?.totalBytes / 10 / 2 ** 30), PATIENCE).toBe(4);
     await succeed('fault', JSON.stringify({ ...full, for: '2m' }));
-    await expect.poll(() => succeed('nodes'), PATIENCE).toContain('100%');
+    await expect.poll(() => succeed('nodes'), PATIENCE).toMatch(/100% of 39\.\d GiB/);
   });
 
   const runWith = (command: string, fields: object) => {

@@ -140,7 +140,7 @@ it('uses processes for a file with `build` only on request, and then keeps that 
     Dockerfile: 'FROM scratch\n',
     'lab.yaml': `name: lab\n${groups}\n`,
     'other.yaml': `name: other\n${groups}\n`,
-    'test.yaml': `name: test\ncluster: { ${groups} }\ntimeline: []\n`,
+    'test.yaml': `name: test\ncluster: { ${groups} }\nfor: 1s\n`,
   });
   const beside = (name: string) => join(dirname(spec), name);
   const refusal = { code: 7, stderr: expect.stringMatching(/Group app has `build`.*add --runner process/) };
