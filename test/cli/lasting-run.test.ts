@@ -1,5 +1,5 @@
 /** `skep run --cluster` on processes leaves the cluster as it was. The tests share one Redis, and one ring with two peers. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeView, RunRecord } from '@skep/contract';
 import { startCli } from 'skep/testing';
@@ -125,6 +125,7 @@ it('kills the leader of a new ring while a file spreads, twice, and leaves no fi
     const { metrics }: RunRecord = JSON.parse(readFileSync(join(folder, bundle, 'run.json'), 'utf8'));
     expect(metrics).toMatchObject({ redeployments: 1, seederUpload: 2 ** 20 });
   }
-  const copies = () => readdirSync(state, { recursive: true }).filter((path) => path.includes('image.bin'));
+  // A node's folder has a link to /tmp, where other tests come and go. `**` does not follow it.
+  const copies = () => globSync('**/*image.bin*', { cwd: state });
   await expect.poll(copies, patiently).toEqual([]);
 });
