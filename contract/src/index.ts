@@ -35,6 +35,7 @@ export * from './cluster/group-spec.ts';
 export * from './cluster/groups.ts';
 export * from './cluster/health.ts';
 export * from './cluster/identity.ts';
+export * from './cluster/image-pins.ts';
 export * from './cluster/index-nodes.ts';
 export * from './cluster/instance.ts';
 export * from './cluster/instance-types.ts';

@@ -285,7 +285,6 @@ export class Cluster extends Construct implements ec2.IConnectable {
         spec: this.#cluster!.publicSpec,
       });
     this.elasticIps = this.#access?.elasticIps ?? {};
-    for (const each of this.#cluster?.repositories ?? []) each.grantPull(this.fleet.role);
     this.controlPlane = new ControlPlane(this, 'ControlPlane', {
       ...host,
       network: this.network,
@@ -306,6 +305,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       this.controlPlane.role,
       [this.#cluster?.secrets, props.readableSecrets].flatMap((each) => each ?? []),
     );
+    this.#cluster?.grantImages({ nodes: this.fleet.role, controlApi: this.controlPlane.role });
     const bucket = this.controlPlane.state.bundles;
     this.groupBuilder = build && new GroupBuilder(this, 'Groups', { architecture, logGroup, bucket, build });
     this.groupBuilder?.repository.grantPull(this.fleet.role);

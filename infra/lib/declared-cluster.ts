@@ -6,6 +6,7 @@ import { defined } from '@skep/contract/unknown-values';
 import { InstanceType } from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import { DockerImageAsset, Platform } from 'aws-cdk-lib/aws-ecr-assets';
+import type { IGrantable } from 'aws-cdk-lib/aws-iam';
 import { Annotations, Aws, IgnoreMode, IgnoreStrategy, Lazy, Token } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 import type * as z from 'zod';
@@ -17,7 +18,7 @@ type RestSpec = z.input<typeof contract.ClusterSpec>;
 /** An image in ECR. A `DockerImageAsset` has these fields too. */
 export interface EcrImage {
   readonly repository: ecr.IRepository;
-  /** A tag, or a digest such as `sha256:…`. Skep does not notice a tag that moves, so give each version its own. */
+  /** A tag, or a digest such as `sha256:…`. CloudFormation does not notice a tag that moves, but `skep aws up` does. */
   readonly imageTag: string;
 }
 
@@ -47,7 +48,7 @@ const UNRESOLVED = 'unresolved';
 export class DeclaredCluster extends Construct {
   readonly properties: Pick<contract.DeclaredCluster, 'Spec' | 'Groups'>;
   /** The repositories from which the nodes pull. */
-  readonly repositories: ecr.IRepository[] = [];
+  readonly #repositories: ecr.IRepository[] = [];
   /** The secrets of all groups. */
   readonly secrets: SecretSource[] = [];
   /** The groups whose nodes have disks. */
@@ -112,16 +113,24 @@ export class DeclaredCluster extends Construct {
     this.properties = { Spec: Lazy.string({ produce }), ...(props.spec.groups && { Groups: late }) };
   }
 
+  /** The nodes pull the images, and the control API looks up the digests of their tags. */
+  grantImages({ nodes, controlApi }: { nodes: IGrantable; controlApi: IGrantable }): void {
+    for (const repository of this.#repositories) {
+      repository.grantPull(nodes);
+      repository.grant(controlApi, 'ecr:BatchGetImage');
+    }
+  }
+
   #imageOf(name: string, { build, image }: GroupSpec): string | undefined {
     if (build !== undefined) {
       if (image !== undefined)
         throw new Error(`cluster.groups.${name} has both build and image. Remove one of them.`);
       const asset = this.#asset(name, build);
-      this.repositories.push(asset.repository);
+      this.#repositories.push(asset.repository);
       return asset.imageUri;
     }
     if (typeof image === 'object') {
-      this.repositories.push(image.repository);
+      this.#repositories.push(image.repository);
       return image.repository.repositoryUriForTagOrDigest(image.imageTag);
     }
     if (Token.isUnresolved(image))
@@ -129,7 +138,7 @@ export class DeclaredCluster extends Construct {
         `cluster.groups.${name}.image is a token, so Skep cannot grant its pull. Pass { repository, imageTag }.`,
       );
     const repository = image && importRepository(this, name, image);
-    if (repository) this.repositories.push(repository);
+    if (repository) this.#repositories.push(repository);
     return image;
   }
 

@@ -44,17 +44,17 @@ export function cloudConfig(title: string, files: readonly BootFile[], program: 
   return `#cloud-config\n# ${title}\n${stringify(document, { lineWidth: 0 })}`;
 }
 
-const NO_PRIVILEGES = '--cap-drop ALL --security-opt no-new-privileges';
-
 /** Docker would allow only 64 MiB. Without a size, the kernel allows half of the memory, as on a machine. */
 export const SHARED_MEMORY = '--tmpfs /dev/shm:rw,exec,nosuid,nodev';
 
-/** Options of `docker run` for Skep's image with a user's command. That needs /tmp on the disk, and any number of threads. */
-export const PROGRAM_OPTIONS = `${NO_PRIVILEGES} ${SHARED_MEMORY}`;
+const SMALL_TMP = '--tmpfs /tmp:rw,noexec,nosuid,nodev,size=64m --pids-limit 1024';
+
+/** Options of `docker run` for a container without a user's program. That would need /tmp on the disk, and any number of threads. */
+export const READ_ONLY = `--read-only ${SMALL_TMP}`;
 
 /** Options of `docker run` that lock a container down. */
-export const CONTAINER_OPTIONS = `--read-only ${NO_PRIVILEGES} \\
-  --tmpfs /tmp:rw,noexec,nosuid,nodev,size=64m --pids-limit 1024`;
+export const CONTAINER_OPTIONS = `--read-only --cap-drop ALL --security-opt no-new-privileges \\
+  ${SMALL_TMP}`;
 
 /** Options of `docker run` for the log. In non-blocking mode, the container also runs without CloudWatch. */
 export function logOptions(log: LogStream | undefined): string {

@@ -1,21 +1,27 @@
 /**
- * The parts of a machine's user data that surround the agent: the network helper, the group's image, and the service
- * that pauses them. As in a pod, the containers share one network, but neither processes nor the agent's token.
+ * Translates the containers of a node into parts of a machine's user data, with the service that pauses them. The containers share
+ * the instance's network, but neither processes nor the agent's token.
  */
 
 import { gzipSync } from 'node:zlib';
-import type { AgentConfig, MachineOrder } from '@skep/contract';
+import type { MachineOrder } from '@skep/contract';
 import { FREEZER_PORT, freezerRequest } from '@skep/contract/aws/instance';
-import { DATA_DIRECTORY, networkHelperCommand, TOOLS_DIRECTORY, VOLUME_DIRECTORY } from '@skep/linux';
+import {
+  describeContainers,
+  type NodeContainer,
+  type NodeContainers,
+  type NodeMount,
+  TOOLS_DIRECTORY,
+  VOLUME_DIRECTORY,
+} from '@skep/linux';
 import * as boot from './instance-boot.ts';
-import { DISK_SOURCE, DISK_TARGET } from './node-disk.ts';
+import { DISK_SOURCE } from './node-disk.ts';
 
-export type NodeConfig = MachineOrder['config'] & Pick<AgentConfig, 'diskDirectory'>;
+export type NodeConfig = MachineOrder['config'];
 
 const FREEZER_UNIT = 'skep-freezer.socket';
 /** The /etc/hosts of a program's containers. The agent adds the names of the nodes to it. */
 const HOSTS_FILE = '/var/lib/skep/hosts';
-const MOUNT_TOOLS = `--mount type=volume,source=skep-tools,target=${TOOLS_DIRECTORY}`;
 /** All processes of a group's image are in this cgroup, whatever their user. */
 const PROGRAM_CGROUP = 'skep.slice';
 /** linux/src/programs/skep-images.py knows these three paths too. */
@@ -41,8 +47,47 @@ const LIMIT_MEMORY = '--memory "$memory" --memory-swap "$memory"';
 const runsOtherProgram = ({ role, hasClients, image }: NodeConfig) =>
   Boolean(role === 'program' || hasClients || image);
 
-/** The folder in which the agent keeps its data, and shares it with the group's image. */
-export const dataDirectoryOf = ({ image }: NodeConfig) => (image ? DATA_DIRECTORY : VOLUME_DIRECTORY);
+/** The instance adds the `VOLUME`s that the group lists together with those of the image, so the description leaves them out. */
+export function containersOf(skepImage: string, config: NodeConfig, hasDisk: boolean): NodeContainers {
+  const containers = describeContainers({ ...config, volumes: [] }, { skepImage, hasDisk });
+  // An instance has only one slot.
+  return config.image
+    ? containers
+    : { ...containers, paths: { ...containers.paths, dataDirectory: VOLUME_DIRECTORY } };
+}
+
+function mountOption({ folder, target, isReadOnly }: NodeMount): string {
+  if (folder === 'token') return `--tmpfs ${target}:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
+  // Docker fills a new volume from Skep's image.
+  if (folder === 'tools') return `--mount=type=volume,source=skep-tools,target=${target}`;
+  const sources = {
+    own: boot.DATA_DIRECTORY,
+    slot: SHARED_SOURCE,
+    disk: DISK_SOURCE,
+    secrets: SECRETS_SOURCE,
+    hosts: HOSTS_FILE,
+  };
+  return `--mount=type=bind,source=${sources[folder]},target=${target}${isReadOnly ? ',readonly' : ''}`;
+}
+
+/** The options of `docker run` for a container, without its name, its log and its command. */
+function optionsOf(container: NodeContainer, { role, slot }: NodeConfig): string {
+  const { name, user, workingDirectory, mounts, capabilities, runsUserCode } = container;
+  // The folder `own` contains the other two.
+  const isInOwn = ({ target }: NodeMount) => name === 'agent' && target.startsWith(`${VOLUME_DIRECTORY}/`);
+  return [
+    '--network host --security-opt no-new-privileges',
+    ...capabilities.drop.map((capability) => `--cap-drop ${capability}`),
+    ...(capabilities.add ?? []).map((capability) => `--cap-add ${capability}`),
+    runsUserCode ? boot.SHARED_MEMORY : boot.READ_ONLY,
+    user && `--user ${user}`,
+    workingDirectory && `--workdir ${workingDirectory}`,
+    role === 'program' && name !== 'network' && `--hostname ${slot}`,
+    ...mounts.filter((mount) => !isInOwn(mount)).map(mountOption),
+  ]
+    .filter(Boolean)
+    .join(' ');
+}
 
 /**
  * Shell commands that keep a group's image from `address`, and fail if they cannot. A kernel can accept the rule and never
@@ -96,21 +141,18 @@ export function companionFiles(config: NodeConfig) {
 }
 
 /** Shell commands that start the containers beside the agent. They need the network device in `$device`. */
-export function startCompanions(image: string, config: NodeConfig): string {
+export function startCompanions({ agent, network, program }: NodeContainers, config: NodeConfig): string {
   // If the device merged the packets that it receives, one drop would lose dozens of segments.
-  const helper = `docker run --pull never --detach --no-healthcheck --name skep-network --network host ${boot.CONTAINER_OPTIONS} ${boot.logOptions(undefined)} \\
-  --user 0 --workdir / --cap-add NET_ADMIN '${image}' sh -c 'ethtool --features "$0" gro off; exec "$@"' \\
-  "$device" ${networkHelperCommand.join(' ')}
+  const startHelper = (helper: NodeContainer) =>
+    `docker run --pull never --detach --no-healthcheck --name skep-network ${optionsOf(helper, config)} ${boot.logOptions(undefined)} \\
+  '${helper.image}' sh -c 'ethtool --features "$0" gro off; exec "$@"' "$device" ${helper.entrypoint!.join(' ')}
 `;
-  // Docker fills the new volume from Skep's image. Many images need Docker's default capabilities to change their user.
-  // Raw sockets would bypass the faults and the firewall.
-  const secrets = secretsOption(config, ',readonly');
-  const disk = config.diskDirectory ? ` --mount type=bind,source=${DISK_SOURCE},target=${DISK_TARGET}` : '';
-  const program = `docker run --pull never --rm --network none ${MOUNT_TOOLS} '${image}' true
+  const tools = agent.mounts.filter(({ folder }) => folder === 'tools').map(mountOption);
+  const startProgram = (container: NodeContainer) =>
+    `docker run --pull never --rm --network none ${tools.join(' ')} '${agent.image}' true
 install -d -m 0777 -o ${boot.CONTAINER_UID} ${SHARED_SOURCE}
-python3 ${IMAGE_SERVICE} '${config.image}' --network host --cgroup-parent ${PROGRAM_CGROUP} \\
-  --cap-drop NET_RAW --security-opt no-new-privileges ${LIMIT_MEMORY} ${boot.SHARED_MEMORY} \\
-  ${MOUNT_TOOLS} --mount type=bind,source=${SHARED_SOURCE},target=${DATA_DIRECTORY}${disk}${secrets}${nameOptions(config, ',readonly')}
+python3 ${IMAGE_SERVICE} '${container.image}' '${config.volumes?.join(':') ?? ''}' --cgroup-parent ${PROGRAM_CGROUP} ${LIMIT_MEMORY} \\
+  ${optionsOf(container, config)}
 `;
   // As in a container with its own network, a program may listen at any port.
   const forProgram = `echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
@@ -121,29 +163,19 @@ install -m 0644 -o ${boot.CONTAINER_UID} /etc/hosts ${HOSTS_FILE}
     runsOtherProgram(config) && READ_MEMORY,
     config.role === 'program' && forProgram,
     config.secretsDirectory && `install -d -m 0755 -o ${boot.CONTAINER_UID} ${SECRETS_SOURCE}\n`,
-    config.image && program,
-    config.shapesInKernel && helper,
+    program && startProgram(program),
+    network && startHelper(network),
   ]
     .filter(Boolean)
     .join('');
 }
 
-/** More options for the agent's container. Its token stays out of the directory that the group's image sees. */
-export function companionOptions(config: NodeConfig): string {
-  const forImage = ` ${MOUNT_TOOLS} --tmpfs ${DATA_DIRECTORY}/agent:uid=${boot.CONTAINER_UID},mode=700,size=1m`;
+/** The options of `docker run` for the agent's container. */
+export function agentOptions({ agent }: NodeContainers, config: NodeConfig): string {
   // A command without an image runs in the agent's container. start.sh makes the kernel kill it before the agent.
-  const forCommand = runsOtherProgram(config) ? ` ${LIMIT_MEMORY}` : '';
+  const limit = runsOtherProgram(config) && !config.image ? ` ${LIMIT_MEMORY}` : '';
   const namesLimit = config.role === 'program' ? ' --env SKEP_MEMORY_BYTES="$memory"' : '';
-  return nameOptions(config) + secretsOption(config) + (config.image ? forImage : forCommand) + namesLimit;
-}
-
-const secretsOption = ({ secretsDirectory }: NodeConfig, mode = '') =>
-  secretsDirectory ? ` --mount type=bind,source=${SECRETS_SOURCE},target=${secretsDirectory}${mode}` : '';
-
-/** Options that give a program the name of its node, and the names of the others. */
-function nameOptions({ role, slot }: NodeConfig, mode = ''): string {
-  const mount = `--mount type=bind,source=${HOSTS_FILE},target=/etc/hosts${mode}`;
-  return role === 'program' ? ` --hostname ${slot} ${mount}` : '';
+  return optionsOf(agent, config) + limit + namesLimit;
 }
 
 /** Handles one connection from `askFreezer` of the launcher. The agent must never run while its program is paused. */

@@ -8,9 +8,8 @@ export interface NodeDisk {
   readonly isUsed: boolean;
 }
 
-/** The volume's place on the instance. The agent's container sees that as `DISK_TARGET`, and so does a group's image. */
+/** The volume's place on the instance. */
 export const DISK_SOURCE = `${boot.DATA_DIRECTORY}/disk`;
-export const DISK_TARGET = '/data/disk';
 const PROBLEM_FILE = '/run/skep-disk-problem';
 /** The deploy function attaches the volume when the instance runs, which is usually before the end of the boot. */
 const ATTACH_SECONDS = 180;

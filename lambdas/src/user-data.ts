@@ -10,21 +10,22 @@
  * never appears in arguments, the environment or logs.
  */
 import { MAX_PROGRAM_STOP_MS, type MachineOrder } from '@skep/contract';
+import type { NodeContainers } from '@skep/linux';
 import * as boot from './instance-boot.ts';
 import { machineLogStream } from './machine-log.ts';
 import {
+  agentOptions,
   blockImage,
   companionFiles,
-  companionOptions,
   companionUnits,
-  dataDirectoryOf,
+  containersOf,
   IMAGE_SOCKET,
   installImageService,
   type NodeConfig,
   packedFile,
   startCompanions,
 } from './node-containers.ts';
-import { DISK_OPTION, DISK_TARGET, mountDisk, type NodeDisk, REQUIRE_DISK } from './node-disk.ts';
+import { DISK_OPTION, mountDisk, type NodeDisk, REQUIRE_DISK } from './node-disk.ts';
 
 export interface NodeUserDataOptions {
   /** `registry/repository@sha256:…`. Images in ECR are pulled with the instance's IAM role. */
@@ -79,14 +80,8 @@ const MAX_BYTES = 16_384;
  * Returns the document as plain text. The output is deterministic. Throws if the image name has no digest or
  * the document exceeds EC2's size limit.
  */
-export function renderNodeUserData({
-  image,
-  config: ordered,
-  disk,
-  elasticIp,
-  logs,
-}: NodeUserDataOptions): string {
-  const config = { ...ordered, ...(disk && { diskDirectory: DISK_TARGET }) };
+export function renderNodeUserData({ image, config, disk, elasticIp, logs }: NodeUserDataOptions): string {
+  const containers = containersOf(image, config, disk !== undefined);
   if (!imagePattern.test(image)) {
     throw new Error(`the image ${image} must be named as registry/repository@sha256:digest`);
   }
@@ -96,7 +91,7 @@ export function renderNodeUserData({
   const { imageKey, ...ofAgent } = config;
   const agentConfig = {
     ...ofAgent,
-    dataDirectory: dataDirectoryOf(config),
+    ...containers.paths,
     ...(config.role === 'program' && forPrograms),
     ...(imageKey && { imageSocket: `/run/skep/${IMAGE_SOCKET}` }),
   };
@@ -108,7 +103,7 @@ export function renderNodeUserData({
         '0600',
         `${JSON.stringify(agentConfig)}\n`,
       ),
-      boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(image, config, log)),
+      boot.file(`${boot.PROGRAMS}/run-agent`, '0700', runAgent(containers, config, log)),
       ...companionFiles(config),
       boot.unitFile('skep-agent.service', agentUnit(machine, config)),
     ],
@@ -126,18 +121,17 @@ export function renderNodeUserData({
 }
 
 /** Script that runs the container in the foreground and exits with its status. */
-function runAgent(image: string, config: NodeConfig, log: boot.LogStream | undefined): string {
+function runAgent(containers: NodeContainers, config: NodeConfig, log: boot.LogStream | undefined): string {
+  const { agent, paths } = containers;
   return `#!/bin/bash
 set -e
-${config.diskDirectory ? REQUIRE_DISK : ''}${config.listen.host === undefined ? READ_ADDRESS : `address=${config.listen.host}`}
+${paths.diskDirectory ? REQUIRE_DISK : ''}${config.listen.host === undefined ? READ_ADDRESS : `address=${config.listen.host}`}
 device=$(awk '$2 == "00000000" { print $1; exit }' /proc/net/route)
-${startCompanions(image, config)}exec docker run --pull never --name skep-agent --network host \\
-  ${config.role === 'program' && !config.image ? boot.PROGRAM_OPTIONS : boot.CONTAINER_OPTIONS} \\
+${startCompanions(containers, config)}exec docker run --pull never --name skep-agent ${agentOptions(containers, config)} \\
   ${boot.logOptions(log)} \\
-  --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep \\
-  ${boot.MOUNT_DATA_DIRECTORY}${companionOptions(config)}${config.diskDirectory ? DISK_OPTION : ''} \\
+  --mount type=bind,source=${MACHINE_DIRECTORY},target=/run/skep${paths.diskDirectory ? DISK_OPTION : ''} \\
   --env SKEP_CONFIG=/run/skep/agent.json --env SKEP_INSTANCE_DEVICE="$device" --env SKEP_ADDRESS="$address" \\
-  ${log && config.shapesInKernel ? serviceOption(log.region) : ''}'${image}' agent
+  ${log && config.shapesInKernel ? serviceOption(log.region) : ''}'${agent.image}' ${agent.args.join(' ')}
 `;
 }
 

@@ -2,9 +2,10 @@
 export type { SeparateWriters } from './files/assertion-files.ts';
 export type { Disk } from './files/disk.ts';
 export type { StageFiles } from './files/overlay.ts';
-export { type Counters, type KernelTarget, type Nat, networkHelperCommand } from './network/target.ts';
+export type { Counters, KernelTarget, Nat } from './network/target.ts';
 export * from './programs/container-layout.ts';
-export { findData } from './programs/find-data.ts';
+export { hasData, resetVolumes } from './programs/image-data.ts';
+export * from './programs/node-containers.ts';
 export type {
   ArchivePlace,
   Archives,

@@ -199,9 +199,10 @@ async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Prom
       import('@skep/control-api/launchers/aws-image-builder'),
       import('@skep/control-api/launchers/aws-secret-store'),
     ]);
+  const { resolveInRegistry } = await import('@skep/control-api/launchers/aws-registries');
   const lambda = new LambdaClient();
   const launcher = new AwsLauncher(
-    { clock, lambda, sqs: new SQSClient() },
+    { clock, lambda, sqs: new SQSClient(), resolveImage: resolveInRegistry },
     {
       deployFunction: required(env, 'SKEP_DEPLOY_FUNCTION'),
       teardownFunction: required(env, 'SKEP_TEARDOWN_FUNCTION'),

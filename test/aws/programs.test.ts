@@ -1,16 +1,24 @@
 /** Builds, faults and disks of programs on an emulated account (see README.md). The tests share a stack that declares no cluster. */
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CreateRepositoryCommand, DescribeRepositoriesCommand, ECRClient } from '@aws-sdk/client-ecr';
+import { promisify } from 'node:util';
+import {
+  CreateRepositoryCommand,
+  DeleteRepositoryCommand,
+  DescribeRepositoriesCommand,
+  ECRClient,
+} from '@aws-sdk/client-ecr';
 import { tagKeys } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { clientOf, type EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { establishedAccount } from '../../tools/aws-local/account/front/limits.ts';
 import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
+import { expectToPinItsTag } from '../cli/image-pins.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
-import { COUNTER, openProject, patiently } from '../cli/kept-data.ts';
+import { expectToKeepVolumes } from '../cli/image-volumes.ts';
+import { COUNTER, type DiskRunner, openProject, patiently } from '../cli/kept-data.ts';
 import { rehearseRelease } from '../cli/releases.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
@@ -61,13 +69,19 @@ async function startBuild(name: string, instructions: string): Promise<string> {
   return pack;
 }
 
+const runner = (): DiskRunner => ({
+  deploy: (...args) => skep('up', ...args, '--api', api),
+  skep,
+  image: BASE_IMAGE,
+});
+
 /** For a cluster beside the stack, which is deleted after the test. */
 function ownCluster() {
   onTestFinished(async () => {
     expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });
     expect(volumes()).toEqual([]);
   }, STEP_MS);
-  return openProject({ deploy: (...args) => skep('up', ...args, '--api', api), skep, image: BASE_IMAGE });
+  return openProject(runner());
 }
 
 const { start, skep, connect, disconnect } = useAccount(async (opened) => {
@@ -192,10 +206,32 @@ describe('an EBS volume', { timeout: STEP_MS }, () => {
     expect(await run('down')).toMatch(/app-1 \(vol-.*--yes/s);
   });
 
+  it('has the VOLUMEs of its image', () => {
+    ownCluster();
+    return expectToKeepVolumes(runner());
+  });
+
+  it('has the data of a tag that moves', async () => {
+    ownCluster();
+    const ecr = new ECRClient(clientOf(user));
+    const { repository } = await ecr.send(
+      new CreateRepositoryCommand({ repositoryName: 'skep-groups/moving' }),
+    );
+    const { repositoryName } = repository!;
+    onTestFinished(() =>
+      ecr.send(new DeleteRepositoryCommand({ repositoryName, force: true })).then(() => {}),
+    );
+    const image = `${repository!.repositoryUri}:latest`;
+    const local = image.replace(/^[^/]+/, new URL(user.environment.AWS_ENDPOINT_URL!).host);
+    await expectToPinItsTag(runner(), image, () => {
+      execFileSync('docker', ['tag', image, local]);
+      return promisify(execFile)('docker', ['push', local]);
+    });
+  });
+
   it('returns with its node and its address, and is replaced only on request', async () => {
-    const { apply, build, node, run } = ownCluster();
-    const image = build('app', 'RUN mkdir -m 777 /store\nVOLUME /store');
-    const groups = { app: { ...image, ...counter, disk: '1GiB' } };
+    const { apply, node, run } = ownCluster();
+    const groups = { app: { ...counter, disk: '1GiB' } };
     const expectStarts = (starts: string) =>
       expect.poll(() => node('app-1'), patiently).toMatchObject({ health: 'healthy', tags: { starts } });
     async function remove(): Promise<void> {
@@ -203,9 +239,6 @@ describe('an EBS volume', { timeout: STEP_MS }, () => {
       await expect.poll(() => run('status'), patiently).toContain('Unused disks: app-1');
     }
 
-    const misplaced = { ...groups.app, command: `SKEP_DATA=/store; ${COUNTER}` };
-    expect(await apply({ app: misplaced })).toMatch(/exit 0$/);
-    await expect.poll(() => run('status'), patiently).toContain('app-1 has written to /store, a VOLUME');
     expect(await apply(groups)).toMatch(/exit 0$/);
     const { address } = (await node('app-1'))!;
     await remove();

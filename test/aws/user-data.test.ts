@@ -206,7 +206,8 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
     peer.run('ip', 'route', 'add', 'local', '169.254.169.254', 'dev', 'lo', 'src', address(12));
     const connect = '(</dev/tcp/169.254.169.254/80) 2>/dev/null && echo metadata';
     expect(peer.run('bash', '-c', connect)).toBe('metadata\n');
-    const secrets = 'find /run/skep /data/slot/agent /proc/[0-9]*/root/run/skep -type f 2>/dev/null';
+    const secrets =
+      'find /run/skep /data/slot/agent /skep-slot/agent /proc/[0-9]*/root/run/skep -type f 2>/dev/null';
     const seenBy = (name: string, user: string) =>
       peer.run(
         'docker',
@@ -218,7 +219,7 @@ describe('user data of a node, on a machine', { timeout: TIMEOUT_MS }, () => {
         '-c',
         `${connect}; ${secrets}; true`,
       );
-    expect(seenBy('agent', '10001:10001')).toContain('/data/slot/agent/');
+    expect(seenBy('agent', '10001:10001')).toContain('/skep-slot/agent/');
     expect(['0', '1234'].map((user) => seenBy('program', user))).toEqual(['', '']);
     expect(inspect('program').HostConfig.CapDrop.join()).toMatch(/^(CAP_)?NET_RAW$/);
     expect((await peerView()).instance?.cpuMs).toBeGreaterThan(0);

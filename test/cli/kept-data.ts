@@ -205,30 +205,3 @@ export async function expectToManageDisks(
   expect(await apply(groups)).toMatch(/exit 0$/);
   await expectStarts('app-1', 7, 'x');
 }
-
-/** An update spares a program that writes to its VOLUME, until the files are in SKEP_DATA. */
-export async function expectToProtectVolumes(runner: DiskRunner): Promise<void> {
-  const { run, node, build, apply } = openProject(runner);
-  // As in Redis's image, the VOLUME contains Skep's own folders. The image also brings a file in another one.
-  const volumes = 'RUN mkdir -m 777 /data /seed && touch /seed/file\nVOLUME /seed /data';
-  const applyVersion = (version: number, folder: string) =>
-    apply({
-      app: {
-        ...build('app', `${volumes}\nENV VERSION=${version}`),
-        ...counter,
-        disk: '1GiB',
-        command: `[ ! -e /data/starts ] || cp /data/starts ${folder}; SKEP_DATA=${folder}; ${COUNTER}`,
-      },
-    });
-
-  expect(await applyVersion(1, '/data')).toMatch(/exit 0$/);
-  await expect.poll(() => run('status'), patiently).toContain('app-1 has written to /data, a VOLUME');
-  expect(await applyVersion(2, '/data')).toMatch(/has stopped.*skep nodes redeploy app-1 --force.*exit 1$/s);
-  expect(await applyVersion(1, '$SKEP_DATA')).toMatch(/exit 0$/);
-  await expect.poll(() => run('status'), patiently).not.toContain('VOLUME');
-  expect(await applyVersion(2, '$SKEP_DATA')).toMatch(/exit 0$/);
-  expect(await node('app-1')).toMatchObject({
-    generation: runner.pullsImages ? 1 : 2,
-    tags: { starts: 'xxx' },
-  });
-}

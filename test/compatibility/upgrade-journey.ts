@@ -15,6 +15,8 @@ type Skep = (...args: string[]) => Promise<Finished>;
 export interface OldRunner extends DiskRunner {
   /** Deploys the spec with the old release. */
   deployOld(spec: string): Promise<Finished>;
+  /** If set, the group names this image by its tag. `move` gives the tag to an image in which etcd cannot run. */
+  readonly tag?: { readonly name: string; move(): void; moveBack(): void };
   /** Runs another command of the old release that reaches the cluster. */
   readonly skepOld: Skep;
 }
@@ -60,7 +62,7 @@ export async function startOldEtcd(runner: OldRunner) {
   const { folder, build } = openProject(runner);
   const spec = join(folder, 'lab.yaml');
   const db = {
-    ...build('db', ''),
+    ...(runner.tag ? { image: runner.tag.name } : build('db', '')),
     count: 3,
     disk: '1GiB',
     command: COMMAND,
@@ -118,9 +120,11 @@ export async function expectProgramsToOutlastUpgrades(runner: JourneyRunner): Pr
   expect(await agents()).toEqual(['0.1.0', '0.1.0', '0.1.0']);
   expect(expectSuccess(await skep('status'))).toContain('db-1, db-2, db-3 have older agents (0.1.0)');
 
+  runner.tag?.move();
   await runner.killMachine((await clusterBy(skep))!.nodes[1]!);
   await expect.poll(agents, patiently).toEqual(['0.1.0', version, '0.1.0']);
   const healed = await inspect(skep);
+  runner.tag?.moveBack();
   expect(healed).toEqual([first[0], expect.stringMatching(`^${first[1]} \\d+ \\d+$`), first[2]]);
   expect((await clusterBy(skep))!.olderAgents).toEqual(['db-1', 'db-3']);
   // The old command must work with this control API.

@@ -5,7 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { COUNTER, destroyStore, expectToProtectVolumes, openProject } from '../cli/kept-data.ts';
+import { expectToPinItsTag } from '../cli/image-pins.ts';
+import { buildStore, expectToKeepVolumes } from '../cli/image-volumes.ts';
+import { COUNTER, destroyStore, openProject, patiently } from '../cli/kept-data.ts';
 import { expectSecretsAndAccess, textBelow } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 import { expectWholeLife } from './journey.ts';
@@ -68,8 +70,33 @@ it('a node returns to its disk after Docker has pruned the network, and after th
   await expectStarts('xxxx');
 });
 
-it('an update spares the data in a VOLUME', () =>
-  expectToProtectVolumes({ ...newState(), image: BASE_IMAGE }));
+it('the VOLUMEs of an image are on the disk', () =>
+  expectToKeepVolumes({ ...newState(), image: BASE_IMAGE }));
+
+it('a lost disk takes the VOLUMEs with it, and no link on the disk leads to this computer', async () => {
+  const project = openProject({ ...newState(), image: BASE_IMAGE });
+  const { apply, run, node } = project;
+  const store = { ...buildStore(project, 1), volumes: ['/var/listed'] };
+  expect(await apply({ store })).toMatch(/exit 0$/);
+  await run('exec', 'store-1', 'echo changed >/etc/my_app/setting; echo kept >/var/listed/file');
+  await run('kill', 'store-1');
+  await expect
+    .poll(() => node('store-1'), patiently)
+    .toMatchObject({ tags: { history: '11', setting: 'changed' } });
+  expect(await run('exec', 'store-1', 'cat /var/listed/file')).toBe('kept\nexit 0');
+
+  expect(await run('fault', '{kind: restart, nodes: store-1, disk: lose}', '--yes')).toMatch(/exit 0$/);
+  await expect
+    .poll(() => node('store-1'), patiently)
+    .toMatchObject({ tags: { history: '1', setting: 'built-in' } });
+
+  await run('exec', 'store-1', 'cd $SKEP_DATA/../skep-volumes && mv var_listed old && ln -s /etc var_listed');
+  await run('kill', 'store-1');
+  await expect.poll(() => run('nodes'), patiently).toContain('must be a folder, and not a link');
+});
+
+it('healing keeps the image of a tag that has moved, and `skep up` brings the new one', () =>
+  expectToPinItsTag(newState(), 'skep-test-moving:latest'));
 
 it('nodes get their secrets, and their operator gets in', () => {
   const { folder, skep, deploy } = newState();
@@ -113,17 +140,20 @@ it('refuses a secret in the context of a build, and says if an image cannot run 
 it('a healed node says so if its image is gone', async () => {
   const { folder, skep, deploy } = newState();
   const image = 'skep-test-vanishing:1';
-  execFileSync('docker', ['tag', BASE_IMAGE, image]);
+  const input = `FROM ${BASE_IMAGE}\nLABEL skep.test=vanishing`;
+  execFileSync('docker', ['build', '--quiet', '--tag', image, '-'], { input });
   writeFileSync(
     join(folder, 'lab.yaml'),
     JSON.stringify({ groups: { app: { image, command: 'exec sleep 600' } } }),
   );
   expect(await deploy(join(folder, 'lab.yaml'))).toMatchObject({ code: 0 });
-  execFileSync('docker', ['image', 'rm', image]);
+  // Docker keeps an image while a container has it.
+  const remove = 'docker rm --force $(docker ps -q --filter ancestor=$0) && docker image rm $0';
+  execFileSync('sh', ['-c', remove, image]);
   await skep('kill', 'app-1');
   await expect
     .poll(async () => (await skep('nodes')).stdout, { timeout: 60_000, interval: 500 })
-    .toContain(`Docker has no image ${image}`);
+    .toMatch(/Docker has no image sha256:\w+ any more/);
 });
 
 it('a program gets its STOPSIGNAL and its time when the engine stops all containers of its node', async () => {

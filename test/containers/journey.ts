@@ -11,18 +11,15 @@ import { type DiskRunner, openProject, patiently } from '../cli/kept-data.ts';
 
 /**
  * Appends its version to a file at each start, and publishes the file as a tag. Version 1 also appends `s` after the
- * signal, which takes it this many seconds. The version `bad` cannot start, and `idle` writes nothing.
+ * signal, which takes it this many seconds. The version `bad` cannot start.
  */
 const program = (version: string, signal: string, seconds: number) => `#!/bin/sh
 [ ${version} != bad ] || exit 1
 [ ${version} != 1 ] || trap 'sleep ${seconds}; printf s >>$SKEP_DATA/history; exit' ${signal}
-[ ${version} = idle ] || { printf ${version} >>$SKEP_DATA/history; sync $SKEP_DATA/history; }
+printf ${version} >>$SKEP_DATA/history; sync $SKEP_DATA/history
 echo '{"tags": {"history": "'$(cat $SKEP_DATA/history)'"}}'
 echo started ${version}
 while :; do sleep 1 & wait; done`;
-
-/** As in Redis's image, one VOLUME contains Skep's own folders. The image also brings a file in another one. */
-const VOLUMES = 'RUN mkdir -m 777 /data /seed && touch /seed/file\nVOLUME /seed /data';
 
 /** `image` must be one that the nodes can get. `loseDisk` destroys the disk of an ended machine. It needs two disks. */
 export async function expectWholeLife(runner: DiskRunner, loseDisk: (disk: Disk) => unknown): Promise<void> {
@@ -35,7 +32,7 @@ export async function expectWholeLife(runner: DiskRunner, loseDisk: (disk: Disk)
   function applyVersion(version: string, versionOfFiles = '2') {
     const common = { ready: { log: 'started' }, minReady: '1s' };
     const built = {
-      ...build('built', `${VOLUMES}\nCOPY serve /\nSTOPSIGNAL SIGQUIT`),
+      ...build('built', 'COPY serve /\nSTOPSIGNAL SIGQUIT'),
       ...common,
       command: ['/serve'],
       disk: '1GiB',
@@ -104,13 +101,7 @@ export async function expectWholeLife(runner: DiskRunner, loseDisk: (disk: Disk)
   expect(await run('nodes', 'redeploy', 'built-1', '--empty-disk', '--yes')).toMatch(/exit 0$/);
   await expectHistory('built-1', '2');
 
-  // A node searches its VOLUMEs only while its disk is empty. It does so whenever it measures that disk.
-  expect(await run('exec', 'built-1', 'rm $SKEP_DATA/history')).toMatch(/exit 0$/);
-  expect(await applyVersion('idle')).toMatch(/exit 0$/);
   await expect.poll(() => run('nodes'), patiently).toMatch(/DISK.*\nbuilt-1 .* \d+ ?% of /);
-  expect(await run('status')).not.toContain('VOLUME');
-  expect(await run('exec', 'built-1', 'touch /data/misplaced')).toMatch(/exit 0$/);
-  await expect.poll(() => run('status'), patiently).toContain('built-1 has written to /data, a VOLUME');
 
   expect(await run('down', '--yes')).toMatch(/exit 0$/);
   expect(await run('disks', 'delete', '--all', '--cluster', 'lab', '--yes')).toMatch(/exit 0$/);

@@ -6,7 +6,9 @@ import { join } from 'node:path';
 import { version } from '@skep/host/version';
 import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { expectToPinItsTag } from '../cli/image-pins.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
+import { expectToKeepVolumes } from '../cli/image-volumes.ts';
 import { rehearseRelease } from '../cli/releases.ts';
 import { expectSecretsAndAccess } from '../cli/secrets-and-access.ts';
 import { FORMAT_2, runRelease } from '../compatibility/releases.ts';
@@ -93,6 +95,14 @@ describe('a lasting cluster', { timeout: 1_200_000 }, () => {
     await expectWholeLife({ ...cluster, image }, ({ slot }) =>
       cluster.kubectl('delete', 'pods,pvc', `--selector=skep.slot=${slot}`),
     );
+  });
+
+  it('keeps the VOLUMEs of an image on the disk', async () =>
+    expectToKeepVolumes({ ...(await openCluster(1)), image: BASE_IMAGE }));
+
+  it('pins a tag that only the nodes can resolve', async () => {
+    const image = `${REGISTRY}/lab/moving:latest`;
+    await expectToPinItsTag(await openCluster(1), image, () => run('docker', ['push', image]));
   });
 
   it('gets a new image of Skep from `skep upgrade`, also for its bootstrap node', async () => {

@@ -127,8 +127,9 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
     });
     const inside = (container: string, script: string) =>
       namespace.kubectl('exec', name, '-c', container, '--', 'sh', '-c', script);
-    const secrets = 'find /data /secret /var/run/secrets -type f -path "*agent*" -o -name token 2>&-; true';
-    await inside('agent', 'touch /data/slot/agent/token /data/slot/shared');
+    const secrets =
+      'find /data /skep-slot /secret /var/run/secrets -type f -path "*agent*" -o -name token 2>&-; true';
+    await inside('agent', 'touch /skep-slot/agent/token /data/slot/shared');
     // The first job creates the pipe between the two containers.
     await inside('agent', 'SCRIPT=true CONTAINER=program /.skep/busybox sh /.skep/proxy.sh');
     expect(await inside('program', `test -p /.skep/program.jobs && ls /data/slot/shared; ${secrets}`)).toBe(

@@ -2,6 +2,7 @@
 
 import { ClusterSpec } from '../cluster/cluster.ts';
 import { resolveGroups } from '../cluster/groups.ts';
+import { movableImagesOf } from '../cluster/image-pins.ts';
 import { type ClusterPlan, type PlannedChange, planChange, type RunningCluster } from '../cluster/plan.ts';
 import type { Revision } from '../cluster/revision.ts';
 import { runsProgram } from '../cluster/roles.ts';
@@ -85,7 +86,11 @@ export function planStackUpdate(
       refusal: `${obstacle} That brings the new version only if you first deploy with \`--set rollingUpdate=false\`, or with that property of the construct.`,
     };
   const estimatedMs = estimatedUpdateMs(running, planned);
-  if (estimatedMs < MAX_UPDATE_WAIT_MS) return { ...plan, estimatedMs };
+  // Only the control API asks the registry, and it does so during the deployment.
+  const onTags = movableImagesOf(declaration.spec)
+    .filter((image) => movableImagesOf(running.spec).includes(image))
+    .map((image) => `If the tag ${image} has moved, the deployment also brings its new image.`);
+  if (estimatedMs < MAX_UPDATE_WAIT_MS) return { ...plan, notes: [...plan.notes, ...onTags], estimatedMs };
   const updated = plan.replace.length + plan.restart.length;
   const advice =
     updated > 0 ? MANUAL_UPDATE_ADVICE : 'Increase maxUnavailable, or remove fewer nodes in each deployment.';

@@ -96,6 +96,8 @@ export const AgentConfig = z
     imageStopSignal: z.string().optional(),
     /** The same for its `VOLUME`s. */
     imageVolumes: z.array(z.string()).optional(),
+    /** The folders that the group lists beside those. */
+    volumes: z.array(z.string()).optional(),
     /** Set for a program: the time that the platform must allow for a shutdown of the machine. */
     shutdownMs: z.int().optional(),
     /** The key with which root on the machine checks each `imageGrant`. The launcher must keep it from the agent. */

@@ -14,9 +14,10 @@ interface AddedField {
   readonly format: number;
 }
 
-/** By the name of the field in a group, which is also its name in the command `run-program`. */
+/** By the name of the field in a group. A setting of the program has the same name in the command `run-program`. */
 export const addedFields = {
   preStop: { ability: 'pre-stop', format: 3 },
+  volumes: { ability: 'volumes', format: 3 },
 } as const satisfies Record<string, AddedField>;
 
 type FieldName = keyof typeof addedFields;

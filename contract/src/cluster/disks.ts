@@ -121,7 +121,9 @@ export const EmptyData = z.object({
     .string()
     .max(300)
     .optional()
-    .describe('A `VOLUME` to which the program has written instead.'),
+    .describe(
+      'A `VOLUME` to which the program has written instead. Only a machine of 0.1.0 has that outside its disk.',
+    ),
 });
 export type EmptyData = z.infer<typeof EmptyData>;
 
@@ -129,7 +131,7 @@ export const DiskUsage = z
   .object({
     usedBytes: z.number().min(0),
     totalBytes: z.number().min(0).describe('On a local runner, all nodes share the computer’s file system.'),
-    emptyData: EmptyData.optional().describe('Set while the program of an image has no file in `SKEP_DATA`.'),
+    emptyData: EmptyData.optional().describe('Set while the program of an image has no file on its disk.'),
     problem: z.string().max(300).optional().describe('Why the file system is smaller than its volume.'),
   })
   .meta({ id: 'DiskUsage' });
@@ -140,11 +142,11 @@ export function isNearlyFull(usage: DiskUsage | undefined): boolean {
   return usage !== undefined && usage.totalBytes > 0 && usage.usedBytes >= 0.9 * usage.totalBytes;
 }
 
-/** The warning for a program that keeps its data in a `VOLUME` of its image. */
+/** The warning for a machine of 0cddb55c whose program keeps its data in a `VOLUME`. */
 export function describeMisplacedData(slot: string, imageVolume: string): string {
   return (
-    `${slot} has written to ${imageVolume}, a VOLUME of its image, and its SKEP_DATA is empty. A new machine or image would lose that data. ` +
-    "Keep the image for now, and change the group's `command`: it must copy those files to $SKEP_DATA once, and then use that folder."
+    `${slot} has written to ${imageVolume}, a VOLUME of its image. Skep 0.1.0 has started its machine, so that folder is not on the disk, ` +
+    'and a new machine or image would lose it. Move it as in "Data in a VOLUME" of docs/how-to/upgrade-skep.md.'
   );
 }
 

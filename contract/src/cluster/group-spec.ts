@@ -15,6 +15,7 @@ import { StrategyFile, StrategyParams } from './strategy.ts';
 const MAX_GROUPS = 20;
 const MAX_IDENTITIES_PER_SUBNET = 250;
 const GROUPS_HINT = 'Give each group a name and fields, as in groups: { redis: { command: redis-server } }.';
+const VOLUMES_HINT = 'Write a list of absolute paths, such as [/var/lib/app].';
 const COUNT_HINT = 'Write a number of nodes, or a share of the peers such as 30%.';
 
 /** Selectors and metrics, such as `honestDownload`, already use these words. */
@@ -49,6 +50,19 @@ const programMachineFields = {
     .regex(/^\w[\w.-]{0,31}$/, 'Write the name of a user, such as postgres.')
     .optional()
     .describe('The user that owns `SKEP_DATA` and runs all commands of the group.'),
+  volumes: z
+    .array(
+      z
+        .string()
+        .regex(/^(\/[\w.@+-]+)+\/?$/, VOLUMES_HINT)
+        .max(200),
+      VOLUMES_HINT,
+    )
+    .max(10)
+    .optional()
+    .describe(
+      'Folders of the image to keep on the node’s disk, in addition to each `VOLUME` that it declares.',
+    ),
   secrets: SecretSources.optional().describe(
     'Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.',
   ),
@@ -165,6 +179,11 @@ const GroupSpec = z
     const rules = [
       [params && !strategy, 'params', 'only a strategy takes parameters: add strategy, or remove this field'],
       [image && build, 'build', 'Skep builds the image of this group: remove image, or remove this field'],
+      [
+        group.volumes && !(image ?? build),
+        'volumes',
+        'these are folders of an image: add image or build, or use SKEP_DATA',
+      ],
       [group.nat && attack, 'nat', 'an attacker cannot be behind a NAT: remove one of them'],
       [group.nat && group.public, 'public', 'nobody can call a node behind a NAT: remove one of them'],
       [strategy && attack, 'strategy', 'an attacker cannot have a strategy: remove one of them'],

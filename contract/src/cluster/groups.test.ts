@@ -77,6 +77,7 @@ const values = {
   region: ['us-east-1', 'eu-west-1'],
   image: ['a', 'b'],
   build: ['a', 'b'],
+  volumes: [['/a'], ['/b']],
   user: ['a', 'b'],
   secrets: [{ key: 'a' }, { key: 'b' }],
   instanceTypes: [['a'], ['b']],

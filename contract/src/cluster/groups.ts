@@ -12,6 +12,7 @@ import { diskGiBOf } from './disks.ts';
 import { packWith } from './group-files.ts';
 import { addressCounts, type GroupSpec, groupFields } from './group-spec.ts';
 import type { Role } from './identity.ts';
+import { type ImagePin, type ImagePins, pinOf } from './image-pins.ts';
 import {
   declaredGroup,
   groupSizes,
@@ -74,6 +75,8 @@ export interface NodeTemplate {
     readonly client: GroupSpec['client'];
     readonly attack: Omit<AttackConfig, 'index'> | undefined;
     readonly builtImage: BuiltImage | undefined;
+    /** That of `machine.image`. A node is outdated if it gets another one, but not if it gets its first. */
+    readonly pin: ImagePin | undefined;
     readonly zones: string[] | undefined;
     /** See `ClusterSpec.directory`. */
     readonly directory: string | undefined;
@@ -112,12 +115,12 @@ export type GroupsSpec = Omit<ClusterSpec, 'name'>;
 const MAX_UNAVAILABLE_PEERS = '25%';
 
 /** All groups of a spec, by name: `bootstrap`, `index`, the declared groups and `others`. Some may have no nodes. */
-export function resolveGroups(spec: GroupsSpec): ReadonlyMap<string, Group> {
+export function resolveGroups(spec: GroupsSpec, pins?: ImagePins): ReadonlyMap<string, Group> {
   const groups = [...groupSizes(spec)].map(([name, count]): Group => {
     const role = roleOfGroup(spec, name);
     const declared = declaredGroup(spec, name) ?? { count };
     const policy = policyOf(spec, role, declared);
-    const template = templateOf(spec, role, declared, policy);
+    const template = templateOf(spec, role, declared, policy, pinOf(pins, declared.image));
     const machine = { ...template.machine, ...networkOf(spec, name, publicAccessOf(spec, name)) };
     return { name, role, count, policy, template: { ...template, machine } };
   });
@@ -144,12 +147,19 @@ function policyOf(spec: GroupsSpec, role: Role, group: GroupSpec): GroupPolicy {
   };
 }
 
-function templateOf(spec: GroupsSpec, role: Role, group: GroupSpec, policy: GroupPolicy): NodeTemplate {
+function templateOf(
+  spec: GroupsSpec,
+  role: Role,
+  group: GroupSpec,
+  policy: GroupPolicy,
+  pin: ImagePin | undefined,
+): NodeTemplate {
   const builtImage = builtImageOf(group.build, spec.builds);
   const launch = {
     client: group.client,
     attack: group.attack && { behaviour: group.attack, ...addressCounts(group) },
     builtImage,
+    pin,
     zones: zoneNamesOf(spec.placement),
     directory: spec.directory,
     diskGiB: policy.diskGiB,
@@ -229,6 +239,8 @@ export function imagesOf(spec: GroupsSpec, joining: readonly string[] = []): str
 }
 
 export function describeMissingImage(image: string): string {
+  if (image.startsWith('sha256:'))
+    return `Docker has no image ${image} any more. Load it again, or apply a spec whose image exists.`;
   return (
     `Docker has no image ${image}, and Skep does not pull images. ` +
     `Run \`docker pull ${image}\`. To build it from a Dockerfile, replace \`image\` with \`build: FOLDER\`.`

@@ -11,6 +11,7 @@ import { type DiskPlan, Risk } from './disk-plan.ts';
 import { EmptyData, misplacedDataRefusal } from './disks.ts';
 import { type Group, type NodeTemplate, resolveGroups } from './groups.ts';
 import { GroupName, SlotName } from './identity.ts';
+import { describeMove, type ImagePins, isFixedImage, movedImages, PinsByVersion } from './image-pins.ts';
 import { hasPrograms, membersOf, Numbering, programGroups } from './members.ts';
 import { Owner, type Ownership, rulesOf } from './owner.ts';
 import { respellings } from './program-texts.ts';
@@ -61,6 +62,7 @@ export const RunningCluster = z.object({
   }).shape,
   /** By version: the specs that nodes still run, and the one before `spec`. */
   earlierSpecs: z.record(z.string(), ClusterSpec),
+  imagePins: PinsByVersion.optional(),
   /** See `LastNumbers`. */
   lastNumbers: z.record(z.string(), z.int()),
   /** The slots that have a disk, also those that were removed. */
@@ -237,11 +239,18 @@ function notesOnChecks(spec: ClusterSpec, slots: readonly string[]): string[] {
     );
 }
 
-/** `base` is the runner's part of the revision that new machines get. A runner may have none. */
+interface RunnerFacts {
+  /** The runner's part of the revision that new machines get. A runner may have none. */
+  readonly base: Revision | undefined;
+  readonly abilities: Abilities | undefined;
+  /** The pins for the new spec. Without them, the plan assumes that no tag has moved. */
+  readonly pins?: ImagePins | undefined;
+}
+
 export function planChange(
   running: RunningCluster,
   declaration: Declaration,
-  { base, abilities = {} }: { base: Revision | undefined; abilities: Abilities | undefined },
+  { base, abilities = {}, pins = running.imagePins?.[running.specVersion] }: RunnerFacts,
 ): PlannedChange | { readonly refusal: string } {
   const { spec, rollingUpdate = true, isRollback = false, maxNodes } = declaration;
   const refusal = changeRefusal(running, declaration, abilities);
@@ -256,7 +265,7 @@ export function planChange(
 
   const removed = new Set(sizes.remove);
   const staying = { ...running, nodes: running.nodes.filter(({ slot }) => !removed.has(slot)) };
-  const work = withLimit(planOutdated(staying, { spec, base }, rollingUpdate), maxNodes);
+  const work = withLimit(planOutdated(staying, { spec, base, pins }, rollingUpdate), maxNodes);
   const empty = staying.nodes
     .filter(({ slot, machine, isDeclared }) => machine === 'none' && (isDeclared || adopt.includes(slot)))
     .filter(({ slot }) => !running.stopped.includes(slot));
@@ -269,9 +278,10 @@ export function planChange(
     (rulesOf(declaration).opensPorts ? leftBehindRefusal(running, spec, work.stayOutdated) : undefined);
   // CloudFormation cannot follow the advice, and a rollback must at least repair the nodes that are down.
   if (unsafe !== undefined && !isRollback) return { refusal: unsafe };
+  const moves = movesOf(running, spec, pins);
   const plan = {
     ...work,
-    changed: [...new Set(specChanges(running.spec, spec).map(({ path }) => path))],
+    changed: [...new Set([...specChanges(running.spec, spec).map(({ path }) => path), ...moves.paths])],
     add,
     adopt,
     replace: [...work.replace, ...empty.map(({ slot }) => ({ slot, parts: ['machine'] }))],
@@ -289,6 +299,7 @@ export function planChange(
   const notes = [
     ...notesOn(plan, running, spec, abilities),
     ...respellings(running.spec, spec),
+    ...moves.notes,
     ...notesOnData(plan, running),
     ...notesOnAccess(spec, declaration.owner, running.spec),
   ];
@@ -301,6 +312,17 @@ export function planChange(
     givenUp: givenUp.map(({ slot }) => slot),
     obstacle,
     plan: withFormat({ ...plan, notes }, spec, running.format),
+  };
+}
+
+/** The fields of the spec whose tags have moved since its last version, and a sentence about each tag. */
+function movesOf({ imagePins, specVersion }: RunningCluster, spec: ClusterSpec, pins: ImagePins = {}) {
+  const before = imagePins?.[specVersion];
+  const moved = movedImages(before, pins);
+  const groups = Object.entries(spec.groups ?? {}).filter(([, { image }]) => moved.includes(image!));
+  return {
+    paths: groups.map(([name]) => `groups.${name}.image`),
+    notes: moved.map((name) => describeMove(name, before![name]!, pins[name]!)),
   };
 }
 
@@ -467,6 +489,14 @@ function goesBack(
 interface Wanted {
   readonly spec: ClusterSpec;
   readonly base: Revision | undefined;
+  /** By default, those of the stored spec. */
+  readonly pins?: ImagePins | undefined;
+}
+
+/** Whether a machine that was launched with `image` has that of its template. The pin may be unknown yet. */
+function hasImageOf({ machine, launch: { pin } }: NodeTemplate, image: string | undefined): boolean {
+  if (image === undefined || machine.image === undefined) return false;
+  return pin ? image === pin.image : isFixedImage(image) && !isFixedImage(machine.image);
 }
 
 /** The differences between a node and its group in the wanted spec. `own` is the template that it has. */
@@ -493,7 +523,9 @@ export function changesOf(
   const canPull = followsImage && node.machine === 'up' && group?.template.machine.image !== undefined;
   const changes = [
     ...ofRunner
-      .filter((part) => !(followsImage && part === 'groupImage'))
+      .filter(
+        (part) => part !== 'groupImage' || !(followsImage || hasImageOf(own, node.revision?.groupImage)),
+      )
       .map((part): NodeChange => ({ part, effect: 'replace' })),
     ...(group === undefined ? [] : templateChanges(own, group.template, group.role)).map(
       (change): NodeChange =>
@@ -521,14 +553,16 @@ export function remedyFor(changes: readonly NodeChange[]): NodeChange['effect'] 
 
 /** Sorts the outdated nodes by their remedies. A stopped one stays outdated, and without `rollingUpdate` all do. */
 export function planOutdated(
-  { spec: current, specVersion, earlierSpecs, nodes, stopped, pullsImages }: RunningCluster,
-  { spec, base }: Wanted,
+  { spec: current, specVersion, earlierSpecs, nodes, stopped, pullsImages, imagePins }: RunningCluster,
+  { spec, base, pins = imagePins?.[specVersion] }: Wanted,
   rollingUpdate = true,
 ): Pick<ClusterPlan, 'restart' | 'replace' | 'stayOutdated'> {
   const work: ReturnType<typeof planOutdated> = { restart: [], replace: [], stayOutdated: [] };
-  const wanted = resolveGroups(spec);
+  const wanted = resolveGroups(spec, pins);
   const specs = Object.entries<ClusterSpec>({ ...earlierSpecs, [String(specVersion)]: current });
-  const versions = new Map(specs.map(([version, each]) => [Number(version), resolveGroups(each)]));
+  const versions = new Map(
+    specs.map(([version, each]) => [Number(version), resolveGroups(each, imagePins?.[version])]),
+  );
   for (const node of nodes) {
     const own = versions.get(node.specVersion)!.get(node.group)!.template;
     const changes = changesOf(node, own, { group: wanted.get(node.group), base, pullsImages });
@@ -546,7 +580,9 @@ const noteOn = (text: string, slots: readonly string[]) =>
 function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster): string[] {
   const disks = new Set(running.disks);
   const hasDisk = (slot: string) => disks.has(slot);
-  const empty = new Set(running.nodes.filter(({ emptyData }) => emptyData).map(({ slot }) => slot));
+  const empty = new Set(
+    running.nodes.filter(({ emptyData }) => emptyData && !emptyData.imageVolume).map(({ slot }) => slot),
+  );
   const ending = [...plan.replace.map(({ slot }) => slot), ...plan.remove].filter(runsProgram);
   return [
     ...noteOn('These nodes keep their disks until `skep disks delete`', plan.remove.filter(hasDisk)),
@@ -555,7 +591,7 @@ function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster):
       ending.filter((slot) => !hasDisk(slot)),
     ),
     ...noteOn(
-      'SKEP_DATA is empty on these nodes, and the files in all other folders end with the container',
+      'These programs have no file in SKEP_DATA or a VOLUME, and all other folders end with the container',
       [...slotsLeavingContainers(plan), ...plan.remove].filter((slot) => empty.has(slot)),
     ),
   ];

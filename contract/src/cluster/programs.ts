@@ -313,6 +313,11 @@ export const ProgramStatus = z
       .optional()
       .describe('The container of that start, once the machine has changed its image.'),
     image: z.string().max(600).optional().describe('The image of that container.'),
+    imageDigest: z
+      .string()
+      .regex(/^sha256:[0-9a-f]{64}$/)
+      .optional()
+      .describe('On AWS, the digest of that image.'),
     download: z
       .object({ specVersion: z.int(), update: z.int().optional(), problem: z.string().max(400).optional() })
       .optional()

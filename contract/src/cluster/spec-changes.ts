@@ -142,8 +142,15 @@ export function templateChanges(
     ...changesIn('program', role === 'program' ? 'restart' : 'replace'),
     ...changesIn('machine', 'replace'),
   ];
+  if (hasMovedImage(before, after)) changes.push({ part: 'groupImage', effect: 'replace' });
   knownChanges.set(before, { after, changes });
   return changes;
+}
+
+/** Whether both templates name one tag, which stands for different images in them. */
+export function hasMovedImage(before: NodeTemplate, after: NodeTemplate): boolean {
+  const [old, wanted] = [before.launch.pin, after.launch.pin];
+  return before.machine.image === after.machine.image && !!old && !!wanted && old.image !== wanted.image;
 }
 
 /** A field in which two specs differ. `path` has the names that files use. */

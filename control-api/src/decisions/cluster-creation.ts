@@ -23,7 +23,10 @@ import { placementFor } from './placement.ts';
 import type { AboutRow, SlotPlace, SlotRow } from './rows.ts';
 
 /** What decides the rows of a new cluster. */
-export type NewCluster = { readonly spec: ClusterSpec } & Pick<AboutRow, 'project' | 'searchPaths'> &
+export type NewCluster = { readonly spec: ClusterSpec } & Pick<
+  AboutRow,
+  'project' | 'searchPaths' | 'imagePins'
+> &
   Ownership &
   RunnerSettings;
 

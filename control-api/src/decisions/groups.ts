@@ -9,6 +9,7 @@ import {
   type ClusterWideSpec,
   type Group,
   type GroupPolicy,
+  type ImagePins,
   type NodeTemplate,
   PROGRAM_STOP_MS,
   programGroups,
@@ -20,6 +21,7 @@ import type { ClusterState } from './decision.ts';
 import type { AboutRow, SlotRow } from './rows.ts';
 
 type Specs = Pick<ClusterState, 'about' | 'earlierSpecs'>;
+type LatestSpec = Pick<AboutRow, 'spec' | 'imagePins'> & Partial<Pick<AboutRow, 'specVersion'>>;
 type Versioned = Pick<SlotRow, 'group' | 'specVersion'>;
 
 /** A group without its template, because each of its slots may have another one. */
@@ -29,15 +31,22 @@ export type CurrentGroup = Omit<Group, 'template'>;
 export const declaredSpec = (stored: ClusterWideSpec): ClusterSpec => stored as ClusterSpec;
 
 /** A cache, because each report needs its slot's settings. */
-const knownGroups = new WeakMap<ClusterWideSpec, ReadonlyMap<string, Group>>();
+const knownGroups = new WeakMap<
+  ClusterWideSpec,
+  { pins?: ImagePins | undefined; groups: ReadonlyMap<string, Group> }
+>();
 
-function groupsIn(spec: ClusterWideSpec): ReadonlyMap<string, Group> {
-  if (!knownGroups.has(spec)) knownGroups.set(spec, resolveGroups(declaredSpec(spec)));
-  return knownGroups.get(spec)!;
+function groupsIn(spec: ClusterWideSpec, pins: ImagePins | undefined): ReadonlyMap<string, Group> {
+  const known = knownGroups.get(spec);
+  if (known !== undefined && known.pins === pins) return known.groups;
+  const groups = resolveGroups(declaredSpec(spec), pins);
+  knownGroups.set(spec, { pins, groups });
+  return groups;
 }
 
 function ownGroups({ about, earlierSpecs }: Specs, { specVersion }: Versioned): ReadonlyMap<string, Group> {
-  return groupsIn(earlierSpecs.get(String(specVersion)) ?? about.spec);
+  const earlier = earlierSpecs.get(String(specVersion));
+  return earlier ? groupsIn(earlier, about.imagePins?.[specVersion]) : targetGroups(about);
 }
 
 /** The template that the slot's machines get. Healing keeps it, and only an update or an operator gives the slot a later one. */
@@ -47,19 +56,19 @@ export function templateOf(state: Specs, slot: Versioned): NodeTemplate {
 
 /** The slot's group in the latest spec. A group that has left the spec stays as it was in the slot's version. */
 export function groupOf(state: Specs, slot: Versioned): CurrentGroup {
-  return groupsIn(state.about.spec).get(slot.group) ?? ownGroups(state, slot).get(slot.group)!;
+  return targetGroups(state.about).get(slot.group) ?? ownGroups(state, slot).get(slot.group)!;
 }
 
 export const policyOf = (state: Specs, slot: Versioned): GroupPolicy => groupOf(state, slot).policy;
 
 /** The groups of the latest spec, by name. */
-export function currentGroups({ spec }: Pick<AboutRow, 'spec'>): ReadonlyMap<string, CurrentGroup> {
-  return groupsIn(spec);
+export function currentGroups(about: LatestSpec): ReadonlyMap<string, CurrentGroup> {
+  return targetGroups(about);
 }
 
 /** The groups of the latest spec, with the templates that new slots get, and that an update will bring to the others. */
-export function targetGroups({ spec }: Pick<AboutRow, 'spec'>): ReadonlyMap<string, Group> {
-  return groupsIn(spec);
+export function targetGroups({ spec, specVersion = 1, imagePins }: LatestSpec): ReadonlyMap<string, Group> {
+  return groupsIn(spec, imagePins?.[specVersion]);
 }
 
 /** The groups of programs that a slot's program knows: those of the latest spec, and those of its own version. */

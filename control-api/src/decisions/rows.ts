@@ -18,6 +18,7 @@ import {
   MachinePlacement,
   NewUpdate,
   NodeState,
+  PinsByVersion,
   RedeploymentView,
   Revision,
   type RingConfiguration,
@@ -62,8 +63,12 @@ export const AboutRow = ClusterView.pick({
   /** The latest spec, as it was declared. For the settings of a slot, see groups.ts. */
   spec: StoredSpec,
   specVersion: z.number(),
-  /** The latest deployment: the time that identifies it, and its update if it needed one. */
-  deployment: z.object({ declaredAtMs: z.number(), update: z.number().optional() }).optional(),
+  /** The latest deployment: the time that identifies it, its update if it needed one, and the version of the spec before it. */
+  deployment: z
+    .object({ declaredAtMs: z.number(), update: z.number().optional(), fromVersion: z.number().optional() })
+    .optional(),
+  /** For each stored version of the spec. */
+  imagePins: PinsByVersion.optional(),
   state: z.enum(['active', 'deleting']),
   /** When the user has asked to delete the cluster together with its disks. */
   deletesDisksAtMs: z.number().optional(),

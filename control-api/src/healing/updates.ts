@@ -18,6 +18,7 @@ import { allocateSlot } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { Disks } from '../clusters/disks.ts';
+import { adoptImages, resolveImages } from '../clusters/images.ts';
 import { readMachineLog } from '../clusters/machine-log.ts';
 import type { Secrets } from '../clusters/secrets.ts';
 import { answerOf, type ClusterState, put } from '../decisions/decision.ts';
@@ -109,10 +110,17 @@ export class Updates {
     request: ApplyRequest,
     check: (plan: ClusterPlan) => Promise<Checked>,
   ): Promise<Applied & { readonly checked: Checked }> {
-    const { clusters, secrets } = this.#components;
-    await Promise.all([this.#refreshRevision(record), this.#compareSecrets(record)]);
+    const { clusters, launcher, secrets } = this.#components;
+    const [resolutions] = await Promise.all([
+      resolveImages(launcher, request.spec),
+      adoptImages(this.#components, record),
+      this.#refreshRevision(record),
+      this.#compareSecrets(record),
+    ]);
     const apply = (asked: ApplyRequest) =>
-      clusters.transact(record, (state, now) => decideApply(state, asked, this.#input(record, now), now));
+      clusters.transact(record, (state, now) =>
+        decideApply(state, { ...asked, resolutions }, this.#input(record, now), now),
+      );
     const { plan } = await apply({ ...request, isDryRun: true });
     const checked = await check(plan);
     // Running machines have their secrets. A check of those could block a rollback that has nothing to do.
@@ -148,6 +156,7 @@ export class Updates {
     const ageMs = clusters.now() - (this.#refreshedAtMs.get(record) ?? -Infinity);
     if (ageMs >= (isUpdating(record.update) ? REFRESH_IN_UPDATE_MS : REFRESH_MS))
       await this.#refreshRevision(record);
+    if (this.#components.launcher.resolveImage) await adoptImages(this.#components, record);
     for (let steps = 0; steps < MAX_STEPS_PER_TICK; steps++) {
       const { update } = record;
       if (update === undefined || !isUpdating(update) || this.#timer === undefined) return;

@@ -28,7 +28,9 @@ import { toHex } from '@skep/host/bytes';
 import { allocate } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { gone } from '../clusters/clusters.ts';
+import { resolveImages } from '../clusters/images.ts';
 import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
+import { firstPins } from '../decisions/image-pins.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { updateView } from '../decisions/updates/update-row.ts';
 import { badRequest } from '../seedbox/sources.ts';
@@ -100,6 +102,7 @@ export function createSpecHandlers(
       run,
       project,
       searchPaths: searchPath === undefined ? undefined : { 1: searchPath },
+      imagePins: firstPins(await resolveImages(launcher, spec)),
       ...runnerSettingsOf(spec, rulesOf({ owner, run }), launcher.abilities),
     };
     const uid = toHex(host.random.bytes(16));

@@ -203,6 +203,10 @@ export interface Launcher {
   readonly nodeRanges?: readonly string[];
   /** Implemented by launchers that run a group's image, but never pull or build one. */
   hasImage?(image: string): Promise<boolean>;
+  /** Returns a name that cannot move for the image that a tag stands for now. Rejects with a sentence if the runner cannot tell. */
+  resolveImage?(image: string): Promise<string>;
+  /** Such a name for the image of a machine's group. Without this method, the agents report it. */
+  imageOf?(machine: MachineRef): Promise<string | undefined>;
   /** The image of each container in a cluster. */
   images?(clusterUid: string): Promise<readonly { name: string; digest: string }[]>;
   /** The revision that a new machine gets now, without the parts that its cluster's spec decides. */

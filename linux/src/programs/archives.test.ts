@@ -13,17 +13,22 @@ describe.each(['GNU', 'BusyBox'])(
   'with the tools of %s',
   { tags: ['needs-gnu-tar', 'needs-busybox'] },
   (tools) => {
-    function openNode() {
+    function openNode({ hasVolume = false } = {}) {
       const root = mkdtempSync(join(tmpdir(), 'skep-archives-'));
       onTestFinished(() => rmSync(root, { recursive: true }));
       const shell = (script: string) => execFileSync('sh', ['-ec', script], { cwd: root });
       shell('mkdir bin data new; touch data/old1 data/old2 new/new1 new/new2');
       if (tools === 'BusyBox')
         shell('for name in tar find du stat sync; do ln -s "$(which busybox)" bin/$name; done');
+      const volumes = hasVolume ? join(root, 'skep-volumes') : '';
+      if (hasVolume)
+        shell(
+          'mkdir -p skep-volumes/a new/skep-volumes/a; touch skep-volumes/a/old3 new/skep-volumes/a/new3',
+        );
       const local = localPrograms();
       const programs: Programs = {
         ...local,
-        start: (spec) => local.start({ ...spec, env: { PATH: `${root}/bin:$PATH` } }),
+        start: (spec) => local.start({ ...spec, env: { PATH: `${root}/bin:$PATH`, SKEP_VOLUMES: volumes } }),
       };
       const place = { directory: join(root, 'data'), path: '.' };
       const newAgent = () => tarArchives(root, false);
@@ -40,14 +45,17 @@ describe.each(['GNU', 'BusyBox'])(
         });
         return announced;
       }
-      const files = () => shell('ls -A data | xargs').toString().trim();
+      const files = () =>
+        shell(`(ls -A data${hasVolume ? '; ls -A skep-volumes/a' : ''}) | xargs`)
+          .toString()
+          .trim();
       return { root, shell, programs, place, newAgent, restore, backUp, files };
     }
 
-    it('has all old or all new files, whenever the machine dies', async () => {
+    it('has all old or all new files, whenever the machine dies, also in a VOLUME', async () => {
       const found = new Set<string>();
-      for (let moves = 0; !found.has('new1 new2'); moves++) {
-        const { root, shell, programs, place, newAgent, restore, files } = openNode();
+      for (let moves = 0; !found.has('new1 new2 new3') && moves < 20; moves++) {
+        const { root, shell, programs, place, newAgent, restore, files } = openNode({ hasVolume: true });
         // This `mv` moves one entry at a time, and kills the script after some of them.
         shell(`echo ${moves} >left; cat >bin/mv <<'END'
 #!/bin/bash
@@ -66,7 +74,7 @@ chmod +x bin/mv`);
         shell('rm bin/mv');
         await newAgent().whenSettled(programs, place, async () => found.add(files()));
       }
-      expect([...found]).toEqual(['old1 old2', 'new1 new2']);
+      expect([...found]).toEqual(['old1 old2 old3', 'new1 new2 new3']);
     });
 
     it('leaves nothing behind when a folder gets a new name', async () => {

@@ -2,9 +2,10 @@
 import { closeSync, constants, openSync } from 'node:fs';
 import { open, readFile, rm, writeFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
-import { dirname, isAbsolute, join } from 'node:path';
+import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { SerialQueue } from '@skep/host/timing';
+import { VOLUMES_FOLDER } from './container-layout.ts';
 import { startScript, withPipe } from './named-pipes.ts';
 import type { ArchivePlace, Archives, ArchiveTarget, Program, Programs } from './programs.ts';
 
@@ -18,11 +19,12 @@ const END_BYTES = 1_024;
 export function tarArchives(folder: string, isImage: boolean, diskFolder = folder): Archives {
   const recordFile = join(diskFolder, 'unfinished-copy');
   const queue = new SerialQueue();
-  const start = (
-    programs: Programs,
-    { directory, container }: Omit<ArchivePlace, 'path'>,
-    args: readonly string[],
-  ) => startScript(programs, isImage, ['skep-archive.sh', ...args], { directory, container });
+  function start(programs: Programs, place: ArchivePlace & { name?: string }, args: readonly string[]) {
+    const { directory, container, path, name = '.' } = place;
+    const isAllData = isImage && resolve(directory, path, name) === directory;
+    const env = { SKEP_VOLUMES: isAllData ? join(directory, '..', VOLUMES_FOLDER) : '' };
+    return startScript(programs, isImage, ['skep-archive.sh', ...args], { directory, container, env });
+  }
 
   async function settle(programs: Programs, place: Omit<ArchivePlace, 'path'>): Promise<void> {
     const record = await readFile(recordFile, 'utf8').catch((error) =>
@@ -32,7 +34,8 @@ export function tarArchives(folder: string, isImage: boolean, diskFolder = folde
     // The copy begins only after its record is complete.
     const [path = '', name = '', id = '', end] = record.split('\0');
     if (end !== undefined) {
-      const { program } = await start(programs, place, ['clean', '', absolute({ ...place, path }), name, id]);
+      const target = { ...place, path, name };
+      const { program } = await start(programs, target, ['clean', '', absolute(target), name, id]);
       await requireSuccess(program).catch((error) => {
         throw new Error(`Skep cannot undo an unfinished copy to ${path}. ${error.message}`);
       });

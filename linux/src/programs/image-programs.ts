@@ -11,8 +11,6 @@ import { guardedPrograms } from './local-programs.ts';
 import type { Programs } from './programs.ts';
 import { exportsOf, quote } from './shell.ts';
 
-/** Both containers have this folder. The Dockerfile fills it. */
-
 /** The image may run as any user. The caller must let that user write to the folders in a `ProgramSpec`. */
 export function imagePrograms(): Programs {
   return guardedPrograms({

@@ -8,14 +8,15 @@ export function imageService(path: string): ImageService {
     const socket = createConnection({ path, ...(signal && { signal }) });
     socket.write(`${JSON.stringify(request)}\n`);
     const answer = await text(socket);
-    const { container, error = 'The instance’s service for images has not answered.' } = JSON.parse(
+    const { result, error = 'The instance’s service for images has not answered.' } = JSON.parse(
       answer || '{}',
     );
-    if (container === undefined) throw new Error(error);
-    return container;
+    if (result === undefined) throw new Error(error);
+    return result;
   }
   return {
     prepare: (request, signal) => ask({ action: 'prepare', ...request }, signal),
+    identify: (image) => ask({ action: 'identify', image }),
     use: async () => {
       await ask({ action: 'use' });
     },

@@ -180,4 +180,6 @@ export interface ImageService {
   ): Promise<string>;
   /** Makes the prepared container the one in use. This removes the other one, and ends its processes. */
   use(): Promise<void>;
+  /** Returns the digest of an image that the machine has pulled. */
+  identify(image: string): Promise<string>;
 }

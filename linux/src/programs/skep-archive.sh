@@ -9,6 +9,9 @@
 #   left       The new files are moving into the target.
 #   replaced   The copy is complete.
 # `clean` undoes a copy that is not complete, and deletes the temporary files. It can be interrupted and repeated.
+#
+# In a copy of a whole SKEP_DATA, SKEP_VOLUMES names the folder with the VOLUMEs of the image. `pack` adds it as a second entry.
+# `commit` exchanges those VOLUMEs that the copy has in its folder skep-volumes.
 
 step=$1 pipe=$2 path=$3 name=$4 id=$5 replace=$6
 # BusyBox ignores these options, and always behaves like this.
@@ -28,18 +31,20 @@ if [ "$step" = pack ]; then
   [ "$source" != / ] || fail 'Name a folder below /.'
   cd "${source%/*}/" || exit 2
   entry=./${source##*/}
-  special=$(find "$source" ! -type f ! -type d ! -type l -print -quit 2>/dev/null)
+  set -- "$entry"
+  [ ! -d "${SKEP_VOLUMES-}" ] || set -- "$entry" ./skep-volumes
+  special=$(find "$source" ${2:+"$SKEP_VOLUMES"} ! -type f ! -type d ! -type l -print -quit 2>/dev/null)
   [ -z "$special" ] || fail "$special is not a file, a folder or a link. Delete it, or copy the other files."
   # The tar of BusyBox does not notice that a file changes.
-  fingerprint() { find "$entry" -exec stat -c '%i %s %z %n' {} + 2>/dev/null | md5sum; }
-  before=$(fingerprint)
-  bytes=$(du -sb "$entry" 2>/dev/null | head -n 1 | cut -f 1)
-  count=$(find "$entry" 2>/dev/null | wc -l)
+  fingerprint() { find "$@" -exec stat -c '%i %s %z %n' {} + 2>/dev/null | md5sum; }
+  before=$(fingerprint "$@")
+  bytes=$(du -scb "$@" 2>/dev/null | tail -n 1 | cut -f 1)
+  count=$(find "$@" 2>/dev/null | wc -l)
   exec 5>"$pipe"
   echo "open $((bytes + 512 * count))"
-  tar -cf - "$entry" >&5
+  tar -cf - "$@" >&5
   status=$?
-  [ "$(fingerprint)" = "$before" ] || fail "$path has changed during the copy. Stop the program, or copy a snapshot."
+  [ "$(fingerprint "$@")" = "$before" ] || fail "$path has changed during the copy. Stop the program, or copy a snapshot."
   exit "$status"
 fi
 
@@ -55,6 +60,13 @@ move_content() {
   entries "$1" -exec sh -c 'mv "$@" "$0"' "$2" {} + && ! has_entries "$1" && flush
 }
 advance() { mv "$staging/$1" "$staging/$2" && flush; }
+# Moves the content of each VOLUME in the copy from its folder in $1 to its folder in $2.
+move_volumes() {
+  [ -d "$staging/volumes" ] || return 0
+  for each in $(entries "$staging/volumes" -type d); do
+    mkdir -p "$1/${each##*/}" "$2/${each##*/}" && move_content "$1/${each##*/}" "$2/${each##*/}" || return
+  done
+}
 
 if [ "$step" = clean ]; then
   # The copy may have created PATH, so its present state does not show where the temporary files are.
@@ -62,10 +74,13 @@ if [ "$step" = clean ]; then
     staging=$folder/.skep-copy-$id
     [ -d "$staging" ] || continue
     if [ -d "$staging/left" ]; then
-      { move_content "$folder" "$staging/new/$name" && advance left leaving; } || fail "The old files are in $staging/left."
+      {
+        move_volumes "${SKEP_VOLUMES-}" "$staging/volumes" && move_content "$folder" "$staging/new/$name" && advance left leaving
+      } || fail "The old files are in $staging/left."
     fi
     if [ -d "$staging/leaving" ]; then
       move_content "$staging/leaving" "$folder" || fail "Some old files are in $staging/leaving."
+      move_volumes "$staging/old-volumes" "${SKEP_VOLUMES-}" || fail "Some old files are in $staging/old-volumes."
     fi
     # A file may have hard links outside the copy, so only folders get other modes.
     find "$staging" -type d ! -perm -700 -exec chmod u+rwx {} \;
@@ -101,12 +116,23 @@ commit)
   if [ -d "$target" ]; then
     [ -d "$copy" ] || fail "$target is a folder, so a file cannot replace it."
     # An empty source is more likely a failed backup than a wish to lose the files.
-    if has_entries "$target" && [ -z "$(find "$copy/" ! -type d -print -quit)" ]; then
+    first_file=$(find "$copy/" ! -type d -print -quit)
+    if has_entries "$target" && [ -z "$first_file" ]; then
       fail "The copy has no files, so it does not replace those in $target."
     fi
-    chmod u+rwx "$copy" && mkdir "$staging/leaving" && flush || exit 2
-    move_content "$target" "$staging/leaving" 2>/dev/null || fail "The program's user cannot remove the files in $target."
-    advance leaving left && move_content "$copy" "$target" && advance left replaced
+    chmod u+rwx "$copy" || exit 2
+    if [ -n "${SKEP_VOLUMES-}" ] && [ -d "$copy/skep-volumes" ]; then
+      if [ -n "$(find "$SKEP_VOLUMES" -mindepth 2 -print -quit 2>/dev/null)" ]; then
+        [ -n "$replace" ] || fail "A VOLUME of the image has files. To delete them and put the copy in their place, add --replace."
+        [ -n "$first_file" ] || fail "The copy has no files, so it does not replace those in the VOLUMEs of the image."
+      fi
+      mv "$copy/skep-volumes" "$staging/volumes" || exit 2
+    fi
+    mkdir "$staging/leaving" && flush || exit 2
+    {
+      move_content "$target" "$staging/leaving" && move_volumes "${SKEP_VOLUMES-}" "$staging/old-volumes"
+    } 2>/dev/null || fail "The program's user cannot remove the files in $target."
+    advance leaving left && move_content "$copy" "$target" && move_volumes "$staging/volumes" "${SKEP_VOLUMES-}" && advance left replaced
   else
     [ ! -d "$copy" ] || [ ! -e "$target" ] || fail "$target is a file, so a folder cannot replace it."
     flush && mv -f "${copy%/.}" "$target" && flush

@@ -1,13 +1,17 @@
-"""Runs a group's image on an EC2 instance, as root: `skep-images.py IMAGE OPTION...`.
+"""Runs a group's image on an EC2 instance, as root: `skep-images.py IMAGE VOLUMES OPTION...`.
 
 It starts IMAGE as an idle container with these options of `docker run`, and the agent then starts the program in it
 (see image-programs.ts). If the instance has a key, this stays in the background, and lets the agent change the image.
+
+Only the instance can read the image, so this adds the parts of node-containers.ts that depend on it. VOLUMES has the
+folders that the group lists beside the image's own, with colons between them.
 
 The program can take its agent over, so no request is trusted. A request names only an image, and needs a grant from
 the control API. Each request and each answer is one line of JSON:
 
     {"action": "prepare", "image", "specVersion", "imageGrant"}  Pulls the image, and starts a new, second container.
     {"action": "use"}  Removes the first container, and all images except for those of these two.
+    {"action": "identify", "image"}  Returns the digest of a pulled image.
 
 Amazon Linux 2023 has Python 3.9.
 """
@@ -17,6 +21,7 @@ from __future__ import annotations
 import hmac
 import json
 import os
+import re
 import select
 import socket
 import subprocess
@@ -25,11 +30,14 @@ import tempfile
 import time
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 # The user data writes these two files. See lambdas/src/node-containers.ts.
 KEY = Path("/usr/local/lib/skep/image-key")
 PULL = "/usr/local/lib/skep/pull"
 SOCKET = "/var/lib/skep/machine/images.sock"
+# Only root can change this folder. It has a mount for each folder of a VOLUME.
+MOUNTS = Path("/var/lib/skep/volumes")
 PULL_SECONDS = 600
 REQUEST_SECONDS = 5
 MAX_REQUEST_BYTES = 4_096
@@ -68,8 +76,58 @@ def pull(image: str, agent: socket.socket) -> None:
             raise Refusal(f"The pull did not end within {PULL_SECONDS} s." if has_timed_out else lines[-1])
 
 
+def inspect(image: str, field: str) -> Any:
+    return json.loads(docker("image", "inspect", "--format", f"{{{{json .{field}}}}}", image))
+
+
+def kept_volumes(paths: list[str]) -> dict[str, str]:
+    """Returns the name of the folder for each path."""
+    plain = {"/".join(part for part in path.split("/") if part not in ("", ".", "..")) for path in paths}
+    kept = sorted(path for path in plain if not re.match(r"(proc|sys|dev)(/|$)|$", path))
+    return {f"/{path}": quote(path, safe="/!*'()").replace("_", "%5F").replace("/", "_") for path in kept}
+
+
+def mount_safely(root: str, name: str) -> Path:
+    """The running program could replace the folder by a link to the instance's own files, after any check of its path."""
+    target = MOUNTS / name
+    if target.exists():
+        return target
+    flags = os.O_DIRECTORY | os.O_NOFOLLOW
+    parent = os.open(f"{root}/skep-volumes", flags)
+    folder = os.open(name, flags, dir_fd=parent)
+    target.mkdir(parents=True)
+    source = f"/proc/self/fd/{folder}"
+    try:
+        subprocess.run(["mount", "--no-canonicalize", "--bind", source, target], pass_fds=[folder], check=True)
+    except subprocess.CalledProcessError:
+        target.rmdir()
+        raise
+    finally:
+        os.close(folder)
+        os.close(parent)
+    return target
+
+
+def with_volumes(image: str, options: list[str], volumes: dict[str, str]) -> list[str]:
+    """Creates the folders of the VOLUMEs beside SKEP_DATA, and returns the options that mount them."""
+    if not volumes:
+        return options
+    if "/data" in volumes:
+        options = [option for option in options if ",target=/data/" not in option]
+    sources = {target: source for source, target in re.findall(r"source=([^,]+),target=(\S+)", " ".join(options))}
+    root = "/skep-disk" if "/skep-disk" in sources else "/skep-slot"
+    docker(
+        *["run", "--pull", "never", "--rm", "--no-healthcheck", *options],
+        *["--entrypoint", "/.skep/busybox", image, "sh", "/.skep/volumes.sh", "create", root],
+        *[word for pair in volumes.items() for word in pair],
+    )
+    mounts = {path: mount_safely(sources[root], name) for path, name in volumes.items()}
+    return [*options, *[f"--mount=type=bind,source={source},target={path}" for path, source in mounts.items()]]
+
+
 class Images:
-    def __init__(self, first: str, options: list[str]) -> None:
+    def __init__(self, first: str, listed_volumes: list[str], options: list[str]) -> None:
+        self.listed_volumes = listed_volumes
         self.options = options
         self.container = "program"
         self.current = first
@@ -84,15 +142,15 @@ class Images:
         return "program-2" if self.container == "program" else "program"
 
     def start(self, container: str, image: str) -> None:
-        config = json.loads(docker("image", "inspect", "--format", "{{json .Config}}", image))
+        config = inspect(image, "Config")
+        volumes = kept_volumes([*(config.get("Volumes") or []), *self.listed_volumes])
         variables = {
             "SKEP_CONTAINER": container,
             "SKEP_STOP_SIGNAL": config.get("StopSignal") or "",
-            "SKEP_VOLUMES": ":".join(config.get("Volumes") or []),
         }
         docker(
             *["run", "--pull", "never", "--detach", "--no-healthcheck", "--name", f"skep-{container}"],
-            *self.options,
+            *with_volumes(image, self.options, volumes),
             *[f"--env={name}={value}" for name, value in variables.items()],
             *["--entrypoint", "/.skep/busybox", image, "sh", "/.skep/companion.sh"],
             *(config.get("Entrypoint") or []),
@@ -127,6 +185,17 @@ class Images:
             self.keep_only(self.current, self.previous)
         return self.container
 
+    def identify(self, image: str) -> str:
+        digests = inspect(image, "RepoDigests") if image in self.pulled else []
+        if not digests:
+            raise Refusal("This instance has not pulled that image.")
+        return str(digests[0]).rpartition("@")[2]
+
+    def perform(self, request: dict[str, Any], agent: socket.socket) -> str:
+        if request["action"] == "identify":
+            return self.identify(str(request["image"]))
+        return self.use() if request["action"] == "use" else self.prepare(request, agent)
+
     def keep_only(self, *images: str) -> None:
         for image in self.pulled.difference(images):
             remove("rmi", image)
@@ -137,14 +206,14 @@ def answer(images: Images, agent: socket.socket) -> None:
     agent.settimeout(REQUEST_SECONDS)
     request = json.loads(agent.makefile("rb").readline(MAX_REQUEST_BYTES))
     try:
-        result = {"container": images.use() if request["action"] == "use" else images.prepare(request, agent)}
+        result = {"result": images.perform(request, agent)}
     except Refusal as refusal:
         result = {"error": str(refusal)}
     agent.sendall(json.dumps(result).encode() + b"\n")
 
 
 def main() -> None:
-    images = Images(sys.argv[1], sys.argv[2:])
+    images = Images(sys.argv[1], sys.argv[2].split(":"), sys.argv[3:])
     if not KEY.exists():
         return
     listener = socket.socket(socket.AF_UNIX)

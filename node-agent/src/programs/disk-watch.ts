@@ -1,38 +1,26 @@
-/** Measures a program's disk, and notices if the program keeps its data somewhere else. */
-import { type DiskUsage, describeMisplacedData, type EmptyData } from '@skep/contract/cluster/disks';
-import { defined } from '@skep/contract/unknown-values';
+/** Measures a program's disk, and notices while the program of an image has nothing on it. */
+import type { DiskUsage } from '@skep/contract/cluster/disks';
 import { sleep } from '@skep/host/timing';
-import { findData } from '@skep/linux';
+import { hasData } from '@skep/linux';
 import type { MachineContext } from '../ports/service.ts';
 
 /** Most programs create their files right after the start, so the first checks come quickly. */
 const intervals = { firstMs: 250, maxMs: 5_000 };
 
-/** Create it before the program's first start. */
+type DataPlace = Parameters<typeof hasData>[1];
+
 export class DiskWatch {
   /** Undefined before the first measurement. */
   usage: DiskUsage | undefined;
   readonly #context: MachineContext;
-  readonly #dataFolder: string;
-  readonly #warn: (message: string) => void;
-  /** Files in a `VOLUME` that are older than this came with the image. */
-  #sinceMs: number;
-  #container: string | undefined;
+  readonly #place: () => DataPlace;
   #mayBeEmpty: boolean;
 
-  constructor(context: MachineContext, dataFolder: string, warn: (message: string) => void) {
+  constructor(context: MachineContext, place: () => DataPlace) {
     this.#context = context;
-    this.#dataFolder = dataFolder;
-    this.#warn = warn;
-    this.#sinceMs = context.host.clock.wallTime();
-    // Without an image, a program has no VOLUME, and no other folder that ends with its machine.
+    this.#place = place;
+    // Without an image, a program has no other folder that ends with its machine.
     this.#mayBeEmpty = context.config.image !== undefined;
-  }
-
-  /** Call this before the program first starts in a new container. */
-  follow(container: string | undefined): void {
-    this.#container = container;
-    this.#sinceMs = this.#context.host.clock.wallTime();
   }
 
   /** Measures until `signal` aborts. Never rejects. */
@@ -45,23 +33,9 @@ export class DiskWatch {
   }
 
   async #measure(): Promise<void> {
-    const { config, measureDisk } = this.#context;
+    const { measureDisk, groupPrograms } = this.#context;
     const space = await measureDisk!();
-    const emptyData = this.#mayBeEmpty ? await this.#findEmptyData() : undefined;
-    this.#mayBeEmpty = emptyData !== undefined;
-    this.usage = defined({ ...space, emptyData });
-    if (emptyData?.imageVolume) this.#warn(describeMisplacedData(config.slot, emptyData.imageVolume));
-  }
-
-  async #findEmptyData(): Promise<EmptyData | undefined> {
-    const { config, groupPrograms } = this.#context;
-    const ignored = [config.dataDirectory, config.diskDirectory!] as const;
-    const place = await findData(groupPrograms!, {
-      dataFolder: this.#dataFolder,
-      sinceMs: this.#sinceMs,
-      ignored,
-      container: this.#container,
-    });
-    return place === this.#dataFolder ? undefined : defined({ imageVolume: place?.slice(0, 300) });
+    this.#mayBeEmpty &&= !(await hasData(groupPrograms!, this.#place()));
+    this.usage = { ...space, ...(this.#mayBeEmpty && { emptyData: {} }) };
   }
 }

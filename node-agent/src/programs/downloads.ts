@@ -16,6 +16,8 @@ export class Downloads {
   /** The image in use, and its container. That has no name while it is the machine's first one. */
   image: string | undefined;
   container: string | undefined;
+  /** The digest of that image, once the machine has told it. */
+  digest: string | undefined;
   readonly #context: MachineContext;
   readonly #closing: AbortSignal;
   /** The node has only one place for the next version, so the downloads take turns. */
@@ -93,7 +95,9 @@ export class Downloads {
       this.#nextFiles = undefined;
     }
     this.#packs = packs && String(packs);
-    if (images === undefined || image === this.image) return;
+    if (images === undefined) return;
+    this.digest = await images.identify(image!).catch(() => undefined);
+    if (image === this.image) return;
     this.image = image;
     this.container = this.#nextImage!.container;
     this.#nextImage = undefined;

@@ -365,7 +365,7 @@ describe('a program with data in a VOLUME', () => {
   it('never blocks the way back', async () => {
     const { lab, put, apply, machines } = await startWith('two');
     const { plan } = await put({ image: 'two' });
-    expect(plan.notes).toEqual([expect.stringMatching(/^SKEP_DATA is empty .*db-1, db-2/)]);
+    expect(plan.notes).toEqual([expect.stringMatching(/^These programs have no file .*db-1, db-2/)]);
     await lab.finish();
     expect(await apply({})).toMatchObject({ state: 'complete' });
     expect(await machines()).toBe('db-1@3 db-2@3');

@@ -36,6 +36,8 @@ export class Lab {
   isCutOff: (slot: string) => boolean = () => false;
   /** The disk as each program reports it. */
   usageOf: (machine: Machine) => DiskUsage | undefined = () => undefined;
+  /** The digest of its image as each program reports it. */
+  digestOf: (machine: Machine) => string | undefined = () => undefined;
   /** The time that a machine needs to pull an image. */
   pullMs = 3_000;
   /** Whether new machines have the agent of 0cddb55c. */
@@ -121,6 +123,7 @@ export class Lab {
     return new Machine(agent, {
       group: () => this.membersOf(prefixOf(slot)),
       usageOf: (machine) => this.usageOf(machine),
+      digestOf: (machine) => this.digestOf(machine),
       onReadyStop: () => this.onReadyStop?.(slot),
       pullMs: () => this.pullMs,
       onLaunch: () => this.onLaunch?.(slot),

@@ -12,6 +12,7 @@ import type { LifeInput, LifeOutput } from '../../../node-agent/src/programs/lif
 export const badCommands = ['crash', 'crash late', 'hang', 'exit', 'break quorum'];
 
 export interface Surroundings {
+  digestOf(machine: Machine): string | undefined;
   /** The machines of this one's group, with itself. */
   group(): Machine[];
   /** Called just before the control API stops a program that is ready. */
@@ -75,7 +76,9 @@ export class Machine {
     this.#endIfDue();
     this.#finishPull();
     this.#step({ kind: 'timer' });
-    const status = { ...this.#life.status(nowMs), image: this.images[0], download: this.#download };
+    const [image] = this.images;
+    const imageDigest = this.#surroundings.digestOf(this);
+    const status = { ...this.#life.status(nowMs), image, imageDigest, download: this.#download };
     const fields: Partial<Report> = this.#isProgram
       ? { program: { ...status, metrics: {}, disk: this.#surroundings.usageOf(this) } }
       : {};

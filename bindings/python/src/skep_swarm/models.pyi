@@ -267,6 +267,9 @@ class ClusterSpecGroupsReady(TypedDict):
     """
 
 
+ClusterSpecGroupsVolume: TypeAlias = str
+
+
 ClusterSpecGroupsInstanceType: TypeAlias = str
 
 
@@ -333,12 +336,12 @@ class DesiredState(TypedDict):
 
 class DiskUsageEmptyData(TypedDict):
     """
-    Set while the program of an image has no file in `SKEP_DATA`.
+    Set while the program of an image has no file on its disk.
     """
 
     imageVolume: NotRequired[str]
     """
-    A `VOLUME` to which the program has written instead.
+    A `VOLUME` to which the program has written instead. Only a machine of 0.1.0 has that outside its disk.
     """
 
 
@@ -350,7 +353,7 @@ class DiskUsage(TypedDict):
     """
     emptyData: NotRequired[DiskUsageEmptyData]
     """
-    Set while the program of an image has no file in `SKEP_DATA`.
+    Set while the program of an image has no file on its disk.
     """
     problem: NotRequired[str]
     """
@@ -671,6 +674,10 @@ class ProgramStatus(TypedDict):
     image: NotRequired[str]
     """
     The image of that container.
+    """
+    imageDigest: NotRequired[str]
+    """
+    On AWS, the digest of that image.
     """
     download: NotRequired[ProgramStatusDownload]
     """
@@ -1416,6 +1423,10 @@ class ClusterFileGroups(TypedDict):
     """
     The user that owns `SKEP_DATA` and runs all commands of the group.
     """
+    volumes: NotRequired[list[str]]
+    """
+    Folders of the image to keep on the node’s disk, in addition to each `VOLUME` that it declares.
+    """
     secrets: NotRequired[dict[str, str]]
     """
     Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.
@@ -1748,6 +1759,10 @@ class ClusterSpecGroups(TypedDict):
     user: NotRequired[str]
     """
     The user that owns `SKEP_DATA` and runs all commands of the group.
+    """
+    volumes: NotRequired[list[ClusterSpecGroupsVolume]]
+    """
+    Folders of the image to keep on the node’s disk, in addition to each `VOLUME` that it declares.
     """
     secrets: NotRequired[dict[str, str]]
     """

@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { type ApiClient, COPY_STALL_MS, copyHeaders, type NodeView } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { HostError } from '@skep/host';
+import { VOLUMES_FOLDER } from '@skep/linux';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError, usageError } from '../../basics/failure.ts';
@@ -112,6 +113,7 @@ export async function copyFromNode(context: Context, node: NodeFile, dest: strin
         `The copy has failed, and ${dest} is unchanged. ${reason}`,
       );
     });
+    takeVolumesIn(staging);
     moveInto(staging, target);
     return { dest: target, ...size };
   } finally {
@@ -139,6 +141,18 @@ function targetOf(name: string, dest: string): string {
 /** Joins paths as bytes, because a name need not be valid UTF-8. */
 const inside = (folder: string | Buffer, name: string | Buffer) =>
   Buffer.concat([folder, '/', name].map((part) => Buffer.from(part)));
+
+/** A copy of a whole `SKEP_DATA` has the `VOLUME`s of the image as a second entry. They become one of its folders. */
+function takeVolumesIn(staging: string): void {
+  const [data, volumes] = [join(staging, 'program'), join(staging, VOLUMES_FOLDER)];
+  const isFolder = (path: string) => fs.lstatSync(path, { throwIfNoEntry: false })?.isDirectory();
+  if (!isFolder(data) || !isFolder(volumes)) return;
+  if (fs.readdirSync(data).includes(VOLUMES_FOLDER))
+    throw usageError(
+      `The copy needs the name ${VOLUMES_FOLDER} for the image's VOLUMEs. Rename that entry of SKEP_DATA.`,
+    );
+  fs.renameSync(volumes, join(data, VOLUMES_FOLDER));
+}
 
 /** Gives the only entry of `staging` the path `target`. An existing folder stays, because it may be a mount point. */
 function moveInto(staging: string, target: string): void {

@@ -24,6 +24,7 @@ import {
   refuse,
   remove,
 } from '../decision.ts';
+import { choosePins, type Resolutions, withPins } from '../image-pins.ts';
 import type { AboutRow, NodeRecord, UpdateRow } from '../rows.ts';
 import { firstEdgesFor } from '../topology.ts';
 import { isFailing, type JudgedNode, judgeNodes, type Reports } from './health.ts';
@@ -38,6 +39,7 @@ export interface ApplyRequest extends Declaration {
   /** See `Disk`. */
   readonly project?: string | undefined;
   readonly searchPath?: string | undefined;
+  readonly resolutions?: Resolutions;
 }
 
 export interface Applied {
@@ -55,9 +57,10 @@ export function decideApply(
   const { name, specVersion } = state.about;
   const early = callerRefusal(state.about, request) ?? answerToOldDeployment(state, request);
   if (early !== undefined) return early;
-  const planned = planChange(runningCluster(state), request, { base: state.baseRevision, abilities });
+  const { pins, notes } = choosePins(state, request, request.resolutions ?? new Map(), now);
+  const planned = planChange(runningCluster(state), request, { base: state.baseRevision, abilities, pins });
   if ('refusal' in planned) return refuse('update-not-possible', planned.refusal);
-  const { plan } = planned;
+  const plan = { ...planned.plan, notes: [...planned.plan.notes, ...notes] };
   const { ifVersion = specVersion, declaredAtMs } = request;
   if (ifVersion !== specVersion && plan.changed.length > 0)
     return refuse(
@@ -75,8 +78,11 @@ export function decideApply(
   const about = {
     ...stored.about,
     ...defined({ project: request.project, searchPaths: searchPathsAfter(state, stored.about, request) }),
+    ...defined({ imagePins: withPins(state, stored.about.specVersion, pins) }),
     lastBatch: Math.max(stored.about.lastBatch, update?.batch ?? 0),
-    ...(declaredAtMs !== undefined && { deployment: defined({ declaredAtMs, update: update?.id }) }),
+    ...(declaredAtMs !== undefined && {
+      deployment: defined({ declaredAtMs, update: update?.id, fromVersion: specVersion }),
+    }),
   };
   return {
     answer: { plan, update },

@@ -145,6 +145,7 @@ export function runningCluster(state: ClusterState): RunningCluster {
     pullsImages: about.pullsImages,
     run: about.run,
     format: about.format,
+    imagePins: about.imagePins,
     lastNumbers: about.lastNumbers,
     disks: [...state.disks.keys()],
     stopped: slotsOf(

@@ -69,6 +69,8 @@ export interface AwsLauncherComponents {
   /** The client's timeout must be at least as long as the timeout of the functions. */
   readonly lambda: LambdaClient;
   readonly sqs: SQSClient;
+  /** See `Launcher`. The watchdog applies no spec, so it needs none. */
+  readonly resolveImage?: Launcher['resolveImage'];
 }
 
 export interface AwsLauncherOptions {
@@ -121,6 +123,7 @@ export class AwsLauncher implements Launcher {
   readonly nodeRanges: readonly string[];
   readonly zones: readonly string[];
   readonly disks: LauncherDisks;
+  readonly resolveImage?: NonNullable<Launcher['resolveImage']>;
   readonly restorer: DiskRestorer = {
     snapshots: async () => (await this.#deploy({ action: 'snapshots' }, SourcesAnswer)).sources,
     sources: async (ids) =>
@@ -156,6 +159,7 @@ export class AwsLauncher implements Launcher {
     const { clock, sqs } = components;
     this.#clock = clock;
     this.#options = options;
+    if (components.resolveImage) this.resolveImage = components.resolveImage;
     // A host range leaves out the router of its subnet, which renews the instance's DHCP lease.
     this.nodeRanges = [...options.subnets, ...(options.peerSubnets ?? [])]
       .map(({ cidr }) => hostRange(cidr))

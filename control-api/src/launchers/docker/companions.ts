@@ -3,7 +3,7 @@
  * process namespaces. The kernel therefore kills it when the agent's container ends, even if Skep has crashed.
  */
 import type { ContainerCreateOptions } from 'dockerode';
-import type { MachineRef } from '../../ports/launcher.ts';
+import { LaunchError, type MachineRef } from '../../ports/launcher.ts';
 import type { DockerEngine } from './engine.ts';
 import { containerName, labels } from './naming.ts';
 
@@ -32,6 +32,29 @@ export async function startCompanions(
     const found = await engine.find(`${agent}-${name}`);
     if (found?.state === 'created') await engine.start(found.id);
   }
+}
+
+/** Runs the container that creates the folders of the image's `VOLUME`s. Call it before the agent starts. Rejects with `LaunchError`. */
+export async function prepareVolumes(
+  engine: DockerEngine,
+  { owner, machine }: { owner: string; machine: MachineRef },
+  container: ContainerCreateOptions,
+): Promise<void> {
+  const name = `${containerName(machine)}-volumes`;
+  await engine.create(name, {
+    ...container,
+    Labels: { [labels.owner]: owner, [labels.cluster]: machine.clusterUid },
+    Healthcheck: { Test: ['NONE'] },
+    HostConfig: { ...container.HostConfig, NetworkMode: 'none' },
+  });
+  await engine.start(name);
+  const problem = (await engine.wait(name)) === 0 ? undefined : await engine.logs(name, 300);
+  await engine.remove(name);
+  if (problem !== undefined)
+    throw new LaunchError(
+      'refused',
+      `Skep cannot put the VOLUMEs of the image on the disk: ${problem.trim()}`,
+    );
 }
 
 /** Applies an action to those of a machine's companions that are in a state. */

@@ -1,12 +1,15 @@
-/** Container settings for a machine: minimal privileges, and limits for Skep's own nodes. */
+/** Translates the containers of a node into Docker's settings. Skep's own nodes get limits. */
 
-import { type AgentConfig, EXEC_SCRIPT, PROGRAM_CONTAINER } from '@skep/contract';
+import { type AgentConfig, EXEC_SCRIPT } from '@skep/contract';
 import { DEFAULT_MEMORY_BYTES } from '@skep/host/memory-budget';
 import {
+  BUSYBOX,
   DATA_DIRECTORY,
-  DISK_MOUNT,
-  networkHelperCommand,
-  TOOLS_DIRECTORY,
+  describeContainers,
+  IMAGE_DATA_DIRECTORY,
+  type ImageFacts,
+  type NodeContainer,
+  type NodeMount,
   USER_ID,
   VOLUME_DIRECTORY,
 } from '@skep/linux';
@@ -48,19 +51,21 @@ export interface SlotVolumes {
   readonly disk?: string | undefined;
 }
 
+const containersOf = (skepImage: string, { config, disk }: LaunchRequest, facts?: ImageFacts) =>
+  describeContainers(config, { skepImage, hasDisk: disk !== undefined, facts });
+
 /** Returns the settings for a machine's container. */
 export function containerOf(
   parts: ContainerParts,
   request: LaunchRequest,
   volumes: SlotVolumes,
 ): ContainerCreateOptions {
-  const { owner, image, limits, environment } = parts;
+  const { owner, image, environment } = parts;
   const { machine, config } = request;
   const network = networkName(machine.clusterUid);
-  const hostsProgram = config.role === 'program' && config.image === undefined;
+  const agent = translate(containersOf(image, request).agent, { parts, request, volumes });
   return {
-    Image: image,
-    Cmd: ['agent'],
+    ...agent,
     ...stopTimeoutOf(config),
     Hostname: hostName(machine),
     Labels: {
@@ -76,107 +81,104 @@ export function containerOf(
         [network]: { IPAMConfig: { IPv4Address: config.listen.host }, Aliases: [machine.slot] },
       },
     },
-    HostConfig: {
-      NetworkMode: network,
-      Mounts: [
-        { Type: 'volume', Source: volumes.own, Target: VOLUME_DIRECTORY },
-        ...sharedMounts(parts, request, volumes),
-      ],
-      // A program needs /tmp and /var/tmp on the disk. Its user can write nowhere else in Skep's image.
-      ReadonlyRootfs: !hostsProgram,
-      Tmpfs: {
-        ...(hostsProgram ? sharedMemory : { '/tmp': 'rw,noexec,nosuid,nodev,size=16m' }),
-        // The agent's token stays out of the volume that the user's image sees.
-        ...(config.image && { [`${DATA_DIRECTORY}/agent`]: `uid=${USER_ID},mode=700,size=1m` }),
-      },
-      CapDrop: ['ALL'],
-      ...confinement(config.role === 'program' ? undefined : limits),
-    },
+    HostConfig: { ...agent.HostConfig, NetworkMode: network },
   };
 }
-
-/** Docker would allow only 64 MiB. Without a size, the kernel allows half of the memory, as on a machine. */
-const sharedMemory = { '/dev/shm': 'rw,exec,nosuid,nodev' };
 
 const stopTimeoutOf = ({ shutdownMs }: LaunchRequest['config']) =>
   shutdownMs === undefined ? {} : { StopTimeout: Math.ceil(shutdownMs / 1_000) };
 
-/** Returns the containers that run beside a machine's agent. */
+/** Returns the containers that run beside a machine's agent, and the one that must run before. The slot's volumes must exist. */
 export async function companionsOf(
   engine: DockerEngine,
   parts: ContainerParts,
   request: LaunchRequest,
   volumes: SlotVolumes,
-): Promise<Companion[]> {
-  const { image, user, shapesInKernel, role } = request.config;
-  const companions: Companion[] = [];
+): Promise<{ companions: Companion[]; preparation: ContainerCreateOptions | undefined }> {
+  const { config } = request;
+  const facts = config.image === undefined ? undefined : await engine.programOf(config.image);
+  const containers = containersOf(parts.image, request, facts);
+  const volumesPath = containers.volumes && (await engine.volumePath(volumes.disk ?? slotVolume(volumes)));
+  const machine = { parts, request, volumes, volumesPath };
   // An engine that shuts down signals all containers at once. These must last until the agent has stopped the program.
-  const endsWithAgent = role === 'program' && { StopSignal: 'SIGCONT', ...stopTimeoutOf(request.config) };
-  if (shapesInKernel) {
-    const container = {
-      ...endsWithAgent,
-      Image: parts.image,
-      Entrypoint: [...networkHelperCommand],
-      User: '0',
-      WorkingDir: '/',
-      HostConfig: { ReadonlyRootfs: true, CapDrop: ['ALL'], CapAdd: ['NET_ADMIN'], ...confinement({}) },
-    };
-    companions.push({ name: 'network', container });
-  }
-  if (image === undefined) return companions;
-  const { command, stopSignal, volumes: ofImage } = await engine.programOf(image);
-  const container = {
-    ...endsWithAgent,
+  const endsWithAgent = config.role === 'program' && { StopSignal: 'SIGCONT', ...stopTimeoutOf(config) };
+  const companions = [containers.network, containers.program]
+    .filter((container) => container !== undefined)
+    .map((container) => ({
+      name: container.name,
+      container: { ...endsWithAgent, ...translate(container, machine) },
+    }));
+  return { companions, preparation: containers.volumes && translate(containers.volumes, machine) };
+}
+
+interface Machine {
+  readonly parts: ContainerParts;
+  readonly request: LaunchRequest;
+  readonly volumes: SlotVolumes;
+  /** The place on the engine's computer of the volume that has the image's `VOLUME`s. */
+  readonly volumesPath?: string | undefined;
+}
+
+function translate(container: NodeContainer, machine: Machine): ContainerCreateOptions {
+  const { name, image, entrypoint, args, user, workingDirectory, variables, mounts } = container;
+  const { capabilities, runsUserCode } = container;
+  const { parts, request } = machine;
+  const content = name === 'network' ? [] : parts.content;
+  const inMemory = mounts.filter(({ folder }) => folder === 'token');
+  // As in Compose, the containers of a user's program have no limits. Skep cannot know what the program needs.
+  const limitsOfNode = request.config.role === 'program' ? undefined : parts.limits;
+  const limits = name === 'network' ? {} : limitsOfNode;
+  return {
     Image: image,
+    ...(entrypoint && { Entrypoint: [...entrypoint] }),
+    Cmd: [...args],
     ...(user && { User: user }),
-    Entrypoint: [`${TOOLS_DIRECTORY}/busybox`, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
-    Cmd: command,
-    Env: [`SKEP_VOLUMES=${ofImage.join(':')}`, ...(stopSignal ? [`SKEP_STOP_SIGNAL=${stopSignal}`] : [])],
-    // Many images need Docker's default capabilities to change their user. Raw sockets would bypass faults.
+    ...(workingDirectory && { WorkingDir: workingDirectory }),
+    Env: Object.entries(variables).map((pair) => pair.join('=')),
     HostConfig: {
-      Mounts: sharedMounts(parts, request, volumes),
-      Tmpfs: sharedMemory,
-      CapDrop: ['NET_RAW'],
-      ...confinement(role === 'program' ? undefined : parts.limits),
+      Mounts: [
+        ...content.map(
+          (path): MountSettings => ({ Type: 'bind', Source: path, Target: path, ReadOnly: true }),
+        ),
+        ...mounts.flatMap((mount) => mountOf(mount, machine) ?? []),
+      ],
+      ReadonlyRootfs: !runsUserCode,
+      Tmpfs: {
+        // Docker would allow only 64 MiB of shared memory. Without a size, the kernel allows half of the memory, as on a machine.
+        ...(runsUserCode
+          ? { '/dev/shm': 'rw,exec,nosuid,nodev' }
+          : { '/tmp': 'rw,noexec,nosuid,nodev,size=16m' }),
+        ...Object.fromEntries(inMemory.map(({ target }) => [target, `uid=${USER_ID},mode=700,size=1m`])),
+      },
+      CapDrop: capabilities.drop,
+      CapAdd: capabilities.add,
+      SecurityOpt: ['no-new-privileges'],
+      LogConfig: { Type: 'json-file', Config: { 'max-size': MAX_LOG_BYTES, 'max-file': '2' } },
+      RestartPolicy: { Name: 'no' },
+      ...(limits && resourceLimits(limits)),
     },
   };
-  return [...companions, { name: PROGRAM_CONTAINER, container }];
 }
 
-/** The mounts that the agent and the user's image both have. Docker fills a new volume from Skep's image. */
-function sharedMounts(
-  { owner, content }: ContainerParts,
-  request: LaunchRequest,
-  { own, disk }: SlotVolumes,
-) {
-  const { machine, config } = request;
-  const Labels = { [labels.owner]: owner, [labels.cluster]: machine.clusterUid };
-  const volume = (Source: string, Target: string, Options = {}): MountSettings => ({
-    Type: 'volume',
-    Source,
-    Target,
-    VolumeOptions: { Labels, NoCopy: false, DriverConfig: { Name: 'local', Options } },
-  });
+const slotVolume = ({ own }: SlotVolumes) => `${own}-data`;
+
+/** Docker itself knows the names of the nodes, so `hosts` needs no mount. It fills a new volume from Skep's image. */
+function mountOf({ folder, subPath, target }: NodeMount, machine: Machine): MountSettings | undefined {
+  const { parts, request, volumes, volumesPath } = machine;
+  // Only Docker 26 and later can mount a part of a volume.
+  if (subPath !== undefined) return { Type: 'bind', Source: `${volumesPath}/${subPath}`, Target: target };
+  if (folder === 'hosts' || folder === 'token') return undefined;
+  const ofMachine = `${containerName(request.machine)}-${folder}`;
+  const names = { ...volumes, slot: slotVolume(volumes), tools: ofMachine, secrets: ofMachine };
   // Unlike a mount of the type tmpfs, this one is the same in all containers. It is empty again when the last one has ended.
-  const inMemory = { type: 'tmpfs', device: 'tmpfs', o: `uid=${USER_ID},mode=755` };
-  const { secretsDirectory } = config;
-  return [
-    ...content.map((path): MountSettings => ({ Type: 'bind', Source: path, Target: path, ReadOnly: true })),
-    ...(secretsDirectory ? [volume(`${containerName(machine)}-secrets`, secretsDirectory, inMemory)] : []),
-    ...(disk ? [volume(disk, DISK_MOUNT)] : []),
-    ...(config.image === undefined
-      ? []
-      : [volume(`${own}-data`, DATA_DIRECTORY), volume(`${containerName(machine)}-tools`, TOOLS_DIRECTORY)]),
-  ];
-}
-
-/** As in Compose, the containers of a user's program have no `limits`. Skep cannot know what the program needs. */
-function confinement(limits: ContainerLimits | undefined): HostConfig {
+  const Options: Record<string, string> =
+    folder === 'secrets' ? { type: 'tmpfs', device: 'tmpfs', o: `uid=${USER_ID},mode=755` } : {};
+  const Labels = { [labels.owner]: parts.owner, [labels.cluster]: request.machine.clusterUid };
   return {
-    SecurityOpt: ['no-new-privileges'],
-    LogConfig: { Type: 'json-file', Config: { 'max-size': MAX_LOG_BYTES, 'max-file': '2' } },
-    RestartPolicy: { Name: 'no' },
-    ...(limits && resourceLimits(limits)),
+    Type: 'volume',
+    Source: names[folder]!,
+    Target: target,
+    VolumeOptions: { Labels, NoCopy: false, DriverConfig: { Name: 'local', Options } },
   };
 }
 
@@ -209,15 +211,12 @@ export function tombstoneOf(
  * Returns the files to copy to the machine's disk. They contain the join secret, so only the owner can read
  * them.
  */
-export function configFiles(
-  { machine, config, rules, disk }: LaunchRequest,
-  { memoryBytes }: ContainerLimits,
-): ArchiveEntry[] {
+export function configFiles(request: LaunchRequest, { image, limits }: ContainerParts): ArchiveEntry[] {
+  const { machine, config, rules, disk } = request;
   const fullConfig: AgentConfig = {
     ...withSlotHost(config),
-    dataDirectory: DATA_DIRECTORY,
-    ...(disk && { diskDirectory: DISK_MOUNT }),
-    memoryBytes,
+    ...containersOf(image, request).paths,
+    memoryBytes: limits.memoryBytes,
     // With an image, the directory is a mount point, which the agent cannot remove.
     ...(rules.endsWithControlApi && !config.image ? { ephemeralDirectory: DATA_DIRECTORY } : {}),
   };
@@ -249,7 +248,10 @@ export function composeConfig(
 
 /** The start of a command line that runs a command in the container of a program. A pod has the same folders. */
 export function execInContainer(hasImage: boolean): string[] {
-  return [...(hasImage ? [`${TOOLS_DIRECTORY}/busybox`] : []), 'sh', `${DATA_DIRECTORY}/${EXEC_SCRIPT}`];
+  if (!hasImage) return ['sh', `${DATA_DIRECTORY}/${EXEC_SCRIPT}`];
+  // A machine of 0cddb55c has only the folder below /data.
+  const findScript = `in=${IMAGE_DATA_DIRECTORY}; [ -d $in ] || in=${DATA_DIRECTORY}; exec ${BUSYBOX} sh $in/${EXEC_SCRIPT} "$@"`;
+  return [BUSYBOX, 'sh', '-c', findScript, 'sh'];
 }
 
 /** Describes why a container exited. */

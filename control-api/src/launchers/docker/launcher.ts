@@ -7,7 +7,7 @@
  * - Each cluster has a network, in which each slot has a fixed address.
  */
 
-import { describeMissingImage, runnerAbilities } from '@skep/contract';
+import { describeMissingImage, PROGRAM_CONTAINER, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
 import { VOLUME_DIRECTORY } from '@skep/linux';
@@ -24,7 +24,7 @@ import {
 } from '../../ports/launcher.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { DockerAddresses, subnetOf } from './addresses.ts';
-import { forCompanions, startCompanions } from './companions.ts';
+import { forCompanions, prepareVolumes, startCompanions } from './companions.ts';
 import {
   type ContainerLimits,
   type ContainerParts,
@@ -142,6 +142,15 @@ export class DockerLauncher implements Launcher {
     return this.#engine.hasImage(image);
   }
 
+  /** An image that was built here has no digest, so the ID stands for it. */
+  resolveImage(image: string): Promise<string> {
+    return this.#engine.imageId(image);
+  }
+
+  async imageOf(machine: MachineRef): Promise<string | undefined> {
+    return (await this.#engine.find(`${containerName(machine)}-${PROGRAM_CONTAINER}`))?.imageId;
+  }
+
   /** Uses the image's ID, because a new build can keep the tag. */
   async baseRevision() {
     return { image: await this.#engine.imageId(this.#options.image) };
@@ -163,10 +172,7 @@ export class DockerLauncher implements Launcher {
       if (found?.labels[labels.calledOff] !== undefined) throw calledOffError(machine);
       if (found !== undefined && found.state !== 'created') {
         if (found.state === 'running') {
-          const companions = await companionsOf(this.#engine, this.#parts, request, {
-            own: found.labels[labels.disk]!,
-            disk: found.labels[labels.programDisk],
-          });
+          const { companions } = await this.#companionsOf(request, found);
           await startCompanions(this.#engine, { owner: this.#parts.owner, machine }, companions);
         }
         return this.#adopt(machine, found);
@@ -177,17 +183,22 @@ export class DockerLauncher implements Launcher {
       const id = found?.id ?? (await this.#create(request));
       if (id === undefined) continue;
       const config = served === undefined ? request.config : { ...request.config, apiUrl: served.url };
-      await this.#engine.putFiles(
-        id,
-        VOLUME_DIRECTORY,
-        configFiles({ ...request, config }, this.#parts.limits),
-      );
+      await this.#engine.putFiles(id, VOLUME_DIRECTORY, configFiles({ ...request, config }, this.#parts));
+      const created = await this.#engine.find(id);
+      if (created === undefined) continue;
+      const { preparation } = await this.#companionsOf(request, created);
+      if (preparation) await prepareVolumes(this.#engine, { owner: this.#parts.owner, machine }, preparation);
       await this.#engine.start(id).catch(async (error: unknown) => {
         if (!String(error).includes('Address already in use')) throw error;
         await this.#engine.freeLeakedAddresses(networkName(machine.clusterUid));
         await this.#engine.start(id);
       });
     }
+  }
+
+  #companionsOf(request: LaunchRequest, { labels: ofAgent }: ContainerDetails) {
+    const volumes = { own: ofAgent[labels.disk]!, disk: ofAgent[labels.programDisk] };
+    return companionsOf(this.#engine, this.#parts, request, volumes);
   }
 
   async #create(request: LaunchRequest): Promise<string | undefined> {

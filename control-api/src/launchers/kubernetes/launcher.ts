@@ -9,9 +9,10 @@
  * Generations share no address, so `stop` may give up on a pod whose Kubernetes node is dead. That does not apply to
  * a program with a disk, whose stop needs proof. docs/explanation/healing.md states the guarantee.
  */
-import { launchLimits, runnerAbilities } from '@skep/contract';
+import { launchLimits, PROGRAM_CONTAINER, runnerAbilities } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { KeyedQueue, sleep } from '@skep/host/timing';
+import { BUSYBOX } from '@skep/linux';
 import {
   calledOffError,
   type DiskRestorer,
@@ -32,8 +33,9 @@ import { type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts'
 import { ClaimStore } from './claim-store.ts';
 import { Claims } from './claims.ts';
 import { endCheckName, endCheckPod, type PodTrace } from './end-check.ts';
+import { imageProbePod } from './image-probe.ts';
+import { ImageProbes } from './image-probes.ts';
 import {
-  BUSYBOX,
   memoryBytesOf,
   metadataOf,
   type PodParts,
@@ -50,6 +52,7 @@ import {
   claimNameOf,
   containersOf,
   endingOf,
+  fixedImageOf,
   hasEnded,
   imagesOf,
   isAbandoned,
@@ -109,6 +112,7 @@ export class KubernetesLauncher implements Launcher {
   readonly #fenceMs: number;
   readonly #pods: PodWatch;
   readonly #claims: Claims;
+  readonly #probes: ImageProbes;
   readonly #watched = new WatchedMachines<Watched>();
   /** Serializes the launches and stops of each token. */
   readonly #queue = new KeyedQueue();
@@ -129,6 +133,15 @@ export class KubernetesLauncher implements Launcher {
     this.#pods = new PodWatch(
       { clock: components.host.clock, api: this.api },
       { release: options.release, onChange: (token, pod) => this.#reportIfOver(token, pod) },
+    );
+    this.#probes = new ImageProbes(
+      {
+        host: components.host,
+        api: this.api,
+        pods: this.#pods,
+        awaitStart: (...args) => this.#awaitStart(...args),
+      },
+      (probe) => imageProbePod(options, probe, this.#ownerUid!, this.#pods.silentNodes()),
     );
   }
 
@@ -176,8 +189,7 @@ export class KubernetesLauncher implements Launcher {
     const readPod = () => this.api.get<Pod>(`pods/${name}`);
     // An interrupted launch may have left its pod, which then has the claim already.
     const isNew = !secret && !(disk && (await readPod()));
-    const claimName = isNew && disk ? await this.#claims.provide(request) : undefined;
-    const created = isNew ? await this.#createPod({ ...request, claimName }) : undefined;
+    const created = isNew ? await this.#createPod(await this.#prepare(request)) : undefined;
     const pod = created ?? (await readPod());
     if (pod !== undefined) {
       if (!secret) await this.#createSecret(machine, secretDataOf(this.#options, request, pod));
@@ -189,6 +201,30 @@ export class KubernetesLauncher implements Launcher {
     const facts = { cluster: request.config.cluster, claim, shutdownMs: shutdownMsOf(request) };
     const trace = node && JSON.stringify({ ...facts, node } satisfies PodTrace);
     return { ...this.#adopt(machine), ...(volume && { volume }), ...(trace && { trace }) };
+  }
+
+  /** Finds the `VOLUME`s of an image that Skep has not built, and provides the disk. */
+  async #prepare(request: LaunchRequest): Promise<PodRequest> {
+    const { config, disk } = request;
+    const imageVolumes = config.image
+      ? (config.imageVolumes ?? (await this.#probes.volumesOf(config.image)))
+      : [];
+    return {
+      ...request,
+      config: { ...config, imageVolumes },
+      claimName: disk && (await this.#claims.provide(request)),
+    };
+  }
+
+  async resolveImage(image: string): Promise<string> {
+    await this.start();
+    return this.#probes.resolve(image);
+  }
+
+  async imageOf(machine: MachineRef): Promise<string | undefined> {
+    await this.start();
+    const pod = this.#pods.get(containerName(machine));
+    return pod && fixedImageOf(pod, PROGRAM_CONTAINER);
   }
 
   /** The launches of a cluster share one test. A cluster that has machines passed it before a restart. */

@@ -1,10 +1,11 @@
-/** The pod and secret of a machine. Without kernel shaping and `keepsUser`, the pod meets the `restricted` standard. */
+/** Translates the containers of a node into a pod and a secret. Without kernel shaping and `keepsUser`, the pod meets the `restricted` standard. */
 
-import { defined } from '@skep/contract/unknown-values';
+import { isFixedImage } from '@skep/contract';
 import {
-  DATA_DIRECTORY,
   DISK_MOUNT,
-  networkHelperCommand,
+  describeContainers,
+  type NodeContainer,
+  type NodeFolder,
   TOOLS_DIRECTORY,
   USER_ID,
   VOLUME_DIRECTORY,
@@ -45,10 +46,9 @@ export interface PodParts {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-export const BUSYBOX = `${TOOLS_DIRECTORY}/busybox`;
 const CONFIG = `${VOLUME_DIRECTORY}/agent.json`;
 /** Kubernetes' own /etc/hosts belongs to root. The pod of a program has a copy, to which the agent adds names. */
-const hostsMount = { name: 'hosts', mountPath: '/etc/hosts', subPath: 'hosts' };
+const HOSTS_FILE = '/etc/hosts';
 export const DISK_LOCK = `${DISK_MOUNT}/lock`;
 /**
  * After a deletion by force, the old pod may still run, and some storage lets both pods mount the claim. The agent holds this lock
@@ -106,11 +106,11 @@ export function metadataOf({ release }: PodParts, machine: MachineRef, ownerUid:
 }
 
 /** The configuration's key is the UID of its pod, so a second pod of the same name could not start. */
-export function secretDataOf(parts: PodParts, { config, disk }: LaunchRequest, pod: Pod) {
+export function secretDataOf(parts: PodParts, request: LaunchRequest, pod: Pod) {
+  const { config } = request;
   const paths = {
-    dataDirectory: DATA_DIRECTORY,
-    diskDirectory: disk && DISK_MOUNT,
-    hostsFile: config.role === 'program' ? hostsMount.mountPath : undefined,
+    ...containersOf(parts, request).paths,
+    hostsFile: config.role === 'program' ? HOSTS_FILE : undefined,
   };
   const program = pod.spec.initContainers?.find(({ name }) => name === 'program');
   const user = program?.securityContext?.runAsUser !== undefined && { replacesUser: true };
@@ -120,6 +120,123 @@ export function secretDataOf(parts: PodParts, { config, disk }: LaunchRequest, p
 
 /** A request with a `disk` needs the name of its claim. */
 export type PodRequest = LaunchRequest & { readonly claimName?: string | undefined };
+
+function containersOf({ image: skepImage }: PodParts, { config, disk }: LaunchRequest) {
+  const { imageCommand: command, imageStopSignal: stopSignal, imageVolumes: volumes } = config;
+  return describeContainers(config, {
+    skepImage,
+    hasDisk: disk !== undefined,
+    facts: { command, stopSignal, volumes },
+  });
+}
+
+/** The name of the pod's volume for each folder. */
+const volumeNames: Record<NodeFolder, string> = {
+  own: 'disk',
+  slot: 'slot',
+  disk: 'claim',
+  tools: 'tools',
+  secrets: 'memory',
+  token: 'token',
+  hosts: 'hosts',
+};
+
+const mount = (name: string, mountPath: string) => ({ name, mountPath });
+const envOf = (variables: Readonly<Record<string, string>>) =>
+  Object.entries(variables).map(([name, value]) => ({ name, value }));
+/** Kubernetes would replace $(NAME) and $$ in these words, unless each dollar sign is doubled. */
+const literal = (words: readonly string[]) => words.map((word) => word.split('$').join('$$'));
+
+function pullPolicyOf({ image: skepImage, pod }: PodParts, image: string): string | undefined {
+  if (image === skepImage) return pod.imagePullPolicy;
+  // For a tag, a Kubernetes node must ask the registry. It would otherwise run its old copy of an image that was built again.
+  return isFixedImage(image) && pod.groupImagePullPolicy !== 'Never'
+    ? 'IfNotPresent'
+    : pod.groupImagePullPolicy;
+}
+
+function securityOf({ name, user, capabilities }: NodeContainer, keepsUser: boolean) {
+  if (name === 'agent') return confined;
+  if (name === 'network') return { ...confined, runAsNonRoot: false, runAsUser: Number(user), capabilities };
+  return keepsUser
+    ? { allowPrivilegeEscalation: false, capabilities }
+    : { ...confined, readOnlyRootFilesystem: false };
+}
+
+function translate(parts: PodParts, container: NodeContainer, keepsUser: boolean) {
+  const { name, image, entrypoint, args, workingDirectory, variables, mounts, runsUserCode } = container;
+  return {
+    name,
+    image,
+    imagePullPolicy: pullPolicyOf(parts, image),
+    command: entrypoint,
+    args: literal(args),
+    workingDir: workingDirectory,
+    env: envOf(variables),
+    resources: parts.pod.resources,
+    securityContext: securityOf(container, keepsUser),
+    volumeMounts: [
+      ...mounts.map(({ folder, subPath, target, isReadOnly }) => ({
+        ...mount(volumeNames[folder], target),
+        subPath: folder === 'hosts' ? 'hosts' : subPath,
+        readOnly: isReadOnly,
+      })),
+      // A container would otherwise have only 64 MiB there.
+      ...(runsUserCode ? [mount('shm', '/dev/shm')] : []),
+    ],
+  };
+}
+
+/** Returns the containers of a machine's pod. Those that prepare it come first. */
+export function podContainersOf(parts: PodParts, request: LaunchRequest, keepsUser: boolean) {
+  const { config, disk } = request;
+  const { resources } = parts.pod;
+  const described = containersOf(parts, request);
+  const [network, volumes, program] = [described.network, described.volumes, described.program].map(
+    (container) => container && translate(parts, container, keepsUser),
+  );
+  const plain = translate(parts, described.agent, keepsUser);
+  const field = (name: string, fieldPath: string) => ({ name, valueFrom: { fieldRef: { fieldPath } } });
+  const agent = {
+    ...plain,
+    // The agent writes beside its configuration, and a secret's volume is read-only.
+    args: ['sh', '-c', `${disk ? LOCK_DISK : ''}cp /secret/$SKEP_POD ${CONFIG} && exec agent`],
+    env: [
+      ...envOf({ ...parts.environment, SKEP_CONFIG: CONFIG }),
+      field('SKEP_POD', 'metadata.uid'),
+      field('SKEP_ADDRESS', 'status.podIP'),
+    ],
+    volumeMounts: [mount('secret', '/secret'), mount('tmp', '/tmp'), ...plain.volumeMounts],
+  };
+  const copies = Object.entries({
+    ...(config.image && { tools: `${TOOLS_DIRECTORY}/.` }),
+    ...(config.role === 'program' && { hosts: HOSTS_FILE }),
+  });
+  const setup = {
+    ...plain,
+    name: 'setup',
+    // The user of the image must be able to open the pipe among the tools.
+    command: [
+      'sh',
+      '-c',
+      ['umask 0', ...copies.map(([volume, source]) => `cp -R ${source} /${volume}`)].join(' && '),
+    ],
+    args: [],
+    volumeMounts: copies.map(([volume]) => mount(volume, `/${volume}`)),
+  };
+  const networkResources = {
+    requests: networkRequests,
+    limits: { cpu: resources.limits.cpu, memory: '128Mi' },
+  };
+  return {
+    setup: copies.length > 0 ? setup : undefined,
+    volumes: volumes && { ...volumes, terminationMessagePolicy: 'FallbackToLogsOnError' },
+    // As a sidecar, this container ends when the agent does.
+    program: program && { ...program, restartPolicy: 'Always' },
+    agent,
+    network: network && { ...network, resources: networkResources },
+  };
+}
 
 /** With `keepsUser`, a group's image runs as its own user, which the `baseline` standard allows. */
 export function podOf(
@@ -131,93 +248,12 @@ export function podOf(
 ) {
   const { machine, config, disk } = request;
   const isProgram = config.role === 'program';
-  const { resources, imagePullPolicy, groupImagePullPolicy, tolerations = [], ...rest } = parts.pod;
-  const { labels: ownLabels, annotations, diskLimit, storageClassName: _, ...placement } = rest;
+  const { labels: ownLabels, annotations, diskLimit, tolerations = [] } = parts.pod;
+  const { imagePullSecrets, priorityClassName, nodeSelector } = parts.pod;
+  const placement = { imagePullSecrets, priorityClassName, nodeSelector };
   const metadata = metadataOf(parts, machine, ownerUid);
-  const common = { image: parts.image, imagePullPolicy, resources, securityContext: confined };
-  const mount = (name: string, mountPath: string) => ({ name, mountPath });
-  const field = (name: string, fieldPath: string) => ({ name, valueFrom: { fieldRef: { fieldPath } } });
-  const shared = config.image ? [mount('slot', DATA_DIRECTORY), mount('tools', TOOLS_DIRECTORY)] : [];
-  if (disk) shared.push(mount('claim', DISK_MOUNT));
-  if (config.secretsDirectory) shared.push(mount('memory', config.secretsDirectory));
-  // A container would otherwise have only 64 MiB there.
-  if (isProgram) shared.push(mount('shm', '/dev/shm'));
-  const hosts = isProgram ? [hostsMount] : [];
-  const agent = {
-    ...common,
-    name: 'agent',
-    // The agent writes beside its configuration, and a secret's volume is read-only.
-    args: ['sh', '-c', `${disk ? LOCK_DISK : ''}cp /secret/$SKEP_POD ${CONFIG} && exec agent`],
-    env: [
-      ...Object.entries({ ...parts.environment, SKEP_CONFIG: CONFIG }).map(([name, value]) => ({
-        name,
-        value,
-      })),
-      field('SKEP_POD', 'metadata.uid'),
-      field('SKEP_ADDRESS', 'status.podIP'),
-    ],
-    volumeMounts: [
-      mount('secret', '/secret'),
-      mount('disk', VOLUME_DIRECTORY),
-      mount('tmp', '/tmp'),
-      ...shared,
-      ...hosts,
-      // The agent's token stays out of the volume that the user's image sees.
-      ...(config.image ? [mount('token', `${DATA_DIRECTORY}/agent`)] : []),
-    ],
-  };
-  const network = {
-    ...common,
-    name: 'network',
-    command: networkHelperCommand,
-    workingDir: '/',
-    resources: {
-      requests: networkRequests,
-      limits: { cpu: resources.limits.cpu, memory: '128Mi' },
-    },
-    securityContext: {
-      ...confined,
-      runAsNonRoot: false,
-      runAsUser: 0,
-      capabilities: { drop: ['ALL'], add: ['NET_ADMIN'] },
-    },
-  };
-  const copies = Object.entries({
-    ...(config.image && { tools: `${TOOLS_DIRECTORY}/.` }),
-    ...(isProgram && { hosts: hostsMount.mountPath }),
-  });
-  const setup = {
-    ...common,
-    name: 'setup',
-    // The user of the image must be able to open the pipe among the tools.
-    command: [
-      'sh',
-      '-c',
-      ['umask 0', ...copies.map(([volume, source]) => `cp -R ${source} /${volume}`)].join(' && '),
-    ],
-    volumeMounts: copies.map(([volume]) => mount(volume, `/${volume}`)),
-  };
-  // As a sidecar, this container ends when the agent does.
-  const program = {
-    ...common,
-    name: 'program',
-    image: config.image,
-    // A Kubernetes node would otherwise run its old copy of an image that was built again under the same tag.
-    imagePullPolicy: config.image === parts.image ? imagePullPolicy : groupImagePullPolicy,
-    restartPolicy: 'Always',
-    command: [BUSYBOX, 'sh', `${TOOLS_DIRECTORY}/companion.sh`],
-    // Kubernetes would replace $(NAME) and $$ in these words, unless each dollar sign is doubled.
-    args: config.imageCommand?.map((word) => word.split('$').join('$$')),
-    env: Object.entries(
-      defined({ SKEP_STOP_SIGNAL: config.imageStopSignal, SKEP_VOLUMES: config.imageVolumes?.join(':') }),
-    ).map(([name, value]) => ({ name, value })),
-    // As on Docker, an image needs the default capabilities to change its user. Raw sockets would bypass faults.
-    securityContext: keepsUser
-      ? { allowPrivilegeEscalation: false, capabilities: { drop: ['NET_RAW'] } }
-      : { ...confined, readOnlyRootFilesystem: false },
-    // The image could otherwise send the agent, with its token, to a false control API.
-    volumeMounts: [...shared, ...hosts.map((each) => ({ ...each, readOnly: true }))],
-  };
+  const { setup, volumes, program, agent, network } = podContainersOf(parts, request, keepsUser);
+  const mounted = [agent, program].flatMap((container) => container?.volumeMounts ?? []);
   const sources: Record<string, object> = {
     secret: { secret: { secretName: metadata.name } },
     memory: { emptyDir: { medium: 'Memory' } },
@@ -246,9 +282,9 @@ export function podOf(
         ...(disk && { fsGroup: USER_ID, fsGroupChangePolicy: 'OnRootMismatch' }),
         sysctls: isProgram ? [{ name: 'net.ipv4.ip_unprivileged_port_start', value: '0' }] : undefined,
       },
-      initContainers: [...(copies.length > 0 ? [setup] : []), ...(config.image ? [program] : [])],
-      containers: config.shapesInKernel ? [agent, network] : [agent],
-      volumes: agent.volumeMounts.map(({ name }) => ({
+      initContainers: [setup, volumes, program].filter((container) => container !== undefined),
+      containers: network ? [agent, network] : [agent],
+      volumes: [...new Set(mounted.map(({ name }) => name))].map((name) => ({
         name,
         ...(sources[name] ?? { emptyDir: { sizeLimit: diskLimit || undefined } }),
       })),

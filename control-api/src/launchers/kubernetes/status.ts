@@ -65,6 +65,12 @@ export function imagesOf(pod: Pod): { name: string; digest: string }[] {
   });
 }
 
+/** The image of a container that has started, under a name that cannot move. */
+export function fixedImageOf(pod: Pod, container: string): string | undefined {
+  const id = containersOf(pod).find(({ name }) => name === container)?.imageID;
+  return id ? id.replace(/^[\w-]+:\/\//, '') : undefined;
+}
+
 /** The claim that is the disk of the pod's program. */
 export const claimNameOf = ({ spec }: Pod): string | undefined =>
   spec.volumes?.find((volume) => volume.persistentVolumeClaim)?.persistentVolumeClaim?.claimName;
@@ -109,13 +115,19 @@ export function endingOf(pod: Pod | undefined, memoryBytes: number): Ending | un
       isEvicted: true,
     };
   if (isDeleted) return deleted;
-  if (end === undefined) return { evidence: 'its pod failed before the agent started' };
+  if (end === undefined) return { evidence: whyNotStarted(pod) };
   if (end.reason === 'StartError') return { evidence: explain(end) };
   if (end.message) return { evidence: end.message };
   // With cgroups of version 2, the kernel kills a command together with the agent in its container.
   const outOfMemory = end.reason === 'OOMKilled';
   const evidence = evidenceOf({ ...end, outOfMemory, memoryBytes });
   return { evidence: outOfMemory ? `${evidence}. ${MEMORY_ADVICE}` : evidence };
+}
+
+function whyNotStarted(pod: Pod): string {
+  const failed = containersOf(pod).find(({ state }) => state.terminated?.exitCode);
+  const message = failed?.state.terminated?.message?.trim();
+  return `its pod failed before the agent started${message ? ` (${failed!.name}: ${message})` : ''}`;
 }
 
 const COPIED_IMAGE =

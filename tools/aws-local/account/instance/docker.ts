@@ -3,7 +3,7 @@
  * Fake Docker CLI for emulated instances, which have no Docker engine.
  * - `login` saves the password, which `pull` needs.
  * - `pull` unpacks an image from ECR, unless it is the Skep image that this guest was built on.
- * - `image inspect` prints an image's configuration, and `rmi` forgets an image.
+ * - `image inspect` prints an image's configuration or its digests, and `rmi` forgets an image.
  * - `run` starts the image's program directly, with its user, its environment and its cgroup. Skep's image gets only
  *   the added capabilities, and its mounts become symbolic links. Another image gets its own root folder and process
  *   namespace, with real mounts. As root, it has the guest's capabilities except NET_ADMIN and those that were dropped.
@@ -12,6 +12,7 @@
  * Skep's containers are not isolated, and no container has limits or its own host name. Tests with a real engine cover that.
  */
 import { execFileSync, spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
 import {
   chownSync,
   existsSync,
@@ -36,6 +37,7 @@ interface ImageConfig {
   readonly Cmd: readonly string[] | null;
   /** The folder with the image's files. Absent for Skep's image. */
   readonly root?: string;
+  readonly repoDigest: string;
 }
 
 interface Mount {
@@ -57,7 +59,7 @@ const [command, ...rest] = withoutConfig(process.argv.slice(2));
 if (command === 'pull') await pull(rest.at(-1)!);
 else if (command === 'login') writeFileSync(loginFile(rest.at(-1)!), readFileSync(0, 'utf8').trim());
 else if (command === 'run') await run(rest);
-else if (command === 'image' && rest[0] === 'inspect') console.log(JSON.stringify(readImage(rest.at(-1)!)));
+else if (command === 'image' && rest[0] === 'inspect') inspect(rest.at(-2)!, rest.at(-1)!);
 else if (command === 'rmi') rmSync(imageFile(rest.at(-1)!));
 else if (command === 'rm') remove(rest.at(-1)!);
 else fail(`the fake docker does not support ${command}`);
@@ -78,7 +80,9 @@ async function pull(reference: string): Promise<void> {
     if (!answer.ok) fail(`${reference}: the registry returned ${answer.status} for its ${kind}`);
     return answer;
   };
-  const manifest = (await (await fromRegistry('manifests', version)).json()) as Manifest;
+  const manifestText = await (await fromRegistry('manifests', version)).text();
+  const manifest = JSON.parse(manifestText) as Manifest;
+  const repoDigest = `${registry}/${repository}@sha256:${hash('sha256', manifestText)}`;
   const id = manifest.config.digest;
   const { config, rootfs } = (await (await fromRegistry('blobs', id)).json()) as {
     config: ImageConfig;
@@ -90,12 +94,17 @@ async function pull(reference: string): Promise<void> {
   const download = async (digest: string) => (await fromRegistry('blobs', digest)).body!;
   const root = isSkep ? undefined : await unpack(digests, download);
   mkdirSync(STATE, { recursive: true });
-  writeFileSync(imageFile(reference), JSON.stringify({ ...config, root }));
+  writeFileSync(imageFile(reference), JSON.stringify({ ...config, root, repoDigest }));
   console.log(reference);
 }
 
 function readImage(reference: string): ImageConfig {
   return JSON.parse(readFileSync(imageFile(reference), 'utf8'));
+}
+
+function inspect(format: string, reference: string): void {
+  const image = readImage(reference);
+  console.log(JSON.stringify(format.includes('RepoDigests') ? [image.repoDigest] : image));
 }
 
 function withOwnRoot(image: ImageConfig): ImageConfig {

@@ -1,0 +1,31 @@
+import { expect, it } from 'vitest';
+import { resolveInRegistry } from './registries.ts';
+
+const digest = `sha256:${'a'.repeat(64)}`;
+
+/** Like Docker Hub, it wants a token even for a public image. */
+function registry(urls: string[] = []) {
+  return (async (url: string, { headers = {} }: { headers?: Record<string, string> }) => {
+    urls.push(url);
+    if (url.startsWith('https://auth.example/')) return Response.json({ token: 'pass' });
+    if (url.includes('private') || headers.authorization !== 'Bearer pass') {
+      const challenge = 'Bearer realm="https://auth.example/token",service="hub"';
+      return new Response(null, { status: 401, headers: { 'www-authenticate': challenge } });
+    }
+    return new Response(null, { headers: { 'docker-content-digest': digest } });
+  }) as typeof fetch;
+}
+
+it.each([
+  ['redis', 'redis', 'registry-1.docker.io/v2/library/redis/manifests/latest'],
+  ['bitnami/etcd:3.5', 'bitnami/etcd', 'registry-1.docker.io/v2/bitnami/etcd/manifests/3.5'],
+  ['docker.io/redis:7', 'docker.io/redis', 'registry-1.docker.io/v2/library/redis/manifests/7'],
+  ['hub.example:5000/a/b', 'hub.example:5000/a/b', 'hub.example:5000/v2/a/b/manifests/latest'],
+])('finds the digest of %s', async (image, repository, manifest) => {
+  const urls: string[] = [];
+  expect(await resolveInRegistry(image, registry(urls))).toBe(`${repository}@${digest}`);
+  expect(urls.at(-1)).toBe(`https://${manifest}`);
+});
+
+it('says why it cannot read a private image', () =>
+  expect(resolveInRegistry('hub.example/private:1', registry())).rejects.toThrow(/hub.example.*status 401/));

@@ -1,0 +1,84 @@
+/** Finds the digest for which a tag stands. ECR answers to the control API's role, and other registries must be public. */
+import { BatchGetImageCommand, ECRClient } from '@aws-sdk/client-ecr';
+import { repositoryOf } from '@skep/contract';
+import { messageOf } from '@skep/contract/unknown-values';
+
+const TIMEOUT_MS = 5_000;
+const ECR_HOST = /^(\d{12})\.dkr[.-]ecr(?:-fips)?\.([a-z0-9-]+)\./;
+/** The lists come first, because `docker pull` records the digest of the list. */
+const MANIFEST_TYPES = [
+  'application/vnd.oci.image.index.v1+json',
+  'application/vnd.docker.distribution.manifest.list.v2+json',
+  'application/vnd.oci.image.manifest.v1+json',
+  'application/vnd.docker.distribution.manifest.v2+json',
+];
+
+interface TaggedImage {
+  readonly host: string;
+  readonly path: string;
+  readonly tag: string;
+}
+
+/** Follows Docker's rules, in which a name without a host is on Docker Hub. */
+function parse(image: string): TaggedImage {
+  const repository = repositoryOf(image);
+  const tag = image.slice(repository.length + 1) || 'latest';
+  const [, host = 'docker.io', path] = /^(?:([^/]*[.:][^/]*|localhost)\/)?(.*)$/.exec(repository)!;
+  if (host !== 'docker.io') return { host, path: path!, tag };
+  return { host: 'registry-1.docker.io', path: path!.includes('/') ? path! : `library/${path}`, tag };
+}
+
+/** Returns the name with the digest. Rejects with a sentence. */
+export async function resolveInRegistry(image: string, request: typeof fetch = fetch): Promise<string> {
+  const tagged = parse(image);
+  try {
+    const digest = await (ECR_HOST.test(tagged.host) ? askEcr(tagged) : askRegistry(tagged, request));
+    if (!/^sha256:[0-9a-f]{64}$/.test(digest ?? '')) throw new Error('it names no digest');
+    return `${repositoryOf(image)}@${digest}`;
+  } catch (error) {
+    throw new Error(
+      `The control API cannot read it from ${tagged.host}: ${messageOf(error).replace(/\.$/, '')}.`,
+    );
+  }
+}
+
+async function askEcr({ host, path, tag }: TaggedImage): Promise<string | undefined> {
+  const [, registryId, region] = ECR_HOST.exec(host)!;
+  const ecr = new ECRClient({ region: region! });
+  const command = new BatchGetImageCommand({
+    registryId,
+    repositoryName: path,
+    imageIds: [{ imageTag: tag }],
+  });
+  const { images, failures } = await ecr
+    .send(command, { abortSignal: AbortSignal.timeout(TIMEOUT_MS) })
+    .finally(() => ecr.destroy());
+  if (failures?.[0]) throw new Error(failures[0].failureReason);
+  return images?.[0]?.imageId?.imageDigest;
+}
+
+/** A HEAD request does not count towards Docker Hub's limit on pulls. Even a public image needs a token there. */
+async function askRegistry({ host, path, tag }: TaggedImage, request: typeof fetch): Promise<string | null> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const head = (headers = {}) =>
+    request(`https://${host}/v2/${path}/manifests/${tag}`, {
+      method: 'HEAD',
+      headers: { accept: MANIFEST_TYPES.join(), ...headers },
+      signal,
+    });
+  let answer = await head();
+  const challenge = answer.headers.get('www-authenticate') ?? '';
+  const { realm, service } = Object.fromEntries(
+    challenge.matchAll(/(\w+)="([^"]*)"/g).map(([, name, value]) => [name, value]),
+  );
+  if (answer.status === 401 && realm?.startsWith('https://')) {
+    const query = new URLSearchParams({ ...(service && { service }), scope: `repository:${path}:pull` });
+    const { token, access_token } = (await (await request(`${realm}?${query}`, { signal })).json()) as Record<
+      string,
+      string
+    >;
+    answer = await head({ authorization: `Bearer ${token ?? access_token}` });
+  }
+  if (!answer.ok) throw new Error(`it answers with status ${answer.status}`);
+  return answer.headers.get('docker-content-digest');
+}

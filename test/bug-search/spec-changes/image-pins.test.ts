@@ -1,0 +1,117 @@
+/** A tag that moves changes nothing until a spec is applied. */
+import type { MachineRef } from '@skep/control-api';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { Lab, params } from './lab.ts';
+
+const digestOf = (digit: number) => `sha256:${String(digit).repeat(64)}`;
+const fixed = (digit: number) => `app@${digestOf(digit)}`;
+
+/** `registry.now` is the image of the tag. Without it, the control API cannot reach the registry. */
+async function start(runner: 'docker' | 'aws', registry: { now?: number | undefined }) {
+  const lab = await Lab.open(runner);
+  onTestFinished(() => lab.close());
+  const { api, world } = lab;
+  const resolveImage = async () =>
+    registry.now ? fixed(registry.now) : Promise.reject(new Error('No route.'));
+  Object.assign(world.launcher, { resolveImage });
+  const put = (db: object = {}, query: object = {}) =>
+    api.applySpec({
+      params,
+      query,
+      body: { groups: { db: { count: 2, image: 'app:latest', command: 'serve', ...db } } },
+    });
+  async function apply(db: object = {}, query: object = {}) {
+    const { plan, update } = await put(db, query);
+    if (update) expect(await lab.finish()).toMatchObject({ state: 'complete' });
+    return plan;
+  }
+  async function heal(slot: string) {
+    await api.killNode({ params: { ...params, slot } });
+    await lab.pass(60);
+  }
+  const images = () =>
+    lab
+      .membersOf('db')
+      .sort((one, other) => one.slot.localeCompare(other.slot))
+      .map(({ started }) => started?.image);
+  return { lab, put, apply, heal, images };
+}
+
+describe.each(['docker', 'aws'] as const)('on %s', (runner) => {
+  it('heals with the image of the last spec, and updates when the same spec comes again', async () => {
+    const registry = { now: 1 };
+    const { lab, apply, heal, images } = await start(runner, registry);
+    await apply();
+    await lab.pass(10);
+    registry.now = 2;
+    await heal('db-2');
+    expect(images()).toEqual([fixed(1), fixed(1)]);
+    expect((await lab.api.listNodes({ params })).flatMap(({ outdated = [] }) => outdated)).toEqual([]);
+
+    const plan = await apply();
+    expect(plan.changed).toEqual(['groups.db.image']);
+    expect(plan[runner === 'aws' ? 'restart' : 'replace']).toHaveLength(2);
+    expect(plan.notes).toContainEqual(expect.stringContaining(`write \`image: ${fixed(1)}\``));
+    expect(images()).toEqual([fixed(2), fixed(2)]);
+    expect(await apply()).toMatchObject({ changed: [], restart: [], replace: [] });
+  });
+
+  it('goes back to the image that the previous spec had', async () => {
+    const registry = { now: 1 };
+    const { lab, apply, images } = await start(runner, registry);
+    await apply();
+    await lab.pass(10);
+    registry.now = 2;
+    await apply({ env: { A: 'b' } });
+    expect((await apply()).notes).toContainEqual(expect.stringContaining('gets its previous image'));
+    expect(images()).toEqual([fixed(1), fixed(1)]);
+    await apply();
+    expect(images()).toEqual([fixed(2), fixed(2)]);
+  });
+});
+
+it('undoes in a rollback of CloudFormation only the move that its deployment has brought', async () => {
+  const registry = { now: 1 };
+  const { lab, apply, images } = await start('aws', registry);
+  const deploy = (declaredAtMs: number, isRollback = false) =>
+    apply({}, { owner: 'stack', declaredAtMs, isRollback: `${isRollback}` });
+  await deploy(1);
+  await lab.pass(10);
+  registry.now = 2;
+  await deploy(2);
+  await deploy(3, true);
+  expect(images()).toEqual([fixed(1), fixed(1)]);
+  await deploy(4);
+  await deploy(5);
+  await deploy(6, true);
+  expect(images()).toEqual([fixed(2), fixed(2)]);
+});
+
+it('pins the digest that a node reports, if only the nodes can reach the registry', async () => {
+  const { lab, apply, heal, images } = await start('aws', {});
+  lab.digestOf = () => digestOf(1);
+  await apply();
+  await lab.pass(10);
+  await heal('db-2');
+  expect(images()).toEqual(['app:latest', fixed(1)]);
+  const plan = await apply({ env: { A: 'b' } });
+  expect(plan.notes).toEqual([
+    expect.stringMatching(/cannot tell whether the tag app:latest has moved.*No route/),
+  ]);
+  // With another name for the same image, db-1 would get a new container.
+  expect(images()).toEqual(['app:latest', fixed(1)]);
+});
+
+it('adopts the image of the oldest machine, so that a move before the upgrade is found', async () => {
+  const registry: { now?: number } = {};
+  const { lab, apply, heal, images } = await start('docker', registry);
+  await apply();
+  await lab.pass(10);
+  await heal('db-1');
+  Object.assign(lab.world.launcher, { imageOf: async ({ generation }: MachineRef) => fixed(generation) });
+  registry.now = 1;
+  expect(await apply()).toMatchObject({ changed: [], restart: [], replace: [] });
+  registry.now = 2;
+  await apply();
+  expect(images()).toEqual([fixed(2), fixed(2)]);
+});
