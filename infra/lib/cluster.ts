@@ -29,7 +29,7 @@ import { ImageBuilder, localImage } from './image-builder.ts';
 import { lifecycleResource } from './invocation.ts';
 import { type AlertProps, Monitoring } from './monitoring.ts';
 import { checkRegionOfZones, DEFAULT_CIDR, type INetwork, Network } from './network.ts';
-import { NodeFleet } from './node-fleet.ts';
+import { grantGroupDigests, NodeFleet } from './node-fleet.ts';
 import { ProgramDisks } from './program-disks.ts';
 import { PublicAccess } from './public-access.ts';
 import { grantSecrets, type SecretSource } from './secret-grants.ts';
@@ -305,6 +305,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
       this.controlPlane.role,
       [this.#cluster?.secrets, props.readableSecrets].flatMap((each) => each ?? []),
     );
+    grantGroupDigests(this.controlPlane.role);
     this.#cluster?.grantImages({ nodes: this.fleet.role, controlApi: this.controlPlane.role });
     const bucket = this.controlPlane.state.bundles;
     this.groupBuilder = build && new GroupBuilder(this, 'Groups', { architecture, logGroup, bucket, build });

@@ -11,6 +11,9 @@ import { grantImageLookup, grantLaunch, grantTerminate } from './machine-grants.
 import { type INetwork, selectNodeSubnets } from './network.ts';
 import { admitService, awsManagedKey, grantVolumeKeys } from './volume-key.ts';
 
+/** The repositories that the nodes of every deployment may pull from. */
+const GROUP_IMAGES = `arn:${Aws.PARTITION}:ecr:${Aws.REGION}:${Aws.ACCOUNT_ID}:repository/skep-groups/*`;
+
 /** Properties of a `NodeFleet`. `Cluster` sets them from its own. */
 export interface NodeFleetProps extends ContainerHostProps, VolumeProps {
   readonly network: INetwork;
@@ -99,17 +102,16 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
     this.role = instanceRole(this, 'Role', 'Lets a node pull the image and accept Session Manager sessions');
     repository?.grantPull(this.role);
     ecr.AuthorizationToken.grantRead(this.role);
-    const groupImages = `arn:${Aws.PARTITION}:ecr:${Aws.REGION}:${Aws.ACCOUNT_ID}:repository/skep-groups/*`;
     this.role.addToPrincipalPolicy(
       new iam.PolicyStatement({
         sid: 'PullImagesOfGroups',
         actions: ['ecr:BatchGetImage', 'ecr:GetDownloadUrlForLayer'],
-        resources: [groupImages],
+        resources: [GROUP_IMAGES],
       }),
     );
     acknowledgeWildcard(
       this.role,
-      groupImages,
+      GROUP_IMAGES,
       'Users create these repositories for the images of their groups.',
     );
     const instanceProfile = new iam.InstanceProfile(this, 'InstanceProfile', { role: this.role });
@@ -194,4 +196,16 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
   grantTerminate(grantee: iam.IGrantable): void {
     grantTerminate(grantee, this.#deploymentName);
   }
+}
+
+/** Lets the control API look up the digests of the tags in those repositories. */
+export function grantGroupDigests(role: iam.Role): void {
+  role.addToPrincipalPolicy(
+    new iam.PolicyStatement({
+      sid: 'ResolveTagsOfGroups',
+      actions: ['ecr:BatchGetImage'],
+      resources: [GROUP_IMAGES],
+    }),
+  );
+  acknowledgeWildcard(role, GROUP_IMAGES, 'Users create these repositories after the deployment.');
 }

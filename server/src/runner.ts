@@ -190,7 +190,7 @@ async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Run
   };
 }
 
-async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Promise<Runner> {
+async function awsRunner({ clock, http }: Host, { env, onError }: RunnerOptions): Promise<Runner> {
   const [{ LambdaClient }, { SQSClient }, { AwsLauncher }, { awsImageBuilder }, { awsSecretStore }] =
     await Promise.all([
       import('@aws-sdk/client-lambda'),
@@ -202,7 +202,7 @@ async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Prom
   const { resolveInRegistry } = await import('@skep/control-api/launchers/aws-registries');
   const lambda = new LambdaClient();
   const launcher = new AwsLauncher(
-    { clock, lambda, sqs: new SQSClient(), resolveImage: resolveInRegistry },
+    { clock, lambda, sqs: new SQSClient(), resolveImage: (image) => resolveInRegistry(http, image) },
     {
       deployFunction: required(env, 'SKEP_DEPLOY_FUNCTION'),
       teardownFunction: required(env, 'SKEP_TEARDOWN_FUNCTION'),

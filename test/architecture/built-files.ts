@@ -21,4 +21,5 @@ export const builtFiles = [
   'start.sh',
   'swagger-ui-bundle.js',
   'swagger-ui.css',
+  'volumes.sh',
 ];

@@ -6,6 +6,7 @@ import type { ClusterSpec } from './cluster.ts';
 import { currentDisks, describeDisk } from './disk-names.ts';
 import { type Disk, describeCandidates } from './disks.ts';
 import { resolveGroups } from './groups.ts';
+import { movableImagesOf } from './image-pins.ts';
 import { prefixOf } from './slot-names.ts';
 
 export const Consent = z.enum(['allowEmptyMembers', 'allowOtherProject']);
@@ -77,6 +78,13 @@ export function planDisks(situation: DiskSituation): DiskPlan | { readonly refus
     // The data of another project is not the user's to give up.
     const advice = foreign.length > 0 ? '' : ` To start empty instead, run ${way} before you start them.`;
     notes.push(`These nodes get their earlier disks, with the data: ${shortList(aged)}.${advice}`);
+    const groups = Object.entries(spec.groups ?? {}).filter(([name]) =>
+      withData.some(({ slot }) => prefixOf(slot) === name),
+    );
+    for (const image of situation.isNewCluster ? movableImagesOf({ groups: Object.fromEntries(groups) }) : [])
+      notes.push(
+        `They get the image for which ${image} stands now. If that tag has moved, it is not the one that has written the data.`,
+      );
   }
   return { notes, risks: [...emptyMembers(withData, situation), ...foreign] };
 }

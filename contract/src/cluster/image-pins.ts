@@ -45,7 +45,13 @@ export function movedImages(before: ImagePins | undefined, after: ImagePins = {}
   );
 }
 
-export function describeMove(name: string, before: ImagePin, after: ImagePin): string {
-  const short = /sha256:([0-9a-f]{12})/.exec(after.image)?.[1] ?? after.image;
-  return `The tag ${name} now stands for another image (${short}). To keep the present one, or to go back, write \`image: ${before.image}\`.`;
+export function describeMove(name: string, { image }: ImagePin): string {
+  return `The tag ${name} now stands for another image (${/sha256:([0-9a-f]{12})/.exec(image)?.[1] ?? image}).`;
+}
+
+/** `provenImages` is that of a plan. */
+export function describeWaysBack(provenImages: Readonly<Record<string, string>> = {}): string[] {
+  return Object.entries(provenImages).map(
+    ([name, image]) => `To go back to the last image of ${name} that has worked, write \`image: ${image}\`.`,
+  );
 }

@@ -116,6 +116,10 @@ export const ClusterPlan = z
       .int()
       .optional()
       .describe('Set if the plan raises the cluster’s format, so that earlier releases of Skep refuse it.'),
+    provenImages: z
+      .record(z.string(), z.string())
+      .optional()
+      .describe('For each tag that gets another image: the last one that has worked.'),
     notes: z.array(z.string()).describe('Further consequences, as sentences.'),
     risks: z.array(Risk).describe('The request must accept each of these, or it changes nothing.'),
   })
@@ -322,7 +326,7 @@ function movesOf({ imagePins, specVersion }: RunningCluster, spec: ClusterSpec, 
   const groups = Object.entries(spec.groups ?? {}).filter(([, { image }]) => moved.includes(image!));
   return {
     paths: groups.map(([name]) => `groups.${name}.image`),
-    notes: moved.map((name) => describeMove(name, before![name]!, pins[name]!)),
+    notes: moved.map((name) => describeMove(name, pins[name]!)),
   };
 }
 

@@ -1,9 +1,12 @@
 /** Chooses the image for which each tag of a spec stands. contract/src/cluster/image-pins.ts says what a pin is. */
 import {
+  type ClusterPlan,
   type Declaration,
+  describeWaysBack,
   type ImagePin,
   type ImagePins,
   movableImagesOf,
+  movedImages,
   type NodeTemplate,
   pinOf,
   specChanges,
@@ -21,26 +24,29 @@ export function firstPins(resolutions: Resolutions): AboutRow['imagePins'] {
   return known.length > 0 ? { 1: Object.fromEntries(known) } : undefined;
 }
 
-/** The version of the spec to which this request goes back. */
+/** The latest version of the spec whose update has succeeded, if that is known. */
+export function provenVersionOf({ about, update }: ClusterState): number | undefined {
+  return (update?.state ?? 'complete') === 'complete' ? about.specVersion : about.provenVersion;
+}
+
+/** The version of the spec to which this request goes back. One that has failed is no way back. */
 function versionToRestore(
   { about, earlierSpecs }: ClusterState,
   { spec, isRollback }: Declaration,
 ): number | undefined {
   if (isRollback) return about.deployment?.fromVersion;
-  const previous = earlierSpecs.get(String(about.specVersion - 1));
-  const isPrevious = previous !== undefined && specChanges(declaredSpec(previous), spec).length === 0;
-  return isPrevious && specChanges(declaredSpec(about.spec), spec).length > 0
-    ? about.specVersion - 1
-    : undefined;
+  const proven = earlierSpecs.get(String(about.provenVersion));
+  const isProven = proven !== undefined && specChanges(declaredSpec(proven), spec).length === 0;
+  return isProven && specChanges(declaredSpec(about.spec), spec).length > 0 ? about.provenVersion : undefined;
 }
 
-/** Returns the pins for a spec that replaces the stored one, and sentences for its plan. */
+/** Returns the pins for a spec that replaces the stored one, and their fields of its plan. */
 export function choosePins(
   state: ClusterState,
   declaration: Declaration,
   resolutions: Resolutions,
   now: number,
-): { readonly pins: ImagePins; readonly notes: string[] } {
+): { readonly pins: ImagePins } & Pick<ClusterPlan, 'notes' | 'provenImages'> {
   const { imagePins = {}, specVersion, spec } = state.about;
   const restored = imagePins[versionToRestore(state, declaration) ?? ''];
   const inUse = movableImagesOf(declaredSpec(spec));
@@ -55,7 +61,7 @@ export function choosePins(
       pins.set(name, earlier);
       if (found !== undefined && found !== earlier.image)
         notes.push(
-          `This is the previous spec, so ${name} gets its previous image. To follow that tag, apply the spec once more.`,
+          `This spec has worked before, so ${name} gets the image that it had then. To follow that tag, apply the spec once more.`,
         );
     } else if (present !== undefined && (found ?? present.image) === present.image) {
       pins.set(name, present);
@@ -68,7 +74,11 @@ export function choosePins(
       pins.set(name, { image: found, ...(runsByName && { adoptedAtMs: now }) });
     }
   }
-  return { pins: Object.fromEntries(pins), notes };
+  const chosen = Object.fromEntries(pins);
+  const proven = imagePins[provenVersionOf(state) ?? ''];
+  const waysBack = movedImages(proven, chosen).map((name) => [name, proven![name]!.image]);
+  const provenImages = waysBack.length > 0 ? Object.fromEntries(waysBack) : undefined;
+  return { pins: chosen, provenImages, notes: [...notes, ...describeWaysBack(provenImages)] };
 }
 
 /** The pins after a spec has become the version `specVersion`. Those of a version end with its spec. */

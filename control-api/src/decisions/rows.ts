@@ -67,6 +67,8 @@ export const AboutRow = ClusterView.pick({
   deployment: z
     .object({ declaredAtMs: z.number(), update: z.number().optional(), fromVersion: z.number().optional() })
     .optional(),
+  /** The latest earlier version of the spec whose update had succeeded. */
+  provenVersion: z.number().optional(),
   /** For each stored version of the spec. */
   imagePins: PinsByVersion.optional(),
   state: z.enum(['active', 'deleting']),

@@ -22,7 +22,7 @@ fail() {
 }
 
 if [ "$step" = pack ]; then
-  [ -e "$path" ] || fail "$path does not exist, or the program's user cannot reach it."
+  [ -e "$path" ] || fail "$path does not exist, or the program's user cannot reach it. A relative path starts in SKEP_DATA."
   # The dot keeps the shell from removing line breaks at the end of the name.
   source=$(readlink -fn "$path" && echo .)
   source=${source%.}

@@ -193,7 +193,10 @@ describe('a new cluster', () => {
   it('finds the disks of an earlier one, and formats none', async () => {
     const { lab, launcher, put, disks } = await stopped();
     const { plan } = await put({});
-    expect(plan.notes).toEqual([expect.stringContaining('`skep disks delete --all --cluster lab`')]);
+    expect(plan.notes).toEqual([
+      expect.stringContaining('`skep disks delete --all --cluster lab`'),
+      expect.stringContaining('If that tag has moved'),
+    ]);
     await lab.pass(10);
     expect([disks(), launcher.living('db-1')!.disk!.isUsed]).toEqual([firstDisks, true]);
   });

@@ -63,11 +63,30 @@ describe.each(['docker', 'aws'] as const)('on %s', (runner) => {
     await lab.pass(10);
     registry.now = 2;
     await apply({ env: { A: 'b' } });
-    expect((await apply()).notes).toContainEqual(expect.stringContaining('gets its previous image'));
+    expect((await apply()).notes).toContainEqual(expect.stringContaining('the image that it had then'));
     expect(images()).toEqual([fixed(1), fixed(1)]);
     await apply();
     expect(images()).toEqual([fixed(2), fixed(2)]);
   });
+});
+
+it('never goes back to an image that has failed, and names the last one that has worked', async () => {
+  const registry = { now: 1 };
+  const { lab, put, apply, images } = await start('docker', registry);
+  await apply();
+  await lab.pass(10);
+  registry.now = 2;
+  await put({ command: 'crash' });
+  expect(await lab.finish()).toMatchObject({ state: 'failed' });
+  registry.now = 3;
+  expect((await put({ command: 'crash' })).plan.provenImages).toEqual({ 'app:latest': fixed(1) });
+  await lab.finish();
+  await apply({ image: fixed(1) });
+  registry.now = 4;
+  expect((await put({ command: 'crash' }, { dryRun: 'true' })).plan.notes.join()).not.toContain(
+    'has worked before',
+  );
+  expect(images()).toEqual([fixed(1), fixed(1)]);
 });
 
 it('undoes in a rollback of CloudFormation only the move that its deployment has brought', async () => {

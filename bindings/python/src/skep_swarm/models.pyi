@@ -2585,6 +2585,10 @@ class ClusterPlan(TypedDict):
     """
     Set if the plan raises the cluster’s format, so that earlier releases of Skep refuse it.
     """
+    provenImages: NotRequired[dict[str, str]]
+    """
+    For each tag that gets another image: the last one that has worked.
+    """
     notes: list[str]
     """
     Further consequences, as sentences.

@@ -6,6 +6,7 @@ import {
   type ClusterPlan,
   type ClusterSpec,
   type ClusterView,
+  describeWaysBack,
   emptyPlan,
   groupsWithDisks,
   hasPrograms,
@@ -320,11 +321,13 @@ async function change(
   const ended = await followUpdate(context, { api, cluster }, update, { ...flags, cluster });
   if (ended.state === 'complete') return plan;
   const next = ended.state === 'cancelled' ? 'to resume the update' : 'with a corrected spec';
+  const waysBack = describeWaysBack(plan.provenImages).join(' ');
+  const back = waysBack ? `. ${waysBack}` : ', or with the earlier spec to go back.';
   return failUpdate(
     context,
     { api, cluster },
     ended,
-    ` Run this command again ${next}, or with the earlier spec to go back. ${CHANGED_DATA_WARNING}`,
+    ` Run this command again ${next}${back} ${CHANGED_DATA_WARNING}`,
   );
 }
 

@@ -24,7 +24,7 @@ import {
   refuse,
   remove,
 } from '../decision.ts';
-import { choosePins, type Resolutions, withPins } from '../image-pins.ts';
+import { choosePins, provenVersionOf, type Resolutions, withPins } from '../image-pins.ts';
 import type { AboutRow, NodeRecord, UpdateRow } from '../rows.ts';
 import { firstEdgesFor } from '../topology.ts';
 import { isFailing, type JudgedNode, judgeNodes, type Reports } from './health.ts';
@@ -57,10 +57,10 @@ export function decideApply(
   const { name, specVersion } = state.about;
   const early = callerRefusal(state.about, request) ?? answerToOldDeployment(state, request);
   if (early !== undefined) return early;
-  const { pins, notes } = choosePins(state, request, request.resolutions ?? new Map(), now);
+  const { pins, notes, provenImages } = choosePins(state, request, request.resolutions ?? new Map(), now);
   const planned = planChange(runningCluster(state), request, { base: state.baseRevision, abilities, pins });
   if ('refusal' in planned) return refuse('update-not-possible', planned.refusal);
-  const plan = { ...planned.plan, notes: [...planned.plan.notes, ...notes] };
+  const plan = { ...planned.plan, ...defined({ provenImages }), notes: [...planned.plan.notes, ...notes] };
   const { ifVersion = specVersion, declaredAtMs } = request;
   if (ifVersion !== specVersion && plan.changed.length > 0)
     return refuse(
@@ -153,10 +153,18 @@ function storeSpec(
   const specVersion = about.specVersion + 1;
   // The version before a slot's own tells whether a later spec is a rollback.
   const inUse = new Set(slots.flatMap(({ specVersion: own }) => [`${own}`, `${own - 1}`]));
+  const provenVersion = provenVersionOf(state);
+  inUse.add(String(provenVersion));
   const unused = [...state.earlierSpecs.keys()].filter((version) => !inUse.has(version));
   const fromOldSpec = defined({ firstEdges: firstEdgesFor(about) });
   return {
-    about: { ...about, ...fromOldSpec, ...defined({ format: plan.format }), spec, specVersion },
+    about: {
+      ...about,
+      ...fromOldSpec,
+      ...defined({ format: plan.format, provenVersion }),
+      spec,
+      specVersion,
+    },
     changes: [
       put.earlierSpec(about.specVersion, about.spec),
       ...unused.slice(0, MAX_PRUNED).map((version) => remove('earlierSpecs', version)),

@@ -1,3 +1,4 @@
+import type { Host } from '@skep/host';
 import { expect, it } from 'vitest';
 import { resolveInRegistry } from './registries.ts';
 
@@ -5,7 +6,7 @@ const digest = `sha256:${'a'.repeat(64)}`;
 
 /** Like Docker Hub, it wants a token even for a public image. */
 function registry(urls: string[] = []) {
-  return (async (url: string, { headers = {} }: { headers?: Record<string, string> }) => {
+  const fetch = (async (url: string, { headers = {} }: { headers?: Record<string, string> }) => {
     urls.push(url);
     if (url.startsWith('https://auth.example/')) return Response.json({ token: 'pass' });
     if (url.includes('private') || headers.authorization !== 'Bearer pass') {
@@ -13,7 +14,8 @@ function registry(urls: string[] = []) {
       return new Response(null, { status: 401, headers: { 'www-authenticate': challenge } });
     }
     return new Response(null, { headers: { 'docker-content-digest': digest } });
-  }) as typeof fetch;
+  }) as Host['http']['fetch'];
+  return { fetch } as Host['http'];
 }
 
 it.each([
@@ -23,9 +25,9 @@ it.each([
   ['hub.example:5000/a/b', 'hub.example:5000/a/b', 'hub.example:5000/v2/a/b/manifests/latest'],
 ])('finds the digest of %s', async (image, repository, manifest) => {
   const urls: string[] = [];
-  expect(await resolveInRegistry(image, registry(urls))).toBe(`${repository}@${digest}`);
+  expect(await resolveInRegistry(registry(urls), image)).toBe(`${repository}@${digest}`);
   expect(urls.at(-1)).toBe(`https://${manifest}`);
 });
 
 it('says why it cannot read a private image', () =>
-  expect(resolveInRegistry('hub.example/private:1', registry())).rejects.toThrow(/hub.example.*status 401/));
+  expect(resolveInRegistry(registry(), 'hub.example/private:1')).rejects.toThrow(/hub.example.*status 401/));

@@ -2,11 +2,12 @@
 import { BatchGetImageCommand, ECRClient } from '@aws-sdk/client-ecr';
 import { repositoryOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
+import type { Host } from '@skep/host';
 
 const TIMEOUT_MS = 5_000;
-const ECR_HOST = /^(\d{12})\.dkr[.-]ecr(?:-fips)?\.([a-z0-9-]+)\./;
+const ecrHost = /^(\d{12})\.dkr[.-]ecr(?:-fips)?\.([a-z0-9-]+)\./;
 /** The lists come first, because `docker pull` records the digest of the list. */
-const MANIFEST_TYPES = [
+const manifestTypes = [
   'application/vnd.oci.image.index.v1+json',
   'application/vnd.docker.distribution.manifest.list.v2+json',
   'application/vnd.oci.image.manifest.v1+json',
@@ -29,10 +30,10 @@ function parse(image: string): TaggedImage {
 }
 
 /** Returns the name with the digest. Rejects with a sentence. */
-export async function resolveInRegistry(image: string, request: typeof fetch = fetch): Promise<string> {
+export async function resolveInRegistry(http: Host['http'], image: string): Promise<string> {
   const tagged = parse(image);
   try {
-    const digest = await (ECR_HOST.test(tagged.host) ? askEcr(tagged) : askRegistry(tagged, request));
+    const digest = await (ecrHost.test(tagged.host) ? askEcr(tagged) : askRegistry(http, tagged));
     if (!/^sha256:[0-9a-f]{64}$/.test(digest ?? '')) throw new Error('it names no digest');
     return `${repositoryOf(image)}@${digest}`;
   } catch (error) {
@@ -43,28 +44,28 @@ export async function resolveInRegistry(image: string, request: typeof fetch = f
 }
 
 async function askEcr({ host, path, tag }: TaggedImage): Promise<string | undefined> {
-  const [, registryId, region] = ECR_HOST.exec(host)!;
-  const ecr = new ECRClient({ region: region! });
+  const [, registryId, region] = ecrHost.exec(host)!;
+  const ecr = new ECRClient({
+    region: region!,
+    requestHandler: { connectionTimeout: TIMEOUT_MS, socketTimeout: TIMEOUT_MS },
+  });
   const command = new BatchGetImageCommand({
     registryId,
     repositoryName: path,
     imageIds: [{ imageTag: tag }],
   });
-  const { images, failures } = await ecr
-    .send(command, { abortSignal: AbortSignal.timeout(TIMEOUT_MS) })
-    .finally(() => ecr.destroy());
+  const { images, failures } = await ecr.send(command).finally(() => ecr.destroy());
   if (failures?.[0]) throw new Error(failures[0].failureReason);
   return images?.[0]?.imageId?.imageDigest;
 }
 
 /** A HEAD request does not count towards Docker Hub's limit on pulls. Even a public image needs a token there. */
-async function askRegistry({ host, path, tag }: TaggedImage, request: typeof fetch): Promise<string | null> {
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
+async function askRegistry(http: Host['http'], { host, path, tag }: TaggedImage): Promise<string | null> {
   const head = (headers = {}) =>
-    request(`https://${host}/v2/${path}/manifests/${tag}`, {
+    http.fetch(`https://${host}/v2/${path}/manifests/${tag}`, {
       method: 'HEAD',
-      headers: { accept: MANIFEST_TYPES.join(), ...headers },
-      signal,
+      headers: { accept: manifestTypes.join(), ...headers },
+      timeoutMs: TIMEOUT_MS,
     });
   let answer = await head();
   const challenge = answer.headers.get('www-authenticate') ?? '';
@@ -73,10 +74,9 @@ async function askRegistry({ host, path, tag }: TaggedImage, request: typeof fet
   );
   if (answer.status === 401 && realm?.startsWith('https://')) {
     const query = new URLSearchParams({ ...(service && { service }), scope: `repository:${path}:pull` });
-    const { token, access_token } = (await (await request(`${realm}?${query}`, { signal })).json()) as Record<
-      string,
-      string
-    >;
+    const { token, access_token } = (await (
+      await http.fetch(`${realm}?${query}`, { timeoutMs: TIMEOUT_MS })
+    ).json()) as Record<string, string>;
     answer = await head({ authorization: `Bearer ${token ?? access_token}` });
   }
   if (!answer.ok) throw new Error(`it answers with status ${answer.status}`);
