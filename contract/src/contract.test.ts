@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { countsByRole } from './cluster/members.ts';
+import { countsByRole } from './cluster/layout.ts';
 import { ApiError, ClusterSpec, createApiClient, RedeploymentId, Role, SlotName } from './index.ts';
 
 describe('the client', () => {

@@ -9,7 +9,7 @@ import { Groups, PlacementNames } from './group-spec.ts';
 import { Address, ClusterName, ClusterUid, Generation, GroupName, Role, SlotName } from './identity.ts';
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
-import { OTHERS } from './members.ts';
+import { OTHERS } from './layout.ts';
 import { Owner, RunSettings } from './owner.ts';
 import { MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
 import { AgentVersion } from './protocol.ts';

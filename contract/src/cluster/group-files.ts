@@ -1,6 +1,6 @@
 /** The `files` of groups, and the packs that carry them to the nodes. */
 import type { GroupSpec } from './group-spec.ts';
-import { hasGroupWith, type Layout } from './members.ts';
+import { hasGroupWith, type Layout } from './layout.ts';
 import { nodePathOf, type Packs } from './programs.ts';
 
 type WithGroups = Pick<Layout<GroupSpec>, 'groups'>;

@@ -6,7 +6,7 @@ import { Behaviour, Identities, manyAddresses, Subnets } from './attackers.ts';
 import { ClientName } from './clients.ts';
 import { DiskSetting } from './disks.ts';
 import { GroupName } from './identity.ts';
-import { hasOwnCommand, isProgram, OTHERS } from './members.ts';
+import { hasOwnCommand, isProgram, OTHERS } from './layout.ts';
 import { commandFields, MAX_PROGRAM_STOP_MS, MaxUnavailable, programFields } from './programs.ts';
 import { PublicGroup } from './public-fields.ts';
 import { SecretSources } from './secrets.ts';

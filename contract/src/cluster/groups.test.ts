@@ -10,7 +10,7 @@ import {
 import { plannedMembers } from '../scenario/timeline.ts';
 import type { groupFields } from './group-spec.ts';
 import { observationShare, resolveGroups } from './groups.ts';
-import { type Member, membersOf } from './members.ts';
+import { type Member, membersOf } from './layout.ts';
 import { isTorrentPeer } from './roles.ts';
 import { changeTable, templateChanges } from './spec-changes.ts';
 

@@ -22,7 +22,7 @@ import {
   lastNumberOf,
   programGroups,
   roleOfGroup,
-} from './members.ts';
+} from './layout.ts';
 import { withTexts } from './program-texts.ts';
 import { PROGRAM_STOP_MS, READY_WITHIN_MS } from './programs.ts';
 import { type PublicAccess, publicAccessOf } from './public-access.ts';

@@ -1,7 +1,7 @@
 /** Reads the metrics and the traffic of a node from its view. It imports no schemas, which keeps zod out of the dashboard. */
 
 import type { NodeView } from './cluster.ts';
-import { isBuiltIn } from './members.ts';
+import { isBuiltIn } from './layout.ts';
 
 /** The metrics that the kernel counts for every group. */
 export const isTrafficMetric = (name: string): boolean => name === 'sentBytes' || name === 'receivedBytes';

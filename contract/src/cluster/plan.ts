@@ -12,7 +12,7 @@ import { EmptyData, misplacedDataRefusal } from './disks.ts';
 import { type Group, type NodeTemplate, resolveGroups } from './groups.ts';
 import { GroupName, SlotName } from './identity.ts';
 import { describeMove, type ImagePins, isFixedImage, movedImages, PinsByVersion } from './image-pins.ts';
-import { hasPrograms, membersOf, Numbering, programGroups } from './members.ts';
+import { hasPrograms, membersOf, Numbering, programGroups } from './layout.ts';
 import { Owner, type Ownership, rulesOf } from './owner.ts';
 import { respellings } from './program-texts.ts';
 import { canRepeat } from './programs.ts';

@@ -1,6 +1,6 @@
 /** The values of a group that no shell reads: those of `env`, and the words of each command that is a list. A program gets them as text. */
 import type { GroupSpec } from './group-spec.ts';
-import { isProgram, type Layout, programGroups } from './members.ts';
+import { isProgram, type Layout, programGroups } from './layout.ts';
 
 type Word = string | number | boolean;
 type Texts = Pick<GroupSpec, 'env' | 'command' | 'preStop' | 'ready'>;

@@ -15,7 +15,7 @@ import {
   isBuiltIn,
   type Layout,
   roleOfGroup,
-} from './members.ts';
+} from './layout.ts';
 import { type PortRange, type PublicSwarm, portRangeOf } from './public-fields.ts';
 
 /** The fields of a spec that decide what is open. */

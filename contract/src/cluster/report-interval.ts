@@ -1,7 +1,7 @@
 /** Peers of a large cluster report less often, because one report costs the control API about 1 ms. */
 
 import type { ClusterSpec } from './cluster.ts';
-import { hasPrograms, type Layout } from './members.ts';
+import { hasPrograms, type Layout } from './layout.ts';
 
 const REPORTS_PER_SECOND = 500;
 /** Programs often share one computer with their agents and the control API, and need its time themselves. */

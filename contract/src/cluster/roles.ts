@@ -3,7 +3,7 @@
  * comparing roles. This file imports no schemas, which keeps zod out of the dashboard.
  */
 import type { Role } from './identity.ts';
-import { countsByRole, type Layout } from './members.ts';
+import { countsByRole, type Layout } from './layout.ts';
 import { roleOf } from './slot-names.ts';
 
 export interface RoleTraits {

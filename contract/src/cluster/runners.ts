@@ -12,7 +12,7 @@ import type { ClusterSpec, ClusterView } from './cluster.ts';
 import { withNodePaths } from './group-files.ts';
 import { imagesOf } from './groups.ts';
 import type { Role } from './identity.ts';
-import { hasGroupWith, hasOnlyPrograms, hasPrograms, sizedGroups } from './members.ts';
+import { hasGroupWith, hasOnlyPrograms, hasPrograms, sizedGroups } from './layout.ts';
 import { isTrafficMetric } from './node-figures.ts';
 import { type OwnerRules, type Ownership, type RunSettings, rulesOf } from './owner.ts';
 import { isUsageMetric } from './programs.ts';

@@ -6,7 +6,7 @@ import type { ClusterSpec } from './cluster.ts';
 import { type GroupSpec, groupFields } from './group-spec.ts';
 import type { NodeTemplate } from './groups.ts';
 import type { Role } from './identity.ts';
-import { type GroupLayout, isProgram, type Layout, sizedGroups } from './members.ts';
+import { type GroupLayout, isProgram, type Layout, sizedGroups } from './layout.ts';
 import { withTexts } from './program-texts.ts';
 import { clusterKindOf } from './roles.ts';
 import type { RunnerSettings } from './runners.ts';

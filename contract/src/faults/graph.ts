@@ -2,7 +2,7 @@
  * Builds the edges of a topology. They depend only on the arguments, so the control API, a run and a hunt all get the
  * same graph. An edge lasts as long as both its nodes, so joins and departures only add edges.
  */
-import { memberNamed } from '../cluster/members.ts';
+import { memberNamed } from '../cluster/layout.ts';
 import { fractionOf, latencyBetweenMs, type NetworkSpec, type WithRegions } from './network.ts';
 import { type Edge, initialGraphNodes, topologyOf, type WithTopology } from './topology.ts';
 

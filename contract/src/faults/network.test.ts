@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Groups } from '../cluster/group-spec.ts';
-import { type Member, memberNamed } from '../cluster/members.ts';
+import { type Member, memberNamed } from '../cluster/layout.ts';
 import { plannedMembers } from '../scenario/timeline.ts';
 import { controlApiMember, latencyBetweenMs, linkOf, NetworkSpec, regionOf } from './network.ts';
 import { regionLatencyMs } from './region-latencies.ts';

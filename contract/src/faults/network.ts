@@ -9,7 +9,7 @@ import {
   hasGroupWith,
   type Layout,
   type Member,
-} from '../cluster/members.ts';
+} from '../cluster/layout.ts';
 import { numberOf, roleOf } from '../cluster/slot-names.ts';
 import { LinkConditions, PathImpairments } from './conditions.ts';
 import { CONTROL_API_NODE } from './fault.ts';

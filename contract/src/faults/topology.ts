@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { SlotName } from '../cluster/identity.ts';
-import { type Layout, programGroups } from '../cluster/members.ts';
+import { type Layout, programGroups } from '../cluster/layout.ts';
 
 export const LatencyMs = z.number().min(0).max(60_000);
 

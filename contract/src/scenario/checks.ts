@@ -12,7 +12,7 @@ import {
   membersOf,
   peerNames,
   programGroups,
-} from '../cluster/members.ts';
+} from '../cluster/layout.ts';
 import { isUsageMetric } from '../cluster/programs.ts';
 import { clusterKindOf, isPeerOrProgram } from '../cluster/roles.ts';
 import { roleOf } from '../cluster/slot-names.ts';

@@ -1,5 +1,5 @@
 /** Refuses the expectations that Skep could not judge as docs/reference/verdicts.md promises. */
-import { isProgram } from '../cluster/members.ts';
+import { isProgram } from '../cluster/layout.ts';
 import {
   isOwnMetric,
   mayHaveWindow,

@@ -4,7 +4,7 @@ import { type Builds, buildName, builtImageOf } from '../cluster/builds.ts';
 import type { ClusterSpec } from '../cluster/cluster.ts';
 import { filesOf, packWith, withNodePaths } from '../cluster/group-files.ts';
 import { resolveGroups } from '../cluster/groups.ts';
-import { membersOf } from '../cluster/members.ts';
+import { membersOf } from '../cluster/layout.ts';
 import { rulesOf } from '../cluster/owner.ts';
 import { hasWork, planChange } from '../cluster/plan.ts';
 import type { Packs } from '../cluster/programs.ts';

@@ -2,7 +2,7 @@
 
 import type { ClusterView, NodeView, TorrentView } from '../cluster/cluster.ts';
 import { parseMachineId } from '../cluster/identity.ts';
-import type { Member } from '../cluster/members.ts';
+import type { Member } from '../cluster/layout.ts';
 import { ownMetricsOf } from '../cluster/node-figures.ts';
 import { hasProcesses } from '../cluster/programs.ts';
 import { isTorrentPeer } from '../cluster/roles.ts';

@@ -9,7 +9,7 @@ import {
   type Layout,
   programGroups,
   roleOfGroup,
-} from '../cluster/members.ts';
+} from '../cluster/layout.ts';
 import { clusterKindOf, type RoleTraits, roleTraits } from '../cluster/roles.ts';
 import { prefixOf } from '../cluster/slot-names.ts';
 import { MAX_REMOTES } from '../faults/conditions.ts';

@@ -1,7 +1,7 @@
 /** A timeline entry has a trigger (`at`, `every` or `when`) and one action. */
 
 import * as z from 'zod';
-import { arrivalPattern, type Layout, type Member, membersOf, OTHERS } from '../cluster/members.ts';
+import { arrivalPattern, type Layout, type Member, membersOf, OTHERS } from '../cluster/layout.ts';
 import { Script } from '../cluster/script.ts';
 import type { CustomFaultSettings } from '../faults/fault.ts';
 import { Condition, TimeMs } from './conditions.ts';

@@ -1,7 +1,7 @@
 /** The defaults and the checks of a scenario's `workload`. */
 
 import * as z from 'zod';
-import { hasOwnCommand, programGroups } from '../cluster/members.ts';
+import { hasOwnCommand, programGroups } from '../cluster/layout.ts';
 import { below, broken, type Contradiction } from './contradiction.ts';
 import type { ScenarioPlan } from './scenario.ts';
 

@@ -2,7 +2,7 @@
 
 import type { NewNode } from '@skep/contract';
 import { describeDisks } from '@skep/contract/cluster/disk-names';
-import { OTHERS } from '@skep/contract/cluster/members';
+import { OTHERS } from '@skep/contract/cluster/layout';
 import { attempt, Choice, Dialog, Field, show, type Values } from '../shell/dialog.tsx';
 import { amend, visitCluster } from '../shell/route.ts';
 import { api } from '../shell/session.ts';

@@ -4,7 +4,7 @@ import { signal } from '@preact/signals';
 import type { ClusterEvent, ClusterView, NodeChanges, Page, RunSample, Sample } from '@skep/contract';
 import { EventStreamParser } from '@skep/contract/api/server-sent-events';
 import { effectiveSpec } from '@skep/contract/cluster/effective-spec';
-import { measuredGroupOf } from '@skep/contract/cluster/members';
+import { measuredGroupOf } from '@skep/contract/cluster/layout';
 import { ownMetricsOf, sendersAmong } from '@skep/contract/cluster/node-figures';
 import { faultEventOf } from '@skep/contract/events/story';
 import { unpackDetail } from '@skep/contract/study/recorded-detail';
