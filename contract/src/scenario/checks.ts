@@ -1,6 +1,7 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
 
 import * as z from 'zod';
+import { SlotName } from '../cluster/identity.ts';
 import {
   countsByRole,
   groupNames,
@@ -57,6 +58,7 @@ import {
   plannedMembers,
   type ScriptPlan,
   type TimelineEntry,
+  updateAbove,
 } from './timeline.ts';
 import { workloadProblems } from './workload.ts';
 
@@ -94,6 +96,7 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
     ...waitProblems(plan),
     ...workloadProblems(plan),
     ...updateProblems(plan),
+    ...plan.timeline.flatMap((_, index) => below(['timeline', index], duringProblems(plan, index))),
     ...below(['messages'], messageProblems(plan)),
     ...contentProblems(plan),
     ...Object.keys(plan.network?.links?.bySlot ?? {}).flatMap((slot) =>
@@ -293,7 +296,7 @@ function contentProblems({ content, cluster, timeline, expect }: ScenarioPlan): 
 const MAX_PER_ENTRY = 10_000;
 
 function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
-  const { atMs, everyMs, untilMs, afterMs, when, fault, leave, addContent, churn, script } = entry;
+  const { atMs, everyMs, untilMs, afterMs, when, during, fault, leave, addContent, churn, script } = entry;
   const actions = actionNames.filter((name) => entry[name] !== undefined).length;
   const repeats = everyMs !== undefined;
   const count = countActions(entry);
@@ -303,12 +306,20 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
   return [
     ...broken(
       [actions !== 1, '', `an entry needs exactly one action: set one of ${actionNames.join(', ')}`],
-      [atMs === undefined && !repeats && !when, '', 'an entry needs a trigger: set at, every or when'],
+      [
+        (atMs ?? everyMs ?? when ?? during) === undefined,
+        '',
+        'an entry needs a trigger: set at, every, when or during',
+      ],
       [repeats && when !== undefined, 'every', 'an entry with when acts only once: remove every or when'],
       [repeats && untilMs === undefined, 'every', 'the action would repeat forever: add until'],
       [repeats && addContent !== undefined, 'every', 'a file can be added only once: use at or when'],
       [!repeats && untilMs !== undefined, 'until', 'this entry does not repeat: add every'],
-      [!when && afterMs !== undefined, 'after', 'this delay follows a condition: add when, or use at'],
+      [
+        !when && !during && afterMs !== undefined,
+        'after',
+        'this delay follows a condition: add when or during, or use at',
+      ],
       [count === 0, 'until', 'this is before the first action: increase until'],
       [count > MAX_PER_ENTRY, 'every', `an entry can act at most ${MAX_PER_ENTRY} times: increase every`],
       [peersAdded([entry]) > MAX_PER_ENTRY, '', `an entry can add at most ${MAX_PER_ENTRY} peers`],
@@ -321,7 +332,7 @@ function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[
     ),
     ...checkProblems(entry),
     ...(when === undefined ? [] : below(['when'], conditionProblems(plan, when))),
-    ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
+    ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault, during !== undefined))),
     ...(entry.join === undefined ? [] : joinProblems(plan, entry.join)),
     ...(churn === undefined ? [] : below(['churn'], churnProblems(plan, churn))),
     ...topologyProblems(plan, entry),
@@ -467,6 +478,24 @@ function updateProblems({ update, rollback, hunt, timeline }: ScenarioPlan): Con
   ];
 }
 
+function duringProblems({ timeline }: ScenarioPlan, index: number): Contradiction[] {
+  const { during, atMs, everyMs, when, fault } = timeline[index]!;
+  if (during === undefined) return [];
+  return broken(
+    [fault === undefined, 'during', 'only a fault can happen during an update: use at'],
+    [
+      (atMs ?? everyMs ?? when) !== undefined,
+      'during',
+      'the update decides the time of this fault: remove at, every and when, and use after for a delay',
+    ],
+    [
+      updateAbove(timeline, index) < 0,
+      'during',
+      'no update comes before this entry: add one above it, such as { at: 5s, update: { to: new } }',
+    ],
+  );
+}
+
 function selectorProblems(plan: ScenarioPlan, field: string, selector: NodeSelector): Contradiction[] {
   return choicesOf(selector).flatMap((choice) => {
     const isEmpty = typeof choice === 'object' && 'some' in choice && countOfShare(choice.some, 1) === 0;
@@ -533,15 +562,38 @@ function countSelectable(plan: ScenarioPlan): Record<string, number> {
   return counts;
 }
 
-function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
+const isSlotName = (choice: NodeChoice): choice is string => SlotName.safeParse(choice).success;
+
+/** The fields of a fault that select nodes, each with its choices. */
+function choicesIn(fault: FaultPlan): [field: string, choices: readonly NodeChoice[]][] {
+  const selectors = Object.entries(fault).filter(([key]) => Object.hasOwn(selectorFields, key));
+  return selectors.map(([key, selector]) => [key, choicesOf((selector ?? []) as NodeSelector)]);
+}
+
+/** An entry with `during` may name a node that only one version has. So this check needs a plan that has `next`. */
+export function unknownNodesDuringUpdates(plan: ScenarioPlan): Contradiction[] {
+  if (plan.next === undefined) return [];
+  const known = new Set([...plannedMembers(plan), ...membersOf(plan.next)].map(({ slot }) => slot));
+  return plan.timeline.flatMap(({ during, fault }, index) => {
+    if (during === undefined) return [];
+    const named = [during, ...choicesIn(fault!).flatMap(([, choices]) => choices.filter(isSlotName))];
+    return [...new Set(named).difference(known)].map((slot) => ({
+      path: ['timeline', index],
+      message: `Neither version has a node ${slot}. Correct the name.`,
+    }));
+  });
+}
+
+function faultProblems(plan: ScenarioPlan, fault: FaultPlan, isDuringUpdate: boolean): Contradiction[] {
   const found = broken([
     choicesOf(fault.nodes).includes(CONTROL_API_NODE) && !isPathFault(fault),
     'nodes',
     `a ${fault.kind} fault cannot affect the control API: use a partition to take it away`,
   ]);
-  for (const key of Object.keys(selectorFields) as (keyof typeof selectorFields)[]) {
-    const selector = (fault as Partial<Record<keyof typeof selectorFields, NodeSelector>>)[key];
-    if (selector !== undefined) found.push(...selectorProblems(plan, key, selector));
+  for (const [key, choices] of choicesIn(fault)) {
+    // `unknownNodesDuringUpdates` checks the others.
+    const checked = choices.filter((choice) => !isDuringUpdate || !isSlotName(choice));
+    found.push(...selectorProblems(plan, key, checked));
   }
   // Check the rules that span several fields of the fault, using placeholder nodes.
   const whole = Fault.safeParse({

@@ -236,7 +236,9 @@ export const ScenarioForm = z.strictObject({
     .array(TimelineEntry)
     .max(1_000)
     .default([])
-    .describe('Actions. Each entry has a trigger (`at`, `every` or `when`) and exactly one action.'),
+    .describe(
+      'Actions. Each entry has a trigger (`at`, `every`, `when` or `during`) and exactly one action.',
+    ),
   workload: WorkloadPlan.optional().describe(
     'Two commands with which Skep adds unique values to a program and reads them back. Skep judges the results.',
   ),

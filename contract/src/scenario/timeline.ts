@@ -1,6 +1,7 @@
-/** A timeline entry has a trigger (`at`, `every` or `when`) and one action. */
+/** A timeline entry has a trigger (`at`, `every`, `when` or `during`) and one action. */
 
 import * as z from 'zod';
+import { SlotName } from '../cluster/identity.ts';
 import { arrivalPattern, type Layout, type Member, membersOf, OTHERS } from '../cluster/layout.ts';
 import { Script } from '../cluster/script.ts';
 import type { CustomFaultSettings } from '../faults/fault.ts';
@@ -103,7 +104,7 @@ export const Actions = z.strictObject({
     'A test script or a shell command to run on the nodes. The run fails as soon as it fails on one of them.',
   ),
   update: UpdatePlan.optional().describe(
-    'Performs a rolling update. The times of later entries stand still until it has ended.',
+    'Performs a rolling update. The times of later entries stand still until it has ended, and its faults with `during` have begun.',
   ),
 });
 export const actionNames = Actions.keyof().options;
@@ -125,13 +126,20 @@ export const TimelineEntry = z.strictObject({
   when: Condition.optional().describe(
     'Performs the action once, at the first sample that meets this condition. The run fails if none does.',
   ),
-  afterMs: TimeMs.optional().describe('Delay between meeting the condition of `when` and the action.'),
+  during: SlotName.optional().describe(
+    'Injects the fault when the nearest `update` above this entry begins to restart, replace, add or remove this node.',
+  ),
+  afterMs: TimeMs.optional().describe('Delay between the moment of `when` or `during` and the action.'),
   ...Actions.shape,
 });
 export type TimelineEntry = z.infer<typeof TimelineEntry>;
 
 /** Whether an entry is a check at the end. Such an entry has no time of its own. */
 export const isCheck = ({ atMs }: TimelineEntry): boolean => atMs === 'end';
+
+/** The position of the update to which the entry at `index` belongs, if that has `during`. It is -1 if there is none. */
+export const updateAbove = (timeline: readonly TimelineEntry[], index: number): number =>
+  timeline.slice(0, index).findLastIndex(({ update }) => update !== undefined);
 
 /** The earliest time at which an entry can act. */
 export function firstTimeMs({ atMs, everyMs, afterMs = 0 }: TimelineEntry): number {

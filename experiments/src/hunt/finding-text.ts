@@ -5,6 +5,7 @@ import {
   faultWords,
   type HuntFaultKind,
   isCheck,
+  needsRunningNode,
   programGroups,
   scriptFields,
   type TimelineEntry,
@@ -14,6 +15,7 @@ import { countOf } from '@skep/contract/words';
 import {
   faultsIn,
   type HuntPlan,
+  isDuringUpdate,
   type Targets,
   type Timed,
   type TimedFault,
@@ -275,12 +277,29 @@ function checkInWords({ script, withinMs }: TimelineEntry): string {
   return `Run ${quoted(command ?? file!)} on ${place}.${withinMs ? ` Repeat it for ${seconds(withinMs)} if it fails.` : ''}`;
 }
 
-function stepsOf({ run }: Finding, { plan }: Targets): string {
+/** The steps of a run whose faults happen during its last stage. */
+function stepsDuringUpdate({ timeline, stages }: Finding['run'], plan: HuntPlan): string[] {
+  const update = `a rolling update, with ${firstStageInWords(stages!)}. ${UPDATE_ORDER}`;
+  return [
+    'Wait until all nodes are ready.',
+    ...(stages!.end
+      ? [`Complete ${update}`, `Begin a rolling update to the ${stages!.end} version.`]
+      : [`Begin ${update}`]),
+    ...faultsIn(timeline).map((each) => {
+      const needsProgram = needsRunningNode(each.fault) && each.fault.nodes.includes(each.during!);
+      const wait = `${seconds(each.atMs)}${needsProgram ? ', and until its next program has been launched' : ''}`;
+      return `When this update begins to change ${each.during}, wait ${wait}. Then ${instructionFor(each)}`;
+    }),
+    `Let the update end. Wait until the nodes are ready again, and give them ${seconds(plan.recoveryMs)} to recover.`,
+  ];
+}
+
+function timedSteps(run: Finding['run'], plan: HuntPlan): string[] {
   const stepFor = (each: Timed) =>
     'fault' in each
       ? instructionFor(each)
       : `perform this action: \`${JSON.stringify(plan.hunt.actions![each.action])}\``;
-  const steps = [
+  return [
     ...(run.stages ? [`Begin a rolling update, with ${firstStageInWords(run.stages)}. ${UPDATE_ORDER}`] : []),
     'Wait until all nodes are ready. The times below count from then.',
     ...(timedEntries(plan).length > 0
@@ -293,6 +312,12 @@ function stepsOf({ run }: Finding, { plan }: Targets): string {
       ? `Let the nodes run for ${seconds(run.forMs!)}, without any fault.`
       : `Wait until the nodes are ready again, and give them ${seconds(plan.recoveryMs)} to recover.`,
     ...(run.stages?.end ? [`Bring all nodes to the ${run.stages.end} version.`] : []),
+  ];
+}
+
+function stepsOf({ run }: Finding, { plan }: Targets): string {
+  const steps = [
+    ...(isDuringUpdate(run.timeline) ? stepsDuringUpdate(run, plan) : timedSteps(run, plan)),
     ...plan.timeline.filter(isCheck).map(checkInWords),
   ];
   const list = steps.map((step, index) => `${index + 1}. ${step}`).join('\n');

@@ -2,9 +2,10 @@
 
 import { isGuess } from '../evidence/workload/guess.ts';
 import { wasExcused } from '../judge/excuses.ts';
+import { runDuringUpdate } from '../plan/hunt/during-update.ts';
 import type { Course } from '../plan/hunt/scenario-text.ts';
 import { simplerStages, stagesOf } from '../plan/hunt/stages.ts';
-import { endOfTimeline, type HuntPlan, Targets } from '../plan/hunt/targets.ts';
+import { endOfTimeline, type HuntPlan, isDuringUpdate, Targets } from '../plan/hunt/targets.ts';
 import { baselineTimeline, timelineOf } from '../plan/hunt/timelines.ts';
 import { byRole, earlyForm, formsWithoutLuck, type Step, stepsFrom } from './shrink.ts';
 import { type Symptom, symptomsOf } from './symptoms.ts';
@@ -205,12 +206,21 @@ export class Hunt {
   /** An alarm cancels the other runs, so the search later begins again with those that have no result. */
   *#search(): Generator<Trial> {
     const done = new Set(this.results.map(({ number }) => number));
+    let index = -1;
     for (let number = 2; number + this.#started.restarts <= this.#options.runs; number++) {
       this.#started.number = Math.max(this.#started.number, number);
-      if (done.has(number)) continue;
       const { seed } = this.#options;
-      const stages = stagesOf(this.targets.plan, seed, number - 2);
-      yield { number, stages, ...timelineOf(this.targets, seed, number - 2) };
+      // With an update, every second run has its faults during that.
+      const during = number % 2 === 1 ? runDuringUpdate(this.targets, seed, (number - 3) / 2) : undefined;
+      if (during === undefined) index += 1;
+      if (done.has(number)) continue;
+      if (during) yield { number, ...during };
+      else
+        yield {
+          number,
+          stages: stagesOf(this.targets.plan, seed, index),
+          ...timelineOf(this.targets, seed, index),
+        };
     }
   }
 
@@ -340,8 +350,9 @@ export class Hunt {
     this.#port.onFinding(finding);
   }
 
-  /** This comes before the faults, because each stage makes every later run longer. */
+  /** This comes before the faults, because each stage makes every later run longer. Faults during a stage need that stage. */
   async #shrinkStages(finding: Finding, alarm: TrialResult): Promise<TrialResult> {
+    if (isDuringUpdate(alarm.timeline)) return alarm;
     const courses = simplerStages(alarm.stages).map((stages) => ({ ...alarm, stages }));
     const take = (result: TrialResult) => this.#shows(result, finding.symptom) !== undefined;
     const found = await this.#trials.run(this.#trials.numbered('shrink', courses), { take, isEnough: take });

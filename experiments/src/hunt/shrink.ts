@@ -5,6 +5,7 @@
 import type { ExpectationOutcome, Fault, RunRecord } from '@skep/contract';
 import {
   faultsIn,
+  isDuringUpdate,
   lengthOf,
   type Targets,
   type Timed,
@@ -50,7 +51,8 @@ const keeping = (timeline: readonly Timed[]): Step => ({ id: JSON.stringify(time
  * A fault becomes one on the role that one of its nodes had, because another node may have that role in the next run.
  */
 function withRole(targets: Targets, each: TimedFault, failing: Failing): TimedFault[] {
-  if (each.role !== undefined) return [];
+  // The time of a fault during an update does not say which node had the role.
+  if (each.role !== undefined || each.during !== undefined) return [];
   return each.fault.nodes.flatMap((slot) => {
     const role =
       targets.groupsOf([slot]).length > 1 ? failing.roles?.of(slot, each.atMs + delayOf(failing)) : undefined;
@@ -110,8 +112,16 @@ function* reductions(timeline: readonly Timed[]): Generator<Step> {
   }
 }
 
+/** The times of these faults say nothing about their order or about the failure. So each one is tried alone. */
+function* stepsDuringUpdate(timeline: readonly Timed[]): Generator<Step> {
+  for (const each of timeline) yield keeping([each]);
+  for (const part of partsOf(timeline)) yield keeping(timeline.filter((each) => !part.includes(each)));
+  yield* reductions(timeline);
+}
+
 function* allSteps(targets: Targets, failing: Failing, violation: Violation): Generator<Step> {
   const { timeline } = failing;
+  if (isDuringUpdate(timeline)) return yield* stepsDuringUpdate(timeline);
   const [best, ...others] = guesses(targets, failing, violation);
   // If the best guess fails at the start of the run, one short trial replaces two.
   const early = best && earlyForm(targets, best.timeline);
@@ -184,7 +194,7 @@ export function formsWithoutLuck(targets: Targets, timeline: readonly Timed[]): 
   const faults = faultsIn(timeline);
   // The scenario limits how many nodes may lose their disks.
   const losesDisks = faults.some(({ fault }) => 'disk' in fault && fault.disk === 'lose');
-  if (losesDisks) return [];
+  if (losesDisks || isDuringUpdate(timeline)) return [];
   // Each kind counts alone, because a pause of the leader does not show a bug that needs its crash.
   const incomplete = [...Map.groupBy(faults, ({ kind }) => kind).values()].filter(
     (ofKind) => !hitsWholeGroups(targets, ofKind),

@@ -8,6 +8,7 @@ import type { Stages } from '../plan/hunt/stages.ts';
 import {
   allNodes,
   groupOf,
+  isDuringUpdate,
   type Targets,
   type Timed,
   type TimedFault,
@@ -119,12 +120,13 @@ function seriesInWords(faults: readonly TimedFault[], targets: Targets): string 
 }
 
 function faultInWords(faults: readonly TimedFault[], targets: Targets): string {
-  const { atMs, fault, role } = faults[0]!;
+  const { atMs, fault, role, during } = faults[0]!;
   const duration = 'forMs' in fault ? ` for ${fault.forMs! / 1_000} s` : '';
   const isSeries = faults.length > 1;
   const what = effectInWords(fault, targets, isSeries || role !== undefined);
   let subject = role ? `the node with ${role}` : nodesInWords(fault.nodes, targets);
   if (isSeries) subject = seriesInWords(faults, targets);
+  if (during) return `${subject} ${what}${duration}, ${atMs / 1_000} s into the change of ${during}`;
   return `${subject} ${what}${isSeries ? ' in turn from' : ' at'} ${atMs / 1_000} s${duration}`;
 }
 
@@ -145,7 +147,9 @@ export function timelineInWords(timeline: readonly Timed[], targets: Targets): s
   if (more.length <= 2) return [first, ...more].join(', and ');
   const names = timeline.map((each) => ('fault' in each ? each.kind : 'action'));
   const counts = [...Map.groupBy(names, (name) => name)].map(([name, { length }]) => `${length} ${name}`);
-  const times = `from ${timeline[0]!.atMs / 1_000} s to ${timeline.at(-1)!.atMs / 1_000} s`;
+  const times = isDuringUpdate(timeline)
+    ? 'happened'
+    : `from ${timeline[0]!.atMs / 1_000} s to ${timeline.at(-1)!.atMs / 1_000} s`;
   return `${timeline.length} ${names.includes('action') ? 'steps' : 'faults'} ${times} (${counts.join(', ')})`;
 }
 
@@ -161,5 +165,7 @@ export function courseInWords({ timeline, stages }: Course, targets: Targets): s
   if (stages === undefined) return faults;
   const ends = { new: 'the rest of the update', old: 'the rollback' };
   const end = stages.end && (stages.keepsOldVersion ? 'more restarts' : ends[stages.end]);
+  if (isDuringUpdate(timeline))
+    return `${[firstStageInWords(stages), end].filter(Boolean).join(', then ')}, during which ${faults}`;
   return [firstStageInWords(stages), faults, end].filter(Boolean).join(', then ');
 }

@@ -26,7 +26,7 @@ export interface TrialResult extends Trial {
 
 /** True for the runs that look for a failure, and false for those that examine one. */
 export const isSearch = ({ phase }: Trial): boolean =>
-  ['baseline', 'series', 'long', 'random'].includes(phase);
+  ['baseline', 'series', 'long', 'random', 'update'].includes(phase);
 
 export interface TrialPort {
   /** Rejects if `signal` aborts, unless the run has already ended. */

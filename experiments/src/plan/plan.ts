@@ -11,6 +11,7 @@ import {
   savedScenario,
   scenarioIssues,
   studyFields,
+  unknownNodesDuringUpdates,
   type Variant,
   type VaryParameters,
   withIdleClients,
@@ -253,7 +254,8 @@ function checkVariant(
       cluster: withContextsInFolder(data.cluster),
       ...defined({ target, next }),
     };
-    return { plan, found: check?.(plan, choice.name || plan.name) ?? [] };
+    const unknown = unknownNodesDuringUpdates(plan);
+    return { plan, found: [...unknown, ...(check?.(plan, choice.name || plan.name) ?? [])] };
   };
   const { cluster, update } = Object(value);
   const ofNext = isFields(update)

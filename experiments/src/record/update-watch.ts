@@ -38,6 +38,8 @@ export class UpdateWatch {
   readonly added = new Set<string>();
   /** The nodes that they remove. Undefined until the first plan is known. */
   removed: Set<string> | undefined;
+  /** The nodes that the latest update has begun to restart, replace, add or remove. */
+  readonly begun = new Set<string>();
   readonly #monitor: Monitor;
   #end: UpdateEnd | undefined;
   /** The nodes that the update has taken down, and that do not serve again yet. */
@@ -57,6 +59,7 @@ export class UpdateWatch {
     this.state = 'expected';
     this.#end = undefined;
     this.#returned.clear();
+    this.begun.clear();
   }
 
   /** How the latest update has ended. Throws `FailedAction` if it has not succeeded, unless the judges fail the run for that. */
@@ -94,6 +97,7 @@ export class UpdateWatch {
     this.#starting = new Set(starting.map(slotOf));
     this.removed = new Set([...(this.removed ?? []), ...toRemove, ...removed]);
     for (const slot of removed) this.#depart(slot);
+    if (isUpdating(view.update)) for (const slot of this.#starting) this.begun.add(slot);
     for (const slot of this.#starting) if (this.stageOf(slot)) this.#touchedAtMs.set(slot, nowMs);
     return true;
   }
@@ -111,6 +115,7 @@ export class UpdateWatch {
     }
     if (kind === 'node-added') {
       this.added.add(slot);
+      this.begun.add(slot);
       if (this.removed?.delete(slot)) this.#monitor.trackReturn(slot);
     }
     if (kind === 'node-removed') this.#depart(slot);
@@ -121,6 +126,7 @@ export class UpdateWatch {
 
   #depart(slot: string): void {
     this.removed = new Set([...(this.removed ?? []), slot]);
+    this.begun.add(slot);
     this.#away.delete(slot);
     this.#monitor.trackDeparture(slot);
   }
@@ -140,6 +146,7 @@ export class UpdateWatch {
     const logged = faults.begin(fault, runsProgram(slot) ? view.nodes : [], atMs, 'update');
     healing.expectFault(logged);
     this.#away.set(slot, logged);
+    this.begun.add(slot);
   }
 
   #bringBack(slot: string, atMs: number): void {

@@ -91,3 +91,12 @@ it('blames no release for a bug that the old version has too', async () => {
   const { sentence } = await hunted(rehearsal, 'loses values in a crash');
   expect(sentence).toContain('(5 of 5 reruns). The release is not the cause');
 }, 600_000);
+
+it('finds a bug that needs a crash during a restart of the update, and blames the release', async () => {
+  const fields = { ...rehearsal, rollback: 'always' };
+  const { sentence, report } = await hunted(fields, 'loses values in a crash during its migration');
+  expect(sentence).toMatch(
+    /^With the new version on all nodes, during which store-4 was killed for 5 s, 0 s into the change of store-4: .+ \(5 of 5 reruns\)\. The release is the cause/,
+  );
+  expect(report).toContain('When this update begins to change store-4, wait 0 s, and until its next program');
+}, 600_000);

@@ -87,3 +87,79 @@ it('ends an update although a fault without an end has taken a node', async () =
   ];
   expect(resultsOf(await rehearse({ timeline }))).toEqual(['passed', '4 new passed']);
 });
+
+/** An update of all nodes, with these faults during it. */
+const updateWith = (...faults: object[]) => ({ timeline: [{ at: '2s', update: { to: 'new' } }, ...faults] });
+const crash = (nodes: string) => ({ kind: 'crash', nodes, for: '3s' });
+const sized = (count: number) => ({ groups: { store: { count } } });
+
+it.each([
+  crash('store-3'),
+  crash('store-1'),
+  { kind: 'stop', nodes: 'store-4', for: '3s' },
+  { kind: 'pause', nodes: 'store', for: '2m' },
+  { kind: 'partition', nodes: 'store-3', for: '2m' },
+])('passes a correct program with a $kind of $nodes during the restart of store-3', async (fault) => {
+  const record = await rehearse(updateWith({ during: 'store-3', fault }));
+  expect(resultsOf(record)).toEqual(['passed', '4 new passed']);
+  expect(record.warnings ?? []).toEqual([]);
+  const restart = record.faults.find(({ kind, nodes }) => kind === 'update' && nodes[0] === 'store-3')!;
+  const { atMs } = record.faults.find(({ kind }) => kind === fault.kind)!;
+  expect(atMs - restart.atMs).toBeGreaterThanOrEqual(0);
+  expect(atMs - restart.atMs).toBeLessThan(500);
+});
+
+it('lets a crash wait for the new program if the old one ends slowly', async () => {
+  const fields = updateWith({ during: 'store-2', fault: crash('store-2') });
+  const record = await rehearse(fields, 'ignores SIGTERM');
+  expect(resultsOf(record)).toEqual(['passed', '4 new passed']);
+  const { plannedMs, atMs, lateMs } = record.actions!.find(({ action }) => action === 'crash')!;
+  expect(atMs - plannedMs).toBeGreaterThan(4_000);
+  expect(lateMs).toBeLessThan(500);
+});
+
+it.each([
+  ['adds', 5, 'store-5', 'store-5'],
+  ['removes', 3, 'store-4', 'store-1'],
+])('injects a fault while an update %s a node', async (_, count, during, nodes) => {
+  const record = await rehearse({ update: sized(count), ...updateWith({ during, fault: crash(nodes) }) });
+  expect(resultsOf(record)).toEqual(['passed', '1 new passed']);
+  const [{ atMs }] = record.faults as [RunRecord['faults'][number]];
+  expect(atMs).toBeLessThan(record.stages![0]!.atMs! + record.stages![0]!.tookMs!);
+});
+
+it('injects a fault that is due after its update, and holds the next stage until then', async () => {
+  const late = { during: 'store-1', after: '1m', fault: crash('store-2') };
+  const fields = updateWith(late, { at: '12s', update: { to: 'old' } });
+  const record = await rehearse(fields);
+  expect(resultsOf(record)).toEqual(['passed', '4 new passed', '4 old passed']);
+  const { atMs } = record.faults.find(({ kind }) => kind === 'crash')!;
+  expect(record.stages![1]!.atMs! - atMs).toBeGreaterThanOrEqual(10_000);
+  const failed = await rehearse(fields, 'loses values in a crash');
+  expect(resultsOf(failed)).toEqual(['failed', '4 new failed', '0 old not-judged']);
+});
+
+it('gives each fault to the update above it', async () => {
+  const back = { at: '12s', update: { to: 'old' } };
+  const record = await rehearse(updateWith(back, { during: 'store-4', fault: crash('store-4') }));
+  expect(record.faults.find(({ kind }) => kind === 'crash')!.atMs).toBeGreaterThan(record.stages![1]!.atMs!);
+});
+
+it('does not pass if the update never changes the node of `during`', async () => {
+  const timeline = [
+    { at: '2s', update: { to: 'new', nodes: 1 } },
+    { during: 'store-1', fault: crash('store-1') },
+  ];
+  const { verdict, problem } = await rehearse({ timeline });
+  expect([verdict, problem]).toEqual(['inconclusive', expect.stringContaining('did not change store-1')]);
+});
+
+it.each([
+  [updateWith({ during: 'store-5', fault: crash('store-1') }), /Neither version has a node store-5/],
+  [updateWith({ during: 'store-1', fault: crash('store-9') }), /Neither version has a node store-9/],
+  [updateWith({ during: 'store-1', at: '3s', fault: crash('store-1') }), /remove at, every and when/],
+  [updateWith({ during: 'store-1', script: 'true' }), /nly a fault can happen during an update/],
+  [{ timeline: [{ during: 'store-1', fault: crash('store-1') }] }, /o update comes before this entry/],
+])('refuses a mistake in an entry with `during` (%#)', async (fields, message) => {
+  await expect(rehearse(fields)).rejects.toThrow(message);
+});

@@ -51,6 +51,7 @@ export type Bug =
   | 'loses values in its migration'
   | 'loses values in a crash beside the other version'
   | 'loses values in a crash'
+  | 'loses values in a crash during its migration'
   /** This one hits store-1, which no fault touches. The time counts from when that node is ready. */
   | `crashes after ${number} ms`;
 
@@ -299,11 +300,12 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     return isNew || !this.#isMigrated;
   }
 
-  #noteKill(): void {
+  #noteKill(isMigrating: boolean): void {
     const { bug, log, nodes } = this.#store;
     const isMixed = nodes.values().some((node) => node.#isNew !== this.#isNew);
     const isAffected = bug === 'loses values in a crash beside the other version' && isMixed;
     if (isAffected || bug === 'loses values in a crash') log.shift();
+    if (isMigrating && bug === 'loses values in a crash during its migration') log.shift();
   }
 
   async #serve(program: ScriptedProcess, isNew: boolean): Promise<void> {
@@ -314,7 +316,7 @@ class ScriptedNode implements Programs, KernelTarget, Disk {
     }
     const stop = program.stop.bind(program);
     program.stop = async (graceMs = 0) => {
-      if (graceMs === 0 && program.state !== 'ended') this.#noteKill();
+      if (graceMs === 0 && program.state !== 'ended') this.#noteKill(isNew && !this.#isNew);
       this.#isShuttingDown = graceMs > 0 && this.#has('loses writes at its shutdown');
       if (this.#isShuttingDown) await sleep(clock, SHUTDOWN_MS);
       this.#isShuttingDown = false;

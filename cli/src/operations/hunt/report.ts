@@ -339,6 +339,7 @@ export class HuntReport {
       `${count('series')} with a series of short faults`,
       `${count('long')} with a long fault`,
       `${count('random')} with random timelines`,
+      ...(count('update') > 0 ? [`${count('update')} with faults during an update`] : []),
       ...(failedStarts.length > 0 ? [`${failedStarts.length} that did not start`] : []),
       ...(otherRuns > 0 ? [`${otherRuns} to examine failures`] : []),
     ];

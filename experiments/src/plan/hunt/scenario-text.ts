@@ -12,18 +12,27 @@ import {
 } from '@skep/contract';
 import { readYaml, type YamlFile } from '@skep/contract/yaml/read-yaml';
 import { type Document, isAlias, isMap, isSeq, visit } from 'yaml';
+import { commonGroups } from './during-update.ts';
 import type { Stages } from './stages.ts';
-import { allNodes, endOfTimeline, faultsIn, type HuntPlan, type Timed, type TimedFault } from './targets.ts';
+import {
+  allNodes,
+  endOfTimeline,
+  faultsIn,
+  type HuntPlan,
+  isDuringUpdate,
+  type Timed,
+  type TimedFault,
+} from './targets.ts';
 
 /** Time after the recovery for programs to become ready, and for the last reports. */
 const SLACK_MS = 120_000;
-/** No generated fault is earlier. The later times stand still during an update, so all faults meet its result. */
+/** No generated fault is earlier. The later times stand still during an update, so all faults with `at` meet its result. */
 const FIRST_STAGE_MS = 1_000;
 /** The time between the end of the faults and the last stage. */
 const LAST_STAGE_DELAY_MS = 2_000;
 const seconds = (ms: number) => `${ms / 1_000}s`;
 
-function entryOf({ atMs, fault, role }: TimedFault): object {
+function entryOf({ atMs, fault, role, during }: TimedFault): object {
   const fields = Object.entries(fault).flatMap(([key, value]) => {
     if (key === 'way' && value === 'both') return [];
     if (key === 'lossRate') return [[key, `${Math.round(Number(value) * 100)}%`]];
@@ -32,7 +41,8 @@ function entryOf({ atMs, fault, role }: TimedFault): object {
     if (key === 'from' && role) return [[key, [...fault.nodes, ...(value as string[])].sort()]];
     return [[fileField(key).name, key.endsWith('Ms') ? seconds(Number(value)) : value]];
   });
-  return { at: seconds(atMs), fault: Object.fromEntries(fields) };
+  const trigger = during ? { during, after: seconds(atMs) } : { at: seconds(atMs) };
+  return { ...trigger, fault: Object.fromEntries(fields) };
 }
 
 /** The longest time that the checks and the end of a custom fault can take. */
@@ -85,10 +95,12 @@ function postponeMetrics(
   }
 }
 
-/** Replaces the update by a variable that no program reads. That restarts the same programs. */
+/** Replaces the update by a variable that no program reads. That restarts the same programs. The groups still change their sizes. */
 function keepOldVersion(document: Document, plan: HuntPlan): void {
-  const names = [...updatedSlots(plan).keys()].filter((name) => plan.cluster.groups?.[name] !== undefined);
-  const groups = Object.fromEntries(names.map((name) => [name, { env: { ONLY_A_RESTART: 1 } }]));
+  const restarted = updatedSlots(plan);
+  const groups: Record<string, object> = {};
+  for (const [name, count] of commonGroups(plan))
+    groups[name] = { count, ...(restarted.has(name) && { env: { ONLY_A_RESTART: 1 } }) };
   document.set('update', document.createNode({ groups }, { flow: true }));
 }
 
@@ -116,21 +128,18 @@ export function scenarioWith(text: string, plan: HuntPlan, { timeline, forMs = 0
   if (plan.hunt.faults?.some((kind) => kind === 'power' || kind === 'disk') && hasPrograms(plan.cluster))
     document.setIn(['cluster', 'powerCuts'], true);
   if (stages?.keepsOldVersion) keepOldVersion(document, plan);
-  if (stages)
-    append(document, ['timeline'], {
-      at: seconds(FIRST_STAGE_MS),
-      update: { to: 'new', nodes: stages.nodes },
-    });
-  for (const each of timeline) {
-    const entry = 'fault' in each ? entryOf(each) : { at: seconds(each.atMs), ...actions[each.action] };
-    append(document, ['timeline'], entry);
-  }
-
+  // The stages in the timeline take the place of this field.
+  if (stages) document.delete('rollback');
   const quietMs = Math.ceil(endOfTimeline(plan, timeline) / 1_000) * 1_000;
-  if (stages?.end) {
-    const at = seconds(Math.max(forMs, quietMs + LAST_STAGE_DELAY_MS));
-    append(document, ['timeline'], { at, update: { to: stages.end } });
-  }
+  const first = stages && { at: seconds(FIRST_STAGE_MS), update: { to: 'new', nodes: stages.nodes } };
+  const lastMs = Math.max(forMs, quietMs + LAST_STAGE_DELAY_MS);
+  const last = stages?.end && { at: seconds(lastMs), update: { to: stages.end } };
+  const entries = timeline.map((each) =>
+    'fault' in each ? entryOf(each) : { at: seconds(each.atMs), ...actions[each.action] },
+  );
+  for (const entry of isDuringUpdate(timeline) ? [first, last, ...entries] : [first, ...entries, last])
+    if (entry) append(document, ['timeline'], entry);
+
   const { downloads, healed, metrics = [] } = plan.expect;
   const { recoveryMs } = plan;
   const endMs = Math.max(plan.forMs, forMs, quietMs + recoveryMs);
@@ -151,8 +160,14 @@ export function scenarioWith(text: string, plan: HuntPlan, { timeline, forMs = 0
   const waitsMs = [downloads, healed, ...metrics].map((each) => quietMs + (each?.withinMs ?? 0));
   const workloadEndMs = endMs + (plan.workload ? 2 * recoveryMs : 0);
   const readyMs = Object.values(plan.cluster.groups ?? {}).map(({ ready }) => ready?.withinMs ?? 0);
+  // Each fault during an update can hold that up.
+  const heldMs = isDuringUpdate(timeline) ? timeline.length * quietMs : 0;
   const limitMs =
-    Math.max(workloadEndMs, ...waitsMs) + Math.max(0, ...readyMs) + commandsMs(plan, faults) + SLACK_MS;
+    Math.max(workloadEndMs, ...waitsMs) +
+    heldMs +
+    Math.max(0, ...readyMs) +
+    commandsMs(plan, faults) +
+    SLACK_MS;
   if (!waitsForPrograms) document.set('for', seconds(endMs));
   else if (forMs > plan.forMs) document.set('for', seconds(forMs));
   if (plan.messages && !document.has('recovery')) document.set('recovery', seconds(recoveryMs));

@@ -3,9 +3,9 @@ import { maxMixedNodes, type ScenarioPlan, type UpdatePlan } from '@skep/contrac
 import { RandomStream, randomInt } from '@skep/host';
 
 export interface Stages {
-  /** How many nodes of each group get the new version before the faults. All, if the versions never run together. */
+  /** How many nodes of each group get the new version in the first stage. By default, all. */
   readonly nodes?: number | undefined;
-  /** The version that all nodes get after the faults. Without it, they stay as they are. */
+  /** The version that all nodes get in a second stage. Without it, they stay as they are. */
   readonly end?: UpdatePlan['to'] | undefined;
   /** Restarts the same nodes at the same times, but with the old version. */
   readonly keepsOldVersion?: true;

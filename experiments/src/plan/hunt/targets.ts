@@ -62,6 +62,8 @@ export interface TimedFault {
   readonly turn?: string | undefined;
   /** A metric such as `store.isLeader`. The fault then hits the node at which that is highest, instead of its own node. */
   readonly role?: string | undefined;
+  /** A node. `atMs` then counts from the moment at which the last stage of the run begins to change that node. */
+  readonly during?: string | undefined;
 }
 
 /** An entry of `hunt.actions`, by its position there. */
@@ -75,6 +77,10 @@ export type Timed = TimedFault | TimedAction;
 
 export const faultsIn = (timeline: readonly Timed[]): TimedFault[] =>
   timeline.filter((each) => 'fault' in each);
+
+/** Whether the faults happen during an update. Either all of a timeline do, or none. */
+export const isDuringUpdate = (timeline: readonly Timed[]): boolean =>
+  faultsIn(timeline).some(({ during }) => during !== undefined);
 
 /** Splits a timeline into single entries, and the series that hit each node in turn. */
 export function unitsOf(timeline: readonly Timed[]): Timed[][] {
@@ -96,10 +102,13 @@ const PROGRAM_START_MS = 2_000;
 /** A cache, because a hunt asks for each node of each fault that it tries. */
 const knownGroups = new WeakMap<Layout, ReadonlyMap<string, string>>();
 
-/** By slot: the group of each node that exists when the run starts. */
-function groupsBySlot({ cluster }: ScenarioPlan): ReadonlyMap<string, string> {
-  if (!knownGroups.has(cluster))
-    knownGroups.set(cluster, new Map(membersOf(cluster).map(({ slot, group }) => [slot, group])));
+/** By slot: the group of each of `allNodes`. */
+function groupsBySlot({ cluster, next = cluster }: ScenarioPlan): ReadonlyMap<string, string> {
+  if (!knownGroups.has(cluster)) {
+    const staying = new Set(membersOf(next).map(({ slot }) => slot));
+    const members = membersOf(cluster).filter(({ slot }) => staying.has(slot));
+    knownGroups.set(cluster, new Map(members.map(({ slot, group }) => [slot, group])));
+  }
   return knownGroups.get(cluster)!;
 }
 
@@ -109,7 +118,7 @@ export function groupOf(plan: ScenarioPlan, slot: string): string {
   return (group && measuredGroupOf(plan.cluster, { group })) ?? prefixOf(slot);
 }
 
-/** The nodes that exist when the run starts. */
+/** The nodes that exist when the run starts, without those that its update removes. */
 export const allNodes = (plan: ScenarioPlan): string[] => [...groupsBySlot(plan).keys()];
 
 /** The nodes that a selector may select. For a random choice or a leader, these are all candidates. */
@@ -288,6 +297,8 @@ export class Targets {
   /** True if each fault has an effect, and no entry hits a node that is down. `timeline` must be in order of time. */
   allows(timeline: readonly Timed[]): boolean {
     if (!faultsIn(timeline).every(({ fault }) => this.hasEffect(fault))) return false;
+    // Only the run knows the times of these faults. It lets each wait for its nodes.
+    if (isDuringUpdate(timeline)) return true;
     return timeline.every((each, index) => this.firstFreeTime(each, timeline.slice(0, index)) === each.atMs);
   }
 }

@@ -16,7 +16,8 @@ import {
 import { exp, log, type Random, RandomStream, randomInt, shuffle } from '@skep/host';
 import { allNodes, candidatesOf, type Targets, type Timed, type TimedFault } from './targets.ts';
 
-export type Style = 'series' | 'long' | 'random';
+/** during-update.ts generates the style `update`. */
+export type Style = 'series' | 'long' | 'random' | 'update';
 
 /** An entry of `hunt.faults`. */
 type Kind = HuntFaultKind | CustomFaultSettings;
@@ -31,7 +32,7 @@ const basicKinds: readonly Kind[] = ['crash', 'partition', 'pause'];
 const downKinds: readonly Kind[] = ['crash', 'power', 'stop', 'pause'];
 /** The series with this number, counted from 0, is the last one in the first round of `styles`. */
 const MIXED_SERIES = 2;
-const scopes = ['one', 'majority', 'all'] as const;
+export const scopes = ['one', 'majority', 'all'] as const;
 
 interface Recipe {
   readonly kind: Kind;
@@ -58,13 +59,13 @@ const SHORTEST_FAULT_MS = 1_000;
 /** The time between two faults of a series, unless the faults themselves are shorter. */
 const GAP_MS = 4_000;
 /** A series hits at most this many nodes in turn. */
-const MAX_IN_TURN = 5;
-const LOSS_RATE = 0.3;
+export const MAX_IN_TURN = 5;
+export const LOSS_RATE = 0.3;
 /** A timeline is complete after this many draws, even if some of them gave no fault. */
 const MAX_DRAWS = 100;
 
 /** Returns undefined if there are too few nodes or edges for the recipe. */
-function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | undefined {
+export function faultOf(targets: Targets, recipe: Recipe, random: Random): Fault | undefined {
   const { kind, scope, forMs, lossRate, losing, slot: chosen, isolates } = recipe;
   const pool = targets.nodes;
   const some = (list: readonly string[], count: number) => {
@@ -155,7 +156,7 @@ const isAdded = ({ kind, losing }: Variant) =>
   losing !== undefined || !new Set<Kind>(defaultHuntFaults).has(kind);
 
 /** The kinds of faults, and a crash with the loss of disks if the scenario allows that. The added ones come first. */
-function variantsOf(targets: Targets, random: Random): Variant[] {
+export function variantsOf(targets: Targets, random: Random): Variant[] {
   const losing = drawLosing(targets, random);
   const variants: Variant[] = kindsOf(targets).map((kind) => ({ kind }));
   if (losing) variants.push({ kind: 'crash', losing });

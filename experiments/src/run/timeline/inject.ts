@@ -14,7 +14,7 @@ import type { LoggedFault } from '../../evidence/fault-log.ts';
 import { FAULT_DELAY_MS } from '../../evidence/nodes.ts';
 import { swarmOf } from '../../record/sampled-metrics.ts';
 import type { ActionContext } from './action-context.ts';
-import { awaitedRestart } from './restarts.ts';
+import { awaitedRestart, awaitsUpdatedNode } from './restarts.ts';
 
 /** Max time that a fault waits for a program after the planned time of its restart. */
 const RESTART_TIMEOUT_MS = 60_000;
@@ -26,16 +26,21 @@ export async function injectFault(plan: FaultPlan, run: ActionContext): Promise<
   let waitsSinceMs: number | undefined;
   for (;;) {
     await monitor.poll();
+    // The log of faults must have the update's restarts first. Otherwise this fault would seem to have caused them.
+    if (monitor.updates.state !== 'idle') await monitor.readEvents();
     // Each try selects the nodes again, because a role can move during the wait.
     const fault = resolveFault(plan, swarmOf(monitor), run.draw, run.label);
     const restart = awaitedRestart(fault, monitor.view.nodes, monitor.faults, monitor.now());
-    if (restart === undefined) {
+    // The update has its own deadline.
+    const awaitsUpdate = awaitsUpdatedNode(fault, monitor.view);
+    if (restart === undefined && !awaitsUpdate) {
       if (waitsSinceMs !== undefined)
         run.schedule.waits.push({ fromMs: waitsSinceMs, untilMs: monitor.now() });
       return injectNow(fault, run);
     }
     waitsSinceMs ??= monitor.now();
-    if (monitor.now() > restart.dueMs + programTimesOf(run.plan.cluster).stopMs + RESTART_TIMEOUT_MS)
+    const patienceMs = programTimesOf(run.plan.cluster).stopMs + RESTART_TIMEOUT_MS;
+    if (restart && !awaitsUpdate && monitor.now() > restart.dueMs + patienceMs)
       throw new InconclusiveRun(
         `The ${fault.kind} fault waited for ${restart.slot}, whose restart is a minute late. Check its log and the load of its computer.`,
       );

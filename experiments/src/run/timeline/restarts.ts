@@ -2,7 +2,18 @@
  * Decides whether a crash, stop or pause must wait for a program that is about to start again. A restart can be late on
  * a busy computer, and the fault would then miss its node.
  */
-import { type Fault, interrupts, isRunning, isUp, type NodeView, needsRunningNode } from '@skep/contract';
+import {
+  type ClusterView,
+  type Fault,
+  interrupts,
+  isRunning,
+  isUp,
+  isUpdating,
+  type NodeView,
+  needsRunningNode,
+  parseMachineId,
+  runsProgram,
+} from '@skep/contract';
 import type { FaultLog } from '../../evidence/fault-log.ts';
 
 export interface Restart {
@@ -26,6 +37,23 @@ export function awaitedRestart(
   const restarts = targets.flatMap((node) => restartOf(node, log) ?? []);
   const hasOtherTarget = targets.some((node) => isUp(node) && restartOf(node, log) === undefined);
   return restarts.find(({ dueMs }) => !hasOtherTarget || dueMs <= nowMs);
+}
+
+/**
+ * Whether the fault must wait for a node that an update has told to start. Each fault needs the node's machine. A crash, stop or
+ * pause also needs the new program, because an agent applies none between the old program and the new one.
+ */
+export function awaitsUpdatedNode(
+  fault: Fault,
+  { update, nodes, specVersion }: Pick<ClusterView, 'update' | 'nodes' | 'specVersion'>,
+): boolean {
+  if (!isUpdating(update)) return false;
+  const starting = update!.starting.map((machine) => parseMachineId(machine)!.slot);
+  return nodes
+    .filter(({ slot }) => fault.nodes.includes(slot) && starting.includes(slot) && runsProgram(slot))
+    .some(
+      (node) => !isRunning(node) || (needsRunningNode(fault) && node.program?.specVersion !== specVersion),
+    );
 }
 
 function restartOf({ slot, program }: NodeView, log: FaultLog): Restart | undefined {

@@ -11,6 +11,7 @@ import {
   type TimelineEntry,
   timelineWithStages,
   unseenEffectOf,
+  updateAbove,
 } from '@skep/contract';
 import type { Clock } from '@skep/host';
 import { sleep } from '@skep/host/timing';
@@ -26,6 +27,8 @@ import { perform } from './actions.ts';
 import { runCheck, titleOf } from './script.ts';
 
 const UPDATE_POLL_MS = 200;
+/** A restart can take less than a second, and a fault with `during` must not miss it. */
+const DURING_POLL_MS = 100;
 
 /** One execution of an entry. */
 interface Step {
@@ -34,6 +37,8 @@ interface Step {
   readonly label: string;
   /** See `Schedule.entry`. */
   readonly path: string;
+  /** For an update: its faults with `during`. Their `atMs` is only their delay. */
+  readonly faults?: readonly Step[];
 }
 
 export class Timeline {
@@ -61,7 +66,7 @@ export class Timeline {
     for (const step of steps) if (step.entry.when !== undefined) this.#waiting.add(step);
     this.#checks = steps.filter(({ entry }) => isCheck(entry));
     this.#schedule(steps.filter((step) => !this.#waiting.has(step) && !isCheck(step.entry)));
-    if (this.#parts.plan.target?.awaitsUpdate) this.#background(() => this.#awaitUpdate());
+    if (this.#parts.plan.target?.awaitsUpdate) void this.#background(() => this.#awaitUpdate());
   }
 
   async #awaitUpdate(): Promise<void> {
@@ -141,7 +146,7 @@ export class Timeline {
   /** Performs steps in time order. Steps with the same time keep their order in the file. */
   #schedule(steps: readonly Step[]): void {
     if (steps.length === 0) return;
-    this.#background(async () => {
+    void this.#background(async () => {
       const { monitor, rehearsal } = this.#parts;
       const waits: Schedule['waits'] = [];
       // Nobody can tell how long an update takes, so the later steps keep their distance from its end.
@@ -149,12 +154,52 @@ export class Timeline {
       for (const planned of steps.toSorted((one, other) => one.atMs - other.atMs)) {
         const step = { ...planned, atMs: planned.atMs + delayMs };
         await this.#sleep(step.atMs - monitor.now());
-        const name = actionNames.find((each) => step.entry[each] !== undefined)!;
-        await this.#dated(() => perform(name, step.entry[name]!, this.#contextOf(step, waits)));
-        if (name === 'update') delayMs = monitor.now() - planned.atMs;
+        const action = this.#perform(step, waits);
+        await Promise.all([action, this.#injectDuring(action, step.faults ?? [])]);
+        if (step.entry.update) delayMs = monitor.now() - planned.atMs;
         if (rehearsal?.problem !== undefined) return;
       }
     });
+  }
+
+  #perform(step: Step, waits: Schedule['waits']): Promise<void> {
+    const name = actionNames.find((each) => step.entry[each] !== undefined)!;
+    return this.#dated(() => perform(name, step.entry[name]!, this.#contextOf(step, waits)));
+  }
+
+  /** Starts the delay of each fault when the update reaches its node. Resolves when all have begun, which can be after the update. */
+  async #injectDuring(update: Promise<void>, faults: readonly Step[]): Promise<void> {
+    if (faults.length === 0) return;
+    const { monitor, rehearsal } = this.#parts;
+    const waiting = new Set(faults);
+    const injections: Promise<void>[] = [];
+    // Until this update begins, the monitor has the nodes of the previous one.
+    monitor.updates.begun.clear();
+    let hasEnded = false;
+    const end = () => {
+      hasEnded = true;
+    };
+    update.then(end, end);
+    while (waiting.size > 0 && !hasEnded) {
+      await this.#sleep(DURING_POLL_MS);
+      await monitor.poll();
+      for (const step of waiting) {
+        if (!monitor.updates.begun.has(step.entry.during!)) continue;
+        waiting.delete(step);
+        const due = { ...step, atMs: monitor.now() + step.atMs };
+        const inject = async () => {
+          await this.#sleep(step.atMs);
+          if (rehearsal!.problem === undefined) await this.#perform(due, []);
+        };
+        injections.push(this.#background(inject));
+      }
+    }
+    await Promise.all([update, ...injections]);
+    for (const { entry, path } of rehearsal!.problem === undefined ? waiting : [])
+      monitor.faults.noteMissed(
+        monitor.now(),
+        `The fault of ${path} did not happen, because its update did not change ${entry.during}. Name another node in \`during\`.`,
+      );
   }
 
   #contextOf({ atMs, label, path }: Step, waits: Schedule['waits']): ActionContext {
@@ -164,7 +209,7 @@ export class Timeline {
       schedule: { entry: path, plannedMs: atMs, waits },
       actions: this.actions,
       sleep: (ms) => this.#sleep(ms),
-      background: (work) => this.#background(() => this.#dated(work)),
+      background: (work) => void this.#background(() => this.#dated(work)),
       keep: (result) => this.#scripts.push(result),
     };
   }
@@ -179,11 +224,13 @@ export class Timeline {
     });
   }
 
-  #background(work: () => Promise<void>): void {
+  /** The result never rejects, because `advance` throws the error. */
+  #background(work: () => Promise<void>): Promise<void> {
     const task = work()
       .catch((error) => void this.#errors.push(error))
       .finally(() => this.#tasks.delete(task));
     this.#tasks.add(task);
+    return task;
   }
 
   async #sleep(ms: number): Promise<void> {
@@ -207,7 +254,11 @@ function stepsOf(plan: ScenarioPlan): Step[] {
       atMs: firstTimeMs(entry) + round * (entry.everyMs ?? 0),
       label: entry.everyMs === undefined ? `timeline/${index}` : `timeline/${index}/${round}`,
       path: `timeline.${index}`,
+      index,
     })),
   );
-  return [...additions, ...entries];
+  const during = entries.filter(({ entry }) => entry.during !== undefined);
+  const faultsOf = Map.groupBy(during, ({ index }) => updateAbove(timeline, index));
+  const others = entries.filter(({ entry }) => entry.during === undefined);
+  return [...additions, ...others.map((step) => ({ ...step, faults: faultsOf.get(step.index) ?? [] }))];
 }
