@@ -42,6 +42,7 @@ export * from './cluster/instance-types.ts';
 export * from './cluster/lasting-run.ts';
 export * from './cluster/launch-limits.ts';
 export * from './cluster/layout.ts';
+export * from './cluster/membership.ts';
 export * from './cluster/needs-root.ts';
 export * from './cluster/node-figures.ts';
 export * from './cluster/node-list.ts';

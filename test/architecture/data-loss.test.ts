@@ -86,6 +86,7 @@ it.each([
       'contract/src/cluster/data-loss.ts',
       'control-api/src/clusters/disks.ts',
       'control-api/src/decisions/faults.ts',
+      'control-api/src/decisions/members/steps.ts',
       'control-api/src/launchers/docker/remains.ts',
       'lambdas/src/reap/reap.ts',
       'lambdas/src/teardown/cluster.ts',

@@ -38,9 +38,14 @@ it("the README's etcd is that of the guide, which test/aws/cdk-project.test.ts d
   const guide = read('docs/how-to/use-the-cdk.md');
   expect(linesOf(guide)).toEqual(expect.arrayContaining(linesOf(shown)));
   const specIn = (text: string) => parse(/```yaml\n(name: store\n.+?)```/s.exec(text)![1]!);
-  const spec = specIn(readme);
-  spec.groups.db.command = expect.stringContaining(spec.groups.db.command.replace(' …', ''));
-  expect(specIn(guide)).toEqual(spec);
+  const shortened = (value: unknown): unknown => {
+    if (typeof value === 'object')
+      return Object.fromEntries(Object.entries(value!).map(([key, each]) => [key, shortened(each)]));
+    const isCut = typeof value === 'string' && value.includes('…');
+    return isCut ? expect.stringContaining(value.replaceAll('…', '').trim()) : value;
+  };
+  expect(specIn(guide)).toEqual(shortened(specIn(readme)));
+  expect(specIn(guide)).toEqual(parse(read('examples/members/store.yaml')));
 });
 
 it("the guide's swarm is valid as printed, and is a part of the example that it runs", () => {

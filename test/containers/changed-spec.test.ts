@@ -5,9 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { etcdImage } from '../aws/redis-image.ts';
 import { expectToPinItsTag } from '../cli/image-pins.ts';
 import { buildStore, expectToKeepVolumes } from '../cli/image-volumes.ts';
 import { COUNTER, destroyStore, openProject, patiently } from '../cli/kept-data.ts';
+import { expectEtcdToGrowAndShrink } from '../cli/quorum.ts';
 import { expectSecretsAndAccess, textBelow } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 import { expectWholeLife } from './journey.ts';
@@ -37,6 +39,9 @@ it('a program keeps its data through the life of its cluster', () =>
       id,
     ]),
   ));
+
+it('etcd goes 3, 5, 3 under a workload', () =>
+  expectEtcdToGrowAndShrink({ ...newState(), image: etcdImage() }));
 
 it('a node returns to its disk after Docker has pruned the network, and after the loss of the store', async () => {
   const { folder, ...runner } = newState();

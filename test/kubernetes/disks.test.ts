@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { Disk, NodeView } from '@skep/contract';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { withEtcd } from '../cli/kept-data.ts';
+import { expectEtcdToGrowAndShrink } from '../cli/quorum.ts';
 import { openLab, patiently } from './lab.ts';
 
 vi.setConfig({ testTimeout: 600_000 });
@@ -152,4 +153,10 @@ it('gives a node the claim of a backup, then an empty one, and keeps its old cla
     'replaced',
   ]);
   expect(readFileSync(join(first!, 'program/starts'), 'utf8')).toBe('ruined\n');
+});
+
+it('etcd goes 3, 5, 3 under a workload', async () => {
+  const { skep, flags, addDisks } = await openCluster();
+  await addDisks(7);
+  await expectEtcdToGrowAndShrink({ skep, deploy: (...args) => skep('up', ...args, ...flags) });
 });

@@ -211,6 +211,8 @@ export const DeployRequest = z.discriminatedUnion('action', [
       .min(1)
       .max(100),
   }),
+  /** Marks a disk as replaced, so that its node gets a new one. */
+  z.strictObject({ action: z.literal('set-aside'), id: Disk.shape.id }),
   /** Lists the snapshots of the deployment's disks. */
   z.strictObject({ action: z.literal('snapshots') }),
   /** Describes these snapshots and volumes, and says why a node cannot get them. */

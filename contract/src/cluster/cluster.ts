@@ -10,6 +10,7 @@ import { Address, ClusterName, ClusterUid, Generation, GroupName, Role, SlotName
 import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
 import { OTHERS } from './layout.ts';
+import { MembersView } from './membership.ts';
 import { Owner, RunSettings } from './owner.ts';
 import { MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
 import { AgentVersion } from './protocol.ts';
@@ -292,7 +293,7 @@ export const NodeView = z
       .describe(
         'Set if the node needs an update: the parts of its revision and the fields of the spec that have changed.',
       ),
-    /** `joining`: a new ring member that does not vote yet. `leaving`: the slot is being removed. */
+    /** `joining`: a new ring member that does not vote yet, or a program that is no ready member yet. `leaving`: the slot is being removed. */
     moving: z.enum(['joining', 'leaving']).optional(),
     /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
     held: z.literal(true).optional(),
@@ -368,6 +369,7 @@ export const ClusterView = z
       .describe(
         'Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.',
       ),
+    members: z.record(GroupName, MembersView).optional().describe('For each group with `members`.'),
     olderAgents: z
       .array(SlotName)
       .optional()
@@ -401,6 +403,10 @@ export const NewNode = z
     slot: SlotName.optional().describe(
       'A node of that group that is `missing`. It returns with its disk. By default, the first such node, or else a new name.',
     ),
+    force: z
+      .boolean()
+      .optional()
+      .describe('In a group with `members`, skips `join`, and lets the node start on its earlier disk.'),
     /** Bootstrap slots through which the node joins the DHT. Default: all of them. */
     bootstrap: z.array(SlotName).min(1).optional(),
     startsWith: SlotName.optional().describe(

@@ -17,6 +17,8 @@ interface AddedField {
 /** By the name of the field in a group. A setting of the program has the same name in the command `run-program`. */
 export const addedFields = {
   preStop: { ability: 'pre-stop', format: 3 },
+  members: { ability: 'members', format: 3 },
+  leader: { ability: 'members', format: 3 },
   volumes: { ability: 'volumes', format: 3 },
 } as const satisfies Record<string, AddedField>;
 

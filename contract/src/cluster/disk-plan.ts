@@ -21,6 +21,8 @@ export interface DiskSituation {
   readonly spec: ClusterSpec;
   /** The slots that the cluster does not have yet. */
   readonly add: readonly string[];
+  /** Those of them that will join a group with `members`. */
+  readonly joining?: readonly string[];
   readonly isNewCluster: boolean;
   /** All disks with the cluster's name. */
   readonly disks: readonly Disk[];
@@ -44,7 +46,8 @@ export function planDisks(situation: DiskSituation): DiskPlan | { readonly refus
   const { spec, add, placeOptions = '', nowMs } = situation;
   const disks = currentDisks(situation.disks);
   const added = new Set(add);
-  const found = disks.filter(({ slot }) => added.has(slot));
+  // A node that joins running members gets a new disk.
+  const found = disks.filter(({ slot }) => added.has(slot) && !situation.joining?.includes(slot));
   const deletion = (which: readonly Disk[]) => {
     const isAll = which.length === situation.disks.length && situation.isNewCluster;
     const names = isAll ? '--all' : [...new Set(which.map(({ slot }) => slot))].join(' ');
@@ -104,9 +107,10 @@ function refusalOf(
   return `The disk of ${describeDisk(disk)} is in ${zone}, but ${lacking} lacks that zone. Add the zone, or give up the data with ${deletion([disk])}.`;
 }
 
-function emptyMembers(withData: readonly Disk[], { add, isNewCluster }: DiskSituation): Risk[] {
+function emptyMembers(withData: readonly Disk[], { spec, add, isNewCluster }: DiskSituation): Risk[] {
   const slots = new Set(withData.map(({ slot }) => slot));
-  const groups = new Set([...slots].map(prefixOf));
+  // With `members`, an empty node joins like a new one.
+  const groups = new Set([...slots].map(prefixOf).filter((group) => !spec.groups?.[group]?.members));
   const empty = add.filter((slot) => groups.has(prefixOf(slot)) && !slots.has(slot));
   if (!isNewCluster || empty.length === 0) return [];
   const text = `These nodes start empty, although others of their group have data: ${shortList(empty)}. An empty member can make a quorum forget data.`;

@@ -60,7 +60,7 @@ export const Disk = z
       .enum(['prepared', 'replaced'])
       .optional()
       .describe(
-        'Set if its node does not find it by name. A restore has `prepared` it for that node, or has `replaced` it by another disk.',
+        'Set if its node does not find it by name. A restore has `prepared` it for that node. It is `replaced` after a restore, or if its node has joined again with a new disk.',
       ),
     machine: z.string().optional().describe('The runner’s name for the machine that has the disk now.'),
     createdAtMs: z.number(),

@@ -7,7 +7,14 @@ import { ClientName } from './clients.ts';
 import { DiskSetting } from './disks.ts';
 import { GroupName } from './identity.ts';
 import { hasOwnCommand, isProgram, OTHERS } from './layout.ts';
-import { commandFields, MAX_PROGRAM_STOP_MS, MaxUnavailable, programFields } from './programs.ts';
+import { MAX_MEMBERS } from './membership.ts';
+import {
+  commandFields,
+  MAX_PROGRAM_STOP_MS,
+  MaxUnavailable,
+  memberFields,
+  programFields,
+} from './programs.ts';
 import { PublicGroup } from './public-fields.ts';
 import { SecretSources } from './secrets.ts';
 import { StrategyFile, StrategyParams } from './strategy.ts';
@@ -115,6 +122,7 @@ export const groupFields = {
   },
   /** A change applies at once. Only a program has these settings. */
   policy: {
+    ...memberFields,
     after: z
       .array(z.string().max(30), { error: 'Write a list of groups, such as [redis].' })
       .max(20)
@@ -183,6 +191,16 @@ const GroupSpec = z
         group.volumes && !(image ?? build),
         'volumes',
         'these are folders of an image: add image or build, or use SKEP_DATA',
+      ],
+      [
+        group.members && group.disk === 'none',
+        'members',
+        'a member needs its disk after healing: remove disk',
+      ],
+      [
+        group.members && Number(group.count) > MAX_MEMBERS,
+        'members',
+        `a group with members can have at most ${MAX_MEMBERS} nodes: lower count`,
       ],
       [group.nat && attack, 'nat', 'an attacker cannot be behind a NAT: remove one of them'],
       [group.nat && group.public, 'public', 'nobody can call a node behind a NAT: remove one of them'],

@@ -72,6 +72,8 @@ const values = {
     { tcp: 2, withinMs: 1_000 },
   ],
   preStop: ['a', 'b'],
+  members: [{ join: 'a' }, { join: 'b' }],
+  leader: ['a', 'b'],
   scrape: [':1/a', ':1/b'],
   metrics: [{ a: 'a' }, { a: 'b' }],
   region: ['us-east-1', 'eu-west-1'],

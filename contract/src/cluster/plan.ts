@@ -249,12 +249,14 @@ interface RunnerFacts {
   readonly abilities: Abilities | undefined;
   /** The pins for the new spec. Without them, the plan assumes that no tag has moved. */
   readonly pins?: ImagePins | undefined;
+  /** The slots that lead their groups. */
+  readonly leaders?: readonly string[];
 }
 
 export function planChange(
   running: RunningCluster,
   declaration: Declaration,
-  { base, abilities = {}, pins = running.imagePins?.[running.specVersion] }: RunnerFacts,
+  { base, abilities = {}, pins = running.imagePins?.[running.specVersion], leaders = [] }: RunnerFacts,
 ): PlannedChange | { readonly refusal: string } {
   const { spec, rollingUpdate = true, isRollback = false, maxNodes } = declaration;
   const refusal = changeRefusal(running, declaration, abilities);
@@ -269,7 +271,7 @@ export function planChange(
 
   const removed = new Set(sizes.remove);
   const staying = { ...running, nodes: running.nodes.filter(({ slot }) => !removed.has(slot)) };
-  const work = withLimit(planOutdated(staying, { spec, base, pins }, rollingUpdate), maxNodes);
+  const work = withLimit(planOutdated(staying, { spec, base, pins }, rollingUpdate), maxNodes, leaders);
   const empty = staying.nodes
     .filter(({ slot, machine, isDeclared }) => machine === 'none' && (isDeclared || adopt.includes(slot)))
     .filter(({ slot }) => !running.stopped.includes(slot));
@@ -304,6 +306,7 @@ export function planChange(
     ...notesOn(plan, running, spec, abilities),
     ...respellings(running.spec, spec),
     ...moves.notes,
+    ...notesOnMembers(plan, running, spec),
     ...notesOnData(plan, running),
     ...notesOnAccess(spec, declaration.owner, running.spec),
   ];
@@ -338,12 +341,15 @@ function withOnlyNewGroups({ additions }: ReturnType<typeof planSizes>, { nodes 
   return { additions: Object.fromEntries(ofNewGroups), adopt: [] as string[], remove: [] as string[] };
 }
 
-/** Keeps the `maxNodes` highest numbers of each group, because an update begins with those. */
-function withLimit(work: ReturnType<typeof planOutdated>, maxNodes: number | undefined): typeof work {
+/** Keeps the `maxNodes` highest numbers among the followers of each group, because an update begins with those. */
+function withLimit(
+  work: ReturnType<typeof planOutdated>,
+  maxNodes: number | undefined,
+  leaders: readonly string[],
+): typeof work {
   if (maxNodes === undefined) return work;
-  const all = [...work.restart, ...work.replace].sort(
-    (one, other) => numberOf(other.slot) - numberOf(one.slot),
-  );
+  const rankOf = ({ slot }: OutdatedNode) => (leaders.includes(slot) ? 0 : numberOf(slot));
+  const all = [...work.restart, ...work.replace].sort((one, other) => rankOf(other) - rankOf(one));
   const later = [...Map.groupBy(all, ({ slot }) => prefixOf(slot)).values()].flatMap((nodes) =>
     nodes.slice(maxNodes),
   );
@@ -538,7 +544,10 @@ export function changesOf(
   ];
   if (node.diskGiB !== undefined && node.diskGiB < (group?.policy.diskGiB ?? 0))
     changes.push({ part: 'disk', effect: 'replace' });
-  if (node.abilities && fieldsBeyond(node.abilities, (group?.template ?? own).program).length > 0)
+  if (
+    node.abilities &&
+    fieldsBeyond(node.abilities, { ...(group?.template ?? own).program, ...group?.policy }).length > 0
+  )
     changes.push({ part: 'agent', effect: 'replace' });
   if (node.hasOldSecrets) changes.push({ part: 'secretValue', effect: 'replace' });
   return changes;
@@ -580,6 +589,21 @@ export function planOutdated(
 /** A sentence that ends with a list of slots. Without slots, there is none. */
 const noteOn = (text: string, slots: readonly string[]) =>
   slots.length > 0 ? [`${text}: ${shortList(slots)}.`] : [];
+
+/** Says which nodes pass the commands of `members`. A group that loses or gets all its nodes only pauses or goes on. */
+function notesOnMembers(
+  { add, remove }: Pick<ClusterPlan, 'add' | 'remove'>,
+  { nodes }: RunningCluster,
+  spec: ClusterSpec,
+): string[] {
+  const isChange = (slot: string) =>
+    spec.groups?.[prefixOf(slot)]?.members &&
+    nodes.some((node) => node.group === prefixOf(slot) && !remove.includes(node.slot));
+  return [
+    ...noteOn('These nodes join one at a time, each with an empty disk', add.filter(isChange)),
+    ...noteOn('These members leave one at a time', remove.filter(isChange)),
+  ];
+}
 
 function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster): string[] {
   const disks = new Set(running.disks);

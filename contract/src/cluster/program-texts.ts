@@ -1,20 +1,25 @@
 /** The values of a group that no shell reads: those of `env`, and the words of each command that is a list. A program gets them as text. */
 import type { GroupSpec } from './group-spec.ts';
 import { isProgram, type Layout, programGroups } from './layout.ts';
+import { MemberCommand } from './membership.ts';
 
 type Word = string | number | boolean;
-type Texts = Pick<GroupSpec, 'env' | 'command' | 'preStop' | 'ready'>;
+type Texts = Pick<GroupSpec, 'env' | 'command' | 'preStop' | 'ready' | 'members' | 'leader'>;
 type Field = keyof Texts;
 type Spec = { readonly groups?: Readonly<Record<string, GroupSpec>> | undefined };
 
-const commandOf = (group: Texts, field: Exclude<Field, 'env'>) =>
-  field === 'ready' ? group.ready?.command : group[field];
+/** The commands of a field. Only `members` has several. */
+function commandsOf(group: Texts, field: Exclude<Field, 'env'>) {
+  if (field === 'members') return MemberCommand.options.map((name) => group.members?.[name]);
+  return [field === 'ready' ? group.ready?.command : group[field]];
+}
 
 /** Each value of a field, with its name or its position. */
 function wordsOf(group: Texts, field: Field): [place: string, word: Word][] {
   if (field === 'env') return Object.entries(group.env ?? {});
-  const command = commandOf(group, field);
-  return Array.isArray(command) ? command.map((word, index) => [`word ${index + 1}`, word]) : [];
+  return commandsOf(group, field).flatMap((command) =>
+    Array.isArray(command) ? command.map((word, index): [string, Word] => [`word ${index + 1}`, word]) : [],
+  );
 }
 
 /** The group with these values as its program receives them. So quotes around `8080` are no change. */
@@ -68,7 +73,7 @@ export function programVariables(
   { files, secrets }: Pick<GroupSpec, 'files' | 'secrets'>,
 ): string[] {
   const ofNode =
-    'SLOT GENERATION INCARNATION GROUP INDEX ADDRESS PUBLIC_ADDRESS NODES START REGION PEERS NEIGHBOURS SEED DATA';
+    'SLOT GENERATION INCARNATION GROUP INDEX ADDRESS PUBLIC_ADDRESS NODES START REGION PEERS NEIGHBOURS SEED DATA MEMBERS FOUNDING';
   const ofGroups = programGroups(spec).flatMap(({ name }) => [`PEERS_${name}`, `PUBLIC_PEERS_${name}`]);
   const own = [
     ...ofNode.split(' '),
@@ -108,6 +113,7 @@ export function textRefusal(spec: Layout, group: GroupSpec, field: Field): strin
   const entries = wordsOf(group, field);
   const words = entries.map(([, word]) => word);
   const known = new Set(isProgram(group) ? programVariables(spec, group) : clientVariables);
+  if (field === 'members') known.add('SKEP_MEMBER');
   if (field !== 'env') for (const name of Object.keys(group.env ?? {})) known.add(name);
   for (const [index, [place, word]] of entries.entries()) {
     if (typeof word === 'number' && !isExact(word))

@@ -5,7 +5,8 @@ import { CustomFaultSettings } from '../faults/fault.ts';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { BuildPlan, ImageName, plainPath } from './builds.ts';
 import { DiskUsage } from './disks.ts';
-import { Address, Sha256 } from './identity.ts';
+import { Address, Sha256, SlotName } from './identity.ts';
+import { MemberCommand, MembershipRecord, MembershipStatus } from './membership.ts';
 import { NodeListVersion } from './node-list.ts';
 import { parseSelector } from './series.ts';
 import { DesiredState } from './stops.ts';
@@ -158,6 +159,48 @@ export const programFields = {
     .describe('The Prometheus series to keep, each under a short name: `{ leader: etcd_server_is_leader }`.'),
 };
 
+const MEMBERS_HINT = 'Write commands, as in members: { join: sh join.sh, leave: sh leave.sh }.';
+
+/** The commands with which Skep asks a group about its members, or changes them. A change of these applies at once. */
+export const memberFields = {
+  members: z
+    .strictObject(
+      {
+        join: UserCommand.optional().describe('Adds `$SKEP_MEMBER`, before its program starts.'),
+        leave: UserCommand.optional().describe('Removes `$SKEP_MEMBER`, before its program stops for good.'),
+        forget: UserCommand.optional().describe('Runs after the program of `$SKEP_MEMBER` has stopped.'),
+        withinMs: z
+          .int()
+          .min(2_000)
+          .max(86_400_000)
+          .optional()
+          .describe(
+            'For how long Skep repeats a command that fails. One try gets half of that. By default, 60 s.',
+          ),
+      },
+      { error: ({ code }) => (code === 'invalid_type' ? MEMBERS_HINT : undefined) },
+    )
+    .optional()
+    .describe(
+      'Makes the nodes join and leave one at a time. Each command runs where the program of another member runs.',
+    ),
+  leader: UserCommand.optional().describe(
+    'A command that exits with 0 on the node that leads. An update takes that node last, and it has the metric `isLeader`.',
+  ),
+};
+
+/** One try of a command of `members`. */
+export const MemberRun = z.object({
+  id: z.string(),
+  name: MemberCommand,
+  command: UserCommand,
+  member: SlotName,
+  /** The members after this step. */
+  members: z.array(SlotName),
+  limitMs: z.number(),
+});
+export type MemberRun = z.infer<typeof MemberRun>;
+
 /** A fault that the agent of a program applies once for each `id`. */
 const ProgramFault = z.object({
   id: FaultId,
@@ -188,6 +231,12 @@ export const RunProgram = z.object({
   ...commandFields,
   ...programFields,
   stopGracePeriodMs: z.int().optional(),
+  leader: memberFields.leader,
+  /** The node saves this before it acts. Missing if the group has been founded, and has no `members`. */
+  membership: MembershipRecord.optional(),
+  /** Set while this node leaves its group. The program may then exit. */
+  isLeaving: z.literal(true).optional(),
+  memberRun: MemberRun.optional(),
   /** The version of the spec that these settings come from. A new version restarts the program. */
   specVersion: z.int(),
   group: z.string(),
@@ -359,6 +408,11 @@ export const ProgramStatus = z
       .number()
       .optional()
       .describe('Time since its last successful check began. Missing unless `ready` repeats.'),
+    membership: MembershipStatus.optional().describe('Missing until the node has read its disk.'),
+    leader: z
+      .object({ isLeader: z.boolean(), agoMs: z.number() })
+      .optional()
+      .describe('The latest answer of the command `leader`, and the time since that began.'),
     metrics: OwnMetrics.describe('The last value of each metric since that start.'),
     usage: OwnMetrics.optional().describe("The values of the cluster's `usageMetrics` on this node."),
     metricsAgeMs: z

@@ -29,7 +29,7 @@ export type AgentVersion = z.infer<typeof AgentVersion>;
 export const currentAgent: AgentVersion = {
   version,
   protocol: 2,
-  abilities: Object.values(addedFields).map(({ ability }) => ability),
+  abilities: [...new Set(Object.values(addedFields).map(({ ability }) => ability))],
 };
 
 /** The agent of 0cddb55c, which sends no header. */

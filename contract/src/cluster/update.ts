@@ -14,6 +14,12 @@ export const NewUpdate = z
       'A selector, or `all`. Without it, the update replaces the outdated machines.',
     ),
     maxUnavailable: MaxUnavailable.optional().describe('Replaces the values of the spec for this update.'),
+    emptyDisk: z
+      .boolean()
+      .optional()
+      .describe(
+        'Each selected member leaves its group, loses its disk, and joins again. The groups must have `members`.',
+      ),
   })
   .meta({ id: 'NewUpdate' });
 export type NewUpdate = z.infer<typeof NewUpdate>;

@@ -438,7 +438,7 @@ function scriptProblems(plan: ScenarioPlan, script: Exclude<ScriptPlan, string>)
   ];
 }
 
-function updateProblems({ update, rollback, hunt, timeline }: ScenarioPlan): Contradiction[] {
+function updateProblems({ update, rollback, loseDisk, hunt, timeline }: ScenarioPlan): Contradiction[] {
   const hasStages = timeline.some((entry) => entry.update !== undefined);
   return [
     ...broken(
@@ -451,6 +451,16 @@ function updateProblems({ update, rollback, hunt, timeline }: ScenarioPlan): Con
         rollback !== undefined && hasStages,
         'rollback',
         'the timeline has its own updates: remove this field',
+      ],
+      [
+        loseDisk !== undefined && update === undefined,
+        'loseDisk',
+        'this is a stage of a rehearsal: add update',
+      ],
+      [
+        loseDisk !== undefined && hasStages,
+        'loseDisk',
+        'the timeline has its own updates: move this field into one of them',
       ],
       [
         hunt !== undefined && hasStages,
@@ -466,6 +476,16 @@ function updateProblems({ update, rollback, hunt, timeline }: ScenarioPlan): Con
             !!entry.update && update === undefined,
             'update',
             'the scenario has no next version: add update beside cluster',
+          ],
+          [
+            !!entry.update && (entry.update.to === undefined) === (entry.update.loseDisk === undefined),
+            'update',
+            'set either to or loseDisk',
+          ],
+          [
+            entry.update?.loseDisk !== undefined && entry.update.nodes !== undefined,
+            'update',
+            'loseDisk names its node: remove nodes',
           ],
           [
             !!entry.update && (entry.everyMs ?? entry.when) !== undefined,

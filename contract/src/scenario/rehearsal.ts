@@ -127,7 +127,29 @@ export function updateRefusal(plan: ScenarioPlan, abilities: Abilities = {}): st
     return 'Both versions give the nodes the same code and settings, so there is nothing to rehearse. Skep sees a change of your code only in `files`, `build` or `image`.';
   if (plan.timeline.some(({ update }) => update?.nodes !== undefined) && !mixesVersions(plan))
     return 'With maxUnavailable 100%, the versions never run together. Remove `nodes` from the updates in the timeline.';
+  return diskLossRefusal(plan);
+}
+
+/** A node can lose its disk only while another member can run `leave` for it. */
+function diskLossRefusal(plan: ScenarioPlan): string | undefined {
+  let spec = plan.cluster;
+  const stages = timelineWithStages(plan).toSorted((one, other) => Number(one.atMs) - Number(other.atMs));
+  for (const { to, loseDisk } of stages.flatMap(({ update }) => update ?? [])) {
+    if (to !== undefined) spec = to === 'new' ? plan.next! : plan.cluster;
+    if (loseDisk === undefined) continue;
+    const slots = membersOf(spec).flatMap(({ slot, group }) => (group === prefixOf(loseDisk) ? slot : []));
+    if (!slots.includes(loseDisk) || slots.length < 2 || !spec.groups?.[prefixOf(loseDisk)]?.members)
+      return `At that stage, ${loseDisk} is not one of several nodes of a group with \`members\`. Correct \`loseDisk\`.`;
+  }
   return undefined;
+}
+
+/** Whether the update adds nodes to a group with `members`. */
+function addsMembers({ cluster, next }: Versions): boolean {
+  const before = new Set(membersOf(cluster).map(({ slot }) => slot));
+  return membersOf(next!).some(
+    ({ slot, group }) => !before.has(slot) && cluster.groups?.[group] && next!.groups?.[group]?.members,
+  );
 }
 
 /** False if a group stops all its nodes before it starts any. */
@@ -163,12 +185,15 @@ const HOLD_MS = 10_000;
 
 /** The plan's timeline. If that has no update of its own, this adds the stages: one node and back, and then all nodes and back. */
 export function timelineWithStages(plan: ScenarioPlan): TimelineEntry[] {
-  const { timeline, next, rollback = 'always' } = plan;
+  const { timeline, next, loseDisk, rollback = 'always' } = plan;
   if (next === undefined || timeline.some(({ update }) => update)) return timeline;
   const stages: UpdatePlan[] = [];
   if (maxMixedNodes(plan) > 0) stages.push({ to: 'new', nodes: 1 });
   if (maxMixedNodes(plan) > 0 && rollback !== 'never') stages.push({ to: 'old' });
   stages.push({ to: 'new' });
+  if (loseDisk !== undefined) stages.push({ loseDisk });
   if (rollback === 'always') stages.push({ to: 'old' });
+  // A quorum can outlast a `leave` that does nothing. That shows only when the names return.
+  if (rollback === 'always' && addsMembers(plan)) stages.push({ to: 'new' });
   return [...timeline, ...stages.map((update, at) => ({ atMs: FIRST_STAGE_MS + at * HOLD_MS, update }))];
 }

@@ -220,6 +220,9 @@ export const ScenarioForm = z.strictObject({
     .describe(
       'The next version of the cluster: the path of its file, or the fields that change. `null` removes a field. The run rehearses this update.',
     ),
+  loseDisk: SlotName.optional().describe(
+    'Adds a stage after the update, in which this node of a group with `members` leaves, loses its disk, and joins again.',
+  ),
   rollback: z
     .enum(['always', 'part-way', 'never'])
     .optional()

@@ -74,8 +74,11 @@ export function scriptFields(plan: ScriptPlan): z.infer<typeof ScriptFields> {
   return typeof plan === 'string' ? ScriptFields.parse({ command: plan }) : plan;
 }
 
+export const Version = z.enum(['new', 'old']);
+export type Version = z.infer<typeof Version>;
+
 export const UpdatePlan = z.strictObject({
-  to: z.enum(['new', 'old']).describe('The version of the scenario’s `update`, or that of its `cluster`.'),
+  to: Version.optional().describe('The version of the scenario’s `update`, or that of its `cluster`.'),
   nodes: z
     .int()
     .min(1)
@@ -83,6 +86,9 @@ export const UpdatePlan = z.strictObject({
     .describe(
       'How many more nodes of each group get that version, the highest numbers first. By default, all.',
     ),
+  loseDisk: SlotName.optional().describe(
+    'Instead of `to`: this node of a group with `members` leaves, loses its disk, and joins again.',
+  ),
 });
 export type UpdatePlan = z.infer<typeof UpdatePlan>;
 

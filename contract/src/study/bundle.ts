@@ -20,7 +20,7 @@ import {
   type RunAction,
 } from '../events/events.ts';
 import { faultKindNames } from '../faults/fault.ts';
-import { UpdatePlan } from '../scenario/timeline.ts';
+import { UpdatePlan, Version } from '../scenario/timeline.ts';
 import { Coverage, NodeSummary, ObservationSummary } from './evidence.ts';
 import { MessageSummary } from './messages.ts';
 import { reasonFields } from './outcome-reason.ts';
@@ -334,9 +334,7 @@ export const RunRecord = z
     actions: z.array(ActionRecord).optional(),
     /** For a rehearsal: its stages, and the times at which Skep first saw a node start another version. */
     stages: z.array(StageRecord).optional(),
-    versionChanges: z
-      .array(z.strictObject({ slot: SlotName, atMs: RunTimeMs, to: UpdatePlan.shape.to }))
-      .optional(),
+    versionChanges: z.array(z.strictObject({ slot: SlotName, atMs: RunTimeMs, to: Version })).optional(),
     downloads: z.array(DownloadSummary),
     peers: z.array(PeerRecord),
     groups: z.array(GroupRecord).optional(),

@@ -8,7 +8,8 @@ const yamlLimits = { values: 1_000_000, characters: 20_000_000, depth: 100 } as 
  * The paths whose values a program receives as text. A key of `vary` or `byRunner` has dots, and a list of values follows it. A group
  * may have the name of one of these fields.
  */
-const endsAsText = /(?<!(^|\.)groups)(^|\.)(env\.[^.]+|build\.args\..+|command|preStop)(\.\d+)*$/;
+const endsAsText =
+  /(?<!(^|\.)groups)(^|\.)(env\.[^.]+|build\.args\..+|command|preStop|groups\.[^.]+\.(leader|members\.(join|leave|forget)))(\.\d+)*$/;
 
 /** Only the end of a path matters. A long one would make each of its values slow. */
 const below = (path: string, part: string | number): string => `${path}.${part}`.slice(-250);

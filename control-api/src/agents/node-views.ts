@@ -110,8 +110,13 @@ function revisionOf(
   };
 }
 
-function movingOf({ ring }: ClusterState, { slot, role, leaving }: SlotRow): Pick<NodeView, 'moving'> {
-  if (leaving) return { moving: 'leaving' };
+function movingOf(
+  { ring, memberships }: ClusterState,
+  { slot, group, role, leaving, departure }: SlotRow,
+): Pick<NodeView, 'moving'> {
+  if (leaving || departure) return { moving: 'leaving' };
+  const { members, step } = memberships.get(group) ?? {};
+  if (members?.includes(slot) === false || step?.member === slot) return { moving: 'joining' };
   if (role !== 'bootstrap') return {};
   const member = ring.members.find((candidate) => candidate.slot === slot);
   return member?.voter === false ? { moving: 'joining' } : {};

@@ -108,6 +108,9 @@ export class ClusterRecord implements ClusterState {
   get disks(): ReadonlyMap<string, DiskRow> {
     return this.#maps.disks;
   }
+  get memberships(): ReadonlyMap<string, Tables['memberships']> {
+    return this.#maps.memberships;
+  }
   get slots(): ReadonlyMap<string, SlotRow> {
     return this.#maps.slots;
   }

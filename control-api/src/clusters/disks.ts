@@ -23,6 +23,7 @@ import type { Clock } from '@skep/host';
 import { KeyedQueue, sleep } from '@skep/host/timing';
 import { decideDiskDeleted } from '../decisions/disks.ts';
 import { isTracked } from '../decisions/machine-life.ts';
+import { wouldJoin } from '../decisions/members/membership.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { AboutRow } from '../decisions/rows.ts';
 import type { Launcher, LauncherDisks, MachineRef } from '../ports/launcher.ts';
@@ -41,7 +42,11 @@ const UNKNOWN_STOP_MS = 600_000;
 const RELEASE_MS = 60_000;
 const POLL_MS = 1_000;
 
-const noDisks: LauncherDisks = { list: async () => [], delete: async () => undefined };
+const noDisks: LauncherDisks = {
+  list: async () => [],
+  delete: async () => undefined,
+  setAside: async () => undefined,
+};
 
 /** The methods reject with ProblemError `disks-unavailable` if the runner fails, and those that delete with `DataLossRefused`. */
 export class Disks {
@@ -121,6 +126,7 @@ export class Disks {
       spec,
       project,
       add,
+      joining: add.filter((slot) => record !== undefined && wouldJoin(record, slot)),
       isNewCluster: record === undefined,
       runningProject: record?.about.project,
       // A slot that is leaving still has its machine, but it returns only after that has ended.
@@ -231,6 +237,11 @@ export class Disks {
     // The node's own machine ends before the deletion.
     const targets = disks.map(({ state, ...disk }) => (state === 'in-use' ? disk : { ...disk, state }));
     return approveDataLoss(targets, { isRequested: true });
+  }
+
+  /** Keeps the node's disk, but hides it from the node's next machine. Call it when the node has no machine. */
+  async setAside(node: Pick<Disk, 'cluster' | 'slot'>): Promise<void> {
+    for (const disk of currentDisks(await this.#store.list(node))) await this.#store.setAside(disk);
   }
 
   /** Performs the deletion that `approveEmptying` has approved. Call it when the node's machine has ended. */

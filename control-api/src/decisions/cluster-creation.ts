@@ -7,6 +7,7 @@ import {
   Numbering,
   numberOf,
   type Ownership,
+  prefixOf,
   programGroups,
   type RingConfiguration,
   type RunnerSettings,
@@ -19,6 +20,7 @@ import { keptRingAddress } from './addresses.ts';
 import { type Change, type ClusterState, type Decided, put } from './decision.ts';
 import { getsDisk } from './disks.ts';
 import { targetGroups } from './groups.ts';
+import { firstMemberships } from './members/founding.ts';
 import { placementFor } from './placement.ts';
 import type { AboutRow, SlotPlace, SlotRow } from './rows.ts';
 
@@ -100,6 +102,7 @@ export function decideCreateCluster(
       ...slots
         .filter(({ group }) => getsDisk(cluster, group))
         .map(({ slot }) => put.disk({ slot, ...(withData.has(slot) && { usedSince: 0 }) })),
+      ...firstMemberships(cluster, slots, new Set([...withData].map(prefixOf)), now),
     ],
     events: [
       {

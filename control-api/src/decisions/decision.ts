@@ -17,6 +17,7 @@ import {
   type Tags,
 } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
+import type { MembershipRow } from './members/row.ts';
 import {
   type AboutRow,
   type DiskRow,
@@ -57,6 +58,7 @@ export interface ClusterState {
   readonly earlierSpecs: ReadonlyMap<string, ClusterWideSpec>;
   readonly removedSlots: ReadonlyMap<string, RemovedSlotRow>;
   readonly disks: ReadonlyMap<string, DiskRow>;
+  readonly memberships: ReadonlyMap<string, MembershipRow>;
   readonly slots: ReadonlyMap<string, SlotRow>;
   readonly machines: ReadonlyMap<string, MachineRow>;
   readonly redeployments: ReadonlyMap<string, RedeploymentRow>;
@@ -130,6 +132,7 @@ export const put = {
   }),
   removedSlot: (value: RemovedSlotRow): Change => ({ table: 'removedSlots', id: value.slot, value }),
   disk: (value: DiskRow): Change => ({ table: 'disks', id: value.slot, value }),
+  membership: (value: MembershipRow): Change => ({ table: 'memberships', id: value.group, value }),
   slot: (value: SlotRow): Change => ({ table: 'slots', id: value.slot, value }),
   machine: (value: MachineRow): Change => ({
     table: 'machines',

@@ -35,6 +35,14 @@ export function diskDeletion(
   return put.effect({ kind: 'delete-disk', ...next, diskId: id, notBeforeMs: now });
 }
 
+/** Gives the machine `generation` a new disk, and keeps the old one. The effect runs after all earlier stops, and before the launch. */
+export function withNewDisk(slot: string, generation: number, now: number): Change[] {
+  return [
+    put.effect({ kind: 'disk-aside', slot, generation, attempt: 0, notBeforeMs: now }),
+    put.disk({ slot }),
+  ];
+}
+
 /** Forgets the deleted disk of a removed node, and frees its address. */
 export function decideDiskDeleted(state: ClusterState, slot: string): Decided<undefined> {
   const removed = state.removedSlots.get(slot);

@@ -70,7 +70,8 @@ export function decideInjectFault(state: ClusterState, input: FaultInput, now: n
   const emptied = 'disk' in fault && fault.disk === 'lose' ? fault.nodes : [];
   approveDataLoss(
     emptied.flatMap((slot) => state.disks.get(slot) ?? []),
-    { isRequested: input.emptyDisk ?? false, parameter: 'emptyDisk' },
+    // The disks of a rehearsal end with it anyway.
+    { isRequested: (input.emptyDisk ?? false) || rulesOf(about).deletesDisks, parameter: 'emptyDisk' },
   );
   const id = String(about.nextFault ?? 1);
   const ofRun = input.runKey === undefined ? {} : { runKey: input.runKey };

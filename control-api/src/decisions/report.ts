@@ -2,11 +2,12 @@
  * Persists the machine state, the tags and the events in a report. Each event enters the journal once. Most reports
  * need no write, because rates and progress are kept only in memory.
  */
-import { isLater, isNodeEvent, type Report } from '@skep/contract';
+import { isLater, isNodeEvent, prefixOf, type Report } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { commitLimits } from '../ports/store.ts';
 import { type Change, type ClusterState, type DecidedEvent, type Decision, put, refuse } from './decision.ts';
 import { reached } from './healing/redeployment-progress.ts';
+import { followFounding } from './members/founding.ts';
 import { type MachineRow, machineKey } from './rows.ts';
 import { followProgram } from './updates/progress.ts';
 
@@ -166,7 +167,8 @@ export function decideReport(
   if (becomes === 'serving' && machine.state !== 'serving') {
     events.push({ kind: 'node-serving', slot, generation, data: {} });
     const progress = reached(state, slot, generation, { servingMs: now }, now);
-    changes.push(...progress.changes);
+    // In this commit, so that the node's disk has it before anyone sees the group ready.
+    changes.push(...progress.changes, ...followFounding(state, prefixOf(slot), now, slot));
     events.push(...progress.events);
   }
   return { answer: { eventsTaken }, changes, events };

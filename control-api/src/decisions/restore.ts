@@ -10,6 +10,8 @@ import { defined } from '@skep/contract/unknown-values';
 import { type ClusterState, currentMachine, type Decided, type Decision, put, remove } from './decision.ts';
 import { type RedeploymentInput, replace } from './healing/redeployment.ts';
 import { forceStops } from './machine-life.ts';
+import { followRestore } from './members/founding.ts';
+import { rejoinEmpty } from './members/requests.ts';
 import { withCurrentSpec } from './programs.ts';
 import type { DiskRow, PendingRestore } from './rows.ts';
 import { programSlot, withRequest } from './stops.ts';
@@ -104,15 +106,26 @@ export function assignmentOf({ about }: ClusterState, { slot, restore }: Restori
 }
 
 /** Step 4. If a later request has changed one of the rows meanwhile, all of them wait for that. */
-export function decideRestored(state: ClusterState, assigned: readonly Restoring[]): Decided<undefined> {
+export function decideRestored(
+  state: ClusterState,
+  assigned: readonly Restoring[],
+  now: number,
+): Decided<undefined> {
   const isUnchanged = ({ slot, restore }: Restoring) =>
     JSON.stringify(state.disks.get(slot)?.restore) === JSON.stringify(restore);
   if (!assigned.every(isUnchanged)) return { answer: undefined };
   return {
     answer: undefined,
-    changes: assigned.map(({ slot, restore }) =>
-      put.disk({ slot, restoredId: restore.id, ...(!restore.isEmpty && { usedSince: 0 }) }),
-    ),
+    changes: [
+      ...assigned.map(({ slot, restore }) =>
+        put.disk({ slot, restoredId: restore.id, ...(!restore.isEmpty && { usedSince: 0 }) }),
+      ),
+      ...assigned.flatMap(({ slot, restore }) => (restore.isEmpty ? rejoinEmpty(state, slot, now) : [])),
+      ...followRestore(
+        state,
+        assigned.map(({ slot }) => slot),
+      ),
+    ],
     events: assigned.map(({ slot, restore }) => {
       const { generation = 1 } = state.slots.get(slot) ?? {};
       return { kind: 'disk-replaced', slot, generation, data: { disk: restore.id } };

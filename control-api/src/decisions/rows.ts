@@ -36,6 +36,7 @@ import {
 import * as z from 'zod';
 import type { SlotPlace as LauncherPlace } from '../ports/launcher.ts';
 import { Actor, LeaseHolder } from './actor.ts';
+import { Departure, MembershipRow } from './members/row.ts';
 
 const names = z.array(z.string()).readonly();
 const StoredSpec: z.ZodType<ClusterWideSpec> = ClusterSpec;
@@ -141,6 +142,8 @@ export const SlotRow = z.object({
   tags: Tags.optional(),
   /** The slot stays empty until an operator redeploys it, after a cancelled redeployment or a refused first launch. */
   held: z.literal(true).optional(),
+  /** Set from the request that a member leaves its group, until its machine stops. */
+  departure: Departure.optional(),
   /** The slot is being removed, so it gets no more launches or redeployments. */
   leaving: z.literal(true).optional(),
 });
@@ -339,6 +342,10 @@ export const UpdateRow = UpdateView.pick({
     slots: z.record(z.string(), z.number()).readonly(),
     records: z.array(PackedRecord).readonly(),
   }),
+  /** With `request.emptyDisk`: by slot, the disks whose deletion is approved. */
+  oldDisks: z.record(z.string(), names).optional(),
+  /** Set while the update brings back the nodes whose removal has made their group unready. It then fails with this message. */
+  undoing: z.string().optional(),
   /** The `batch` of the slots that the update adds. */
   batch: z.number().optional(),
   /** The groups that get their new nodes before all other work, because the group may need those for its quorum. */
@@ -429,7 +436,7 @@ export type TestResultRow = Readonly<z.infer<typeof TestResultRow>>;
 
 /** A pending launcher action. The reconciler performs it and then removes the row. */
 export const EffectRow = Attempt.extend({
-  kind: z.enum(['delete-disk', 'kill', 'launch', 'pause', 'resume', 'stop']),
+  kind: z.enum(['delete-disk', 'disk-aside', 'kill', 'launch', 'pause', 'resume', 'stop']),
   /** The disk that a `delete-disk` deletes. An outdated store may repeat the effect, and must not delete a newer disk. */
   diskId: z.string().optional(),
   /** Makes a kill simulate a power failure, which loses unsynced data. */
@@ -450,6 +457,7 @@ export const tableSchemas = {
   earlierSpecs: StoredSpec,
   removedSlots: RemovedSlotRow,
   disks: DiskRow,
+  memberships: MembershipRow,
   slots: SlotRow,
   machines: MachineRow,
   redeployments: RedeploymentRow,

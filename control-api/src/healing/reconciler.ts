@@ -222,6 +222,7 @@ export class Reconciler {
       if (effect.kind === 'launch') await this.#launch(record, effect);
       else if (effect.kind === 'stop') await this.#stop(record, effect);
       else if (effect.kind === 'delete-disk') await this.#deleteDisk(record, effect);
+      else if (effect.kind === 'disk-aside') await this.#setDiskAside(record, effect);
       else await this.#applyFault(record, effect);
     }
   }
@@ -339,6 +340,13 @@ export class Reconciler {
       throw error;
     }
     const event = { kind: 'disk-deleted', slot, generation: generation - 1, data: {} } as const;
+    await this.#transact(record, (state) => ({ ...decideDone(state, effect), events: [event] }));
+  }
+
+  async #setDiskAside(record: ClusterRecord, effect: EffectRow): Promise<void> {
+    const { slot, generation } = effect;
+    await this.#components.disks.setAside({ cluster: record.about.name, slot });
+    const event = { kind: 'disk-set-aside', slot, generation, data: {} } as const;
     await this.#transact(record, (state) => ({ ...decideDone(state, effect), events: [event] }));
   }
 

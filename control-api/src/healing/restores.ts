@@ -166,6 +166,6 @@ export class Restores {
         await clusters.transact(record, (state) => decideWaiting(state, slot, reason));
       throw error;
     }
-    await clusters.transact(record, (state) => decideRestored(state, rows));
+    await clusters.transact(record, (state, now) => decideRestored(state, rows, now));
   }
 }

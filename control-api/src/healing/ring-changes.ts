@@ -8,7 +8,7 @@ import { maxReportGapMs } from '../agents/reachability.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import {
-  decideRemoveNode,
+  decideRemoveOnRequest,
   decideRingStep,
   isChanging,
   type RingReports,
@@ -50,10 +50,16 @@ export class RingChanges {
     this.#timer = undefined;
   }
 
-  /** Rejects with ProblemError if `decideRemoveNode` refuses. */
-  remove(record: ClusterRecord, slot: string): Promise<SlotRow> {
+  /** Rejects with ProblemError if the decision refuses. */
+  remove(record: ClusterRecord, name: string, isForced: boolean): Promise<SlotRow> {
     return this.#components.clusters.transact(record, (state, now) =>
-      decideRemoveNode(state, slot, this.#reports(record, now), this.#options.drainMs, now),
+      decideRemoveOnRequest(
+        state,
+        { name, isForced },
+        this.#reports(record, now),
+        this.#options.drainMs,
+        now,
+      ),
     );
   }
 

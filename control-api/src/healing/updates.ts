@@ -1,7 +1,8 @@
-/** Drives rolling updates: it passes the reports and the launcher's revision to the decisions in decisions/updates/. */
+/** Drives rolling updates and the changes of members: it passes the reports and the runner's facts to their decisions. */
 
 import {
   type ClusterPlan,
+  currentDisks,
   isUpdating,
   MIN_READY_MS,
   type NewUpdate,
@@ -18,11 +19,12 @@ import { allocateSlot } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { Disks } from '../clusters/disks.ts';
-import { adoptImages, resolveImages } from '../clusters/images.ts';
 import { readMachineLog } from '../clusters/machine-log.ts';
 import type { Secrets } from '../clusters/secrets.ts';
 import { answerOf, type ClusterState, put } from '../decisions/decision.ts';
 import { targetGroups } from '../decisions/groups.ts';
+import { decideReturn } from '../decisions/members/recovery.ts';
+import { decideMemberStep, hasMemberWork } from '../decisions/members/steps.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
 import type { UpdateRow } from '../decisions/rows.ts';
 import { type Applied, type ApplyRequest, decideApply } from '../decisions/updates/apply.ts';
@@ -34,6 +36,7 @@ import { decideFailUpdate, decideUpdateStep } from '../decisions/updates/step.ts
 import { slotsOf } from '../decisions/updates/update-row.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import type { Healing } from './healing.ts';
+import { adoptImages, resolveImages } from './images.ts';
 
 export interface UpdatesComponents {
   readonly host: Host;
@@ -93,15 +96,24 @@ export class Updates {
   ): Promise<UpdateRow> {
     const { clusters, secrets } = this.#components;
     await Promise.all([this.#refreshRevision(record), this.#compareSecrets(record)]);
+    if (request.emptyDisk && slots === undefined)
+      throw new ProblemError({ code: 'bad-request', detail: '`emptyDisk` needs `nodes`.' });
+    const oldDisks = request.emptyDisk ? await this.#approveEmptying(record, slots!) : undefined;
     const decide = (state: ClusterState, now: number) =>
       slots === undefined
         ? decideUpdateOutdated(state, request, now)
-        : decideUpdateSelected(state, request, slots, now);
+        : decideUpdateSelected(state, request, slots, now, oldDisks);
     const newMachines = () =>
       slotsOf(inPhase(recordsOf(answerOf(decide(record, clusters.now()))), 'pending'));
     return secrets.check(record.about.name, targetGroups(record.about), newMachines, () =>
       clusters.transact(record, decide),
     );
+  }
+
+  async #approveEmptying(record: ClusterRecord, slots: readonly string[]): Promise<UpdateRow['oldDisks']> {
+    const idsOf = async (slot: string) =>
+      (await this.#components.disks.approveEmptying(record, slot)).map(({ id }) => id);
+    return Object.fromEntries(await Promise.all(slots.map(async (slot) => [slot, await idsOf(slot)])));
   }
 
   /** Stores a spec, and starts the update that it needs. `check` can refuse the plan first. Rejects with ProblemError. */
@@ -157,6 +169,7 @@ export class Updates {
     if (ageMs >= (isUpdating(record.update) ? REFRESH_IN_UPDATE_MS : REFRESH_MS))
       await this.#refreshRevision(record);
     if (this.#components.launcher.resolveImage) await adoptImages(this.#components, record);
+    await this.#changeMembers(record);
     for (let steps = 0; steps < MAX_STEPS_PER_TICK; steps++) {
       const { update } = record;
       if (update === undefined || !isUpdating(update) || this.#timer === undefined) return;
@@ -166,6 +179,28 @@ export class Updates {
       );
       if (next === undefined) return;
       if (next !== 'again') await this.#grow(record, update, next);
+    }
+  }
+
+  async #changeMembers(record: ClusterRecord): Promise<void> {
+    const { clusters, disks } = this.#components;
+    for (let steps = 0; steps < MAX_STEPS_PER_TICK; steps++) {
+      if (this.#timer === undefined || !hasMemberWork(record, clusters.now())) return;
+      const decide = (slotsWithDisks?: string[]) =>
+        clusters.transact(record, (state, now) =>
+          decideMemberStep(state, { ...this.#input(record, now), slotsWithDisks }, now),
+        );
+      let next = await decide();
+      if (next === 'list-disks') {
+        const withData = currentDisks(await disks.list(record.about.name)).filter(
+          ({ mayHaveData }) => mayHaveData,
+        );
+        next = await decide(withData.map(({ slot }) => slot));
+      }
+      if (next === undefined) return;
+      if (typeof next === 'string') continue;
+      const addresses = await allocateSlot(this.#components, record, next);
+      await clusters.transact(record, (state, now) => decideReturn(state, next, addresses, now));
     }
   }
 

@@ -22,8 +22,17 @@ import { slotsWithOlderAgents } from '../decisions/agent-versions.ts';
 import type { ClusterState } from '../decisions/decision.ts';
 import { declaredSpec } from '../decisions/groups.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
+import { membersViews } from '../decisions/members/membership.ts';
 import { missingSlots } from '../decisions/programs.ts';
-import type { FaultRow, LeaseRow, RedeploymentRow, TestRow, TorrentRow } from '../decisions/rows.ts';
+import type {
+  FaultRow,
+  LeaseRow,
+  RedeploymentRow,
+  SlotRow,
+  TestRow,
+  TorrentRow,
+  UpdateRow,
+} from '../decisions/rows.ts';
 import { resultsOf } from '../decisions/self-tests.ts';
 import { updateView } from '../decisions/updates/update-row.ts';
 
@@ -37,6 +46,27 @@ export function leaseView(lease: LeaseRow, now: number): LeaseView {
 
 export function redeploymentView(row: RedeploymentRow): RedeploymentView {
   return { ...row, askedBy: formatActor(row.askedBy) };
+}
+
+/** The redeployment that an update will begin once the slot has left its group. */
+export function plannedRedeploymentView(
+  { lease }: ClusterState,
+  { slot, generation }: SlotRow,
+  { id, startedAtMs }: UpdateRow,
+): RedeploymentView {
+  return {
+    id: `${slot}@${generation + 1}`,
+    slot,
+    fromGeneration: generation,
+    toGeneration: generation + 1,
+    term: lease.term,
+    askedBy: 'operator',
+    cause: 'operator',
+    reason: `rolling update ${id}, after \`leave\``,
+    state: 'stopping',
+    attempts: 0,
+    times: { askedMs: startedAtMs, acceptedMs: startedAtMs },
+  };
 }
 
 export function clusterView(
@@ -69,7 +99,7 @@ export function clusterView(
     state: stage,
     spec: declaredSpec(spec),
     specVersion,
-    ...defined({ owner, run, shaping, pullsImages }),
+    ...defined({ owner, run, shaping, pullsImages, members: membersViews(state) }),
     orphanMs,
     createdAtMs,
     lease: leaseView(state.lease, now),

@@ -77,6 +77,8 @@ export interface AllocateOptions {
 export interface LauncherDisks extends DiskStore {
   /** Records on the slot's disk that it may have data. A runner that formats disks must implement it. Idempotent. */
   markUsed?(node: Pick<Disk, 'cluster' | 'slot'>): Promise<void>;
+  /** Marks an unused disk as `replaced`. Idempotent. */
+  setAside(disk: Disk): Promise<void>;
 }
 
 /** The steps of a restore on the runner. */

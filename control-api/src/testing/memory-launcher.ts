@@ -42,6 +42,9 @@ export class MemoryLauncher implements Launcher {
       if (this.usersOf(id).length > 0) throw new Error(`${id} is attached`);
       this.volumes.delete(id);
     },
+    setAside: async ({ id }) => {
+      this.volumes.get(id)!.assignment = 'replaced';
+    },
     markUsed: async (node) => {
       for (const { id } of currentDisks(this.#listDisks(node))) this.volumes.get(id)!.mayHaveData = true;
     },

@@ -92,6 +92,12 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return ['new', `${slot} was added.`];
     case 'node-removed':
       return ['gone', `${slot} was removed.`];
+    case 'member-joined':
+      return ['new', `${slot} has joined its group.`];
+    case 'member-left':
+      return ['gone', `${slot} has left its group.`];
+    case 'member-change-failed':
+      return ['dead', `${slot} could not join or leave. ${data.message}`];
     case 'lease-granted':
       context.isFirst(`term ${data.term}`);
       return ['lead', `${slot ?? 'The control API'} leads now, in term ${data.term}.`];

@@ -184,17 +184,22 @@ export class Subject {
   }
 
   /** Starts the rolling update to this spec. It does not retry, because a second request would take more nodes. */
-  async applySpec(body: Omit<ClusterSpec, 'name'>, maxNodes: number | undefined): Promise<AppliedSpec> {
-    try {
-      return await this.#parts.api.applySpec({
-        params: this.#params,
-        query: { owner: 'run', maxNodes },
-        body,
-      });
-    } catch (error) {
+  applySpec(body: Omit<ClusterSpec, 'name'>, maxNodes: number | undefined): Promise<AppliedSpec> {
+    const query = { owner: 'run', maxNodes } as const;
+    return this.#beginUpdate(this.#parts.api.applySpec({ params: this.#params, query, body }));
+  }
+
+  /** Starts the rolling update in which a member leaves, loses its disk, and joins again. */
+  async loseDisk(slot: string): Promise<void> {
+    const body = { nodes: slot, emptyDisk: true };
+    await this.#beginUpdate(this.#parts.api.startUpdate({ params: this.#params, body }));
+  }
+
+  #beginUpdate<Answer>(request: Promise<Answer>): Promise<Answer> {
+    return request.catch((error) => {
       this.#parts.signal.throwIfAborted();
       throw new InconclusiveRun(`The update could not begin: ${messageOf(error)}`);
-    }
+    });
   }
 
   async setWorkload(body: WorkloadState): Promise<void> {

@@ -9,6 +9,8 @@ export type Timed<Kind> = Pick<Extract<JournalEvent, { kind: Kind }>, 'data'> & 
 export interface ProgramEvidence {
   /** By slot, in the order of their times: the first failure of each program. */
   readonly failures: ReadonlyMap<string, Timed<'program-failed'>>;
+  /** The first change of a group's members that failed. The group's commands are to blame, even if its node was to go. */
+  readonly failedChange?: Timed<'program-failed'> | undefined;
   /** The first Antithesis assertion that failed. */
   readonly failedAssertion: Timed<'assertion-failed'> | undefined;
   /** The programs of a lasting cluster that fail their `ready` checks now, by slot. Such a cluster lets them run. */

@@ -17,7 +17,9 @@ export function judgePrograms(evidence: Evidence): Assessment[] {
   const { failedAssertion, assertions } = programs;
   const mustBeHealthy = ({ slot }: { slot: string }) => duties[stageOf(slot)].staysHealthy;
   const mustWait = awaitsPlan && ending === undefined;
-  const failure = mustWait ? undefined : programs.failures.values().find(mustBeHealthy);
+  const failure = mustWait
+    ? undefined
+    : (programs.failures.values().find(mustBeHealthy) ?? programs.failedChange);
   const exits = failure
     ? judgeFailure(failure, (plan.target ?? plan.next) !== undefined)
     : judgeExits(programs);

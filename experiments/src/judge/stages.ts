@@ -11,6 +11,8 @@ import {
 /** A stage that has begun. */
 export interface BegunStage extends Pick<StageRecord, 'slots' | 'tookMs'> {
   readonly atMs: number;
+  /** The members for which it runs `leave`. */
+  readonly leaving?: readonly string[];
   /** Whether the workload has passed a checkpoint since then. */
   isConfirmed: boolean;
 }
@@ -44,7 +46,7 @@ export function judgeStages(
   const stages = planned.map(({ update }, index): StageRecord => {
     if (index >= begun.length)
       return { ...update!, slots: [], outcome: 'not-judged', detail: 'it did not begin' };
-    const { isConfirmed, ...facts } = begun[index]!;
+    const { isConfirmed, leaving: _, ...facts } = begun[index]!;
     const failure = failures.find((each) => stageOf(each) === index);
     if (failure === undefined && (isConfirmed || verdict === 'passed'))
       return { ...update!, ...facts, outcome: 'passed' };
@@ -53,14 +55,21 @@ export function judgeStages(
     const slot = failure.violation?.slot;
     const version = versionChanges.findLast((change) => change.slot === slot)?.to ?? 'old';
     const place = failure.reason?.kind === 'program' ? ` on ${slot}, with the ${version} version` : '';
-    return { ...update!, ...facts, outcome: 'failed', detail: `${failure.expectation} failed${place}` };
+    const detail = `${failure.expectation} failed${place}${blameLeave(begun.slice(0, index + 1), slot)}`;
+    return { ...update!, ...facts, outcome: 'failed', detail };
   });
   return { stages, versionChanges, warnings: rollbackWarnings(plan, stages) };
 }
 
+/** A node that cannot join again is usually still on its group's list. */
+function blameLeave(stages: readonly BegunStage[], slot = ''): string {
+  const at = stages.findLastIndex(({ leaving }) => leaving?.includes(slot));
+  return at < 0 ? '' : `. Check that \`leave\` has removed it in stage ${at + 1}`;
+}
+
 function rollbackWarnings({ rollback = 'always' }: ScenarioPlan, stages: readonly StageRecord[]): string[] {
   const at = stages.findIndex(({ outcome }) => outcome !== 'passed');
-  const [before, first] = [stages[at - 1], stages[at]];
+  const [before, first] = [stages.slice(0, Math.max(0, at)).findLast(({ to }) => to), stages[at]];
   if (first?.outcome === 'failed' && first.to === 'old' && before?.to === 'new') {
     const worked =
       before.nodes === undefined

@@ -56,7 +56,8 @@ export function runSizeOf(plan: ScenarioPlan): RunSize {
     return untilMs + (churn?.forMs ?? 0) + (join || addContent ? downloadMs : 0);
   });
   const updatesMs = timeline.reduce(
-    (sum, { update }) => sum + (update ? (update.nodes ?? program) * NODE_UPDATE_MS : 0),
+    (sum, { update }) =>
+      sum + (update ? (update.loseDisk ? 1 : (update.nodes ?? program)) * NODE_UPDATE_MS : 0),
     0,
   );
   const lastEndMs = Math.max(downloadMs, ...ends);

@@ -5,6 +5,7 @@ import type { ProgramEvidence, Timed } from '../evidence/programs.ts';
 
 export class ProgramEvents implements ProgramEvidence {
   readonly failures = new Map<string, Timed<'program-failed'>>();
+  failedChange: ProgramEvidence['failedChange'];
   failedAssertion: ProgramEvidence['failedAssertion'];
   readonly assertions = new Map<string, NonNullable<RunRecord['assertions']>[number]>();
   readonly unusualExits = new Map<number, Set<string>>();
@@ -23,8 +24,11 @@ export class ProgramEvents implements ProgramEvidence {
         atMs,
       });
     }
+    if (kind === 'member-change-failed')
+      this.failedChange ??= { data: { message: data.message, cause: 'not-ready' }, slot, atMs };
     if (kind === 'program-unready') this.unready.set(slot, { data, slot, atMs });
-    if (kind === 'program-ready' || kind === 'program-exited') this.unready.delete(slot);
+    if (kind === 'program-ready' || kind === 'program-exited' || kind === 'member-left')
+      this.unready.delete(slot);
     if (kind === 'assertion-failed') this.failedAssertion ??= { data, slot, atMs };
     if (kind === 'assertion-seen' && !this.assertions.get(data.message)?.hasHeld)
       this.assertions.set(data.message, data);

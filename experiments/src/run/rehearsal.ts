@@ -11,6 +11,7 @@ import {
   type RunRecord,
   resolveGroups,
   type UpdatePlan,
+  type Version,
 } from '@skep/contract';
 import { shortList } from '@skep/contract/words';
 import { InconclusiveRun } from '../cluster/subject.ts';
@@ -19,7 +20,8 @@ import type { Monitor } from '../record/monitor.ts';
 import { type ActionContext, logAction } from './timeline/action-context.ts';
 import type { WorkloadRun } from './workload.ts';
 
-type Version = UpdatePlan['to'];
+/** `ending` are the nodes whose machines end. */
+type StageWork = Pick<BegunStage, 'slots' | 'leaving'> & { readonly ending: readonly string[] };
 
 const POLL_MS = 250;
 
@@ -42,8 +44,8 @@ export class Rehearsal {
   }
 
   /** Resolves when the update has ended. Rejects with `InconclusiveRun` if it stops for a reason other than its program. */
-  async perform({ to, nodes }: UpdatePlan, run: ActionContext): Promise<void> {
-    const { monitor, subject } = run;
+  async perform(plan: UpdatePlan, run: ActionContext): Promise<void> {
+    const { monitor } = run;
     const fromMs = monitor.now();
     await this.#confirmStages(run);
     if (this.problem !== undefined) return;
@@ -51,21 +53,29 @@ export class Rehearsal {
     logAction('update', run);
     const atMs = Math.round(monitor.now());
     monitor.updates.expect();
-    const { plan, cluster, update } = await subject.applySpec(this.#specs[to], nodes);
-    if (update === undefined)
-      throw new InconclusiveRun(`No node needed the ${to} version. Check the updates in the timeline.`);
-    const changed = [...plan.restart, ...plan.replace].map(({ slot }) => slot);
-    const stage: BegunStage = { atMs, slots: [...plan.add, ...changed, ...plan.remove], isConfirmed: false };
+    const { to, nodes, loseDisk } = plan;
+    const work = await (to === undefined ? loseDiskOf(loseDisk!, run) : this.#apply(to, nodes, run));
+    const stage: BegunStage = { atMs, slots: work.slots, leaving: work.leaving, isConfirmed: false };
     this.stages.push(stage);
-    this.#versions.set(cluster!.specVersion, to);
-    monitor.emit(
-      { kind: 'stage-started', data: { stage: this.stages.length, to, nodes: shortList(stage.slots) } },
-      atMs,
-    );
+    const data = { stage: this.stages.length, to: to ?? 'same', nodes: shortList(stage.slots) };
+    monitor.emit({ kind: 'stage-started', data }, atMs);
     // A machine takes its log with it.
-    await Promise.all([...plan.replace.map(({ slot }) => slot), ...plan.remove].map(run.saveLog));
+    await Promise.all(work.ending.map(run.saveLog));
     if ((await this.#follow(run)) === 'complete') stage.tookMs = Math.round(monitor.now() - atMs);
     else this.problem = `The update of stage ${this.stages.length} has stopped`;
+  }
+
+  async #apply(to: Version, maxNodes: number | undefined, { subject }: ActionContext): Promise<StageWork> {
+    const { plan, cluster, update } = await subject.applySpec(this.#specs[to], maxNodes);
+    if (update === undefined)
+      throw new InconclusiveRun(`No node needed the ${to} version. Check the updates in the timeline.`);
+    this.#versions.set(cluster!.specVersion, to);
+    const replaced = plan.replace.map(({ slot }) => slot);
+    return {
+      slots: [...plan.add, ...plan.restart.map(({ slot }) => slot), ...replaced, ...plan.remove],
+      ending: [...replaced, ...plan.remove],
+      leaving: plan.remove.filter((slot) => cluster!.members?.[prefixOf(slot)]),
+    };
   }
 
   /** A fault may keep a correct store from passing. The next checkpoint then covers this stage too. */
@@ -105,6 +115,11 @@ export class Rehearsal {
       if (to !== undefined && to !== before) this.versionChanges.push({ slot, atMs: Math.round(nowMs), to });
     }
   }
+}
+
+async function loseDiskOf(slot: string, { subject }: ActionContext): Promise<StageWork> {
+  await subject.loseDisk(slot);
+  return { slots: [slot], ending: [slot], leaving: [slot] };
 }
 
 /** An update waits for a node that is not ready. That node has failed once it has had its `ready.within`, without a fault or a restart beside it. */

@@ -45,7 +45,8 @@ function rangeOf(counts: readonly number[]): string {
 }
 
 /** For example "app-1 back to the old version". */
-export function describeStage({ to, nodes, slots }: StageRecord): string {
+export function describeStage({ to, nodes, loseDisk, slots }: StageRecord): string {
+  if (loseDisk !== undefined) return `${loseDisk} loses its disk`;
   const planned = nodes ? countOf(nodes, 'node') : 'all nodes';
   return `${slots.length > 0 ? shortList(slots) : planned} ${to === 'new' ? 'to the new' : 'back to the old'} version`;
 }

@@ -56,6 +56,7 @@ export const deployResponses = {
   list: ListAnswer,
   disks: DisksAnswer,
   'mark-used': DisksAnswer,
+  'set-aside': DisksAnswer,
   snapshots: SourcesAnswer,
   'restore-sources': SourcesAnswer,
   'prepare-disks': DisksAnswer,
@@ -114,6 +115,9 @@ export async function deploy(
       return { disks: [...(await volumes.list(request))] };
     case 'mark-used':
       return { disks: await markUsed(volumes, request.nodes) };
+    case 'set-aside':
+      await volumes.setAside(request.id);
+      return { disks: [] };
     case 'snapshots':
       return { sources: await components.sources.snapshots() };
     case 'restore-sources':

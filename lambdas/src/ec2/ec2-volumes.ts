@@ -129,8 +129,11 @@ export class Ec2Volumes extends EbsDisks implements Volumes {
       ...(!isEmpty && { [tagKeys.used]: 'true' }),
     });
     // IAM would deny the call for a volume that is gone.
-    for (const old of await this.list(owner))
-      if (replaces.includes(old.id)) await this.#tag(old.id, assignmentTags(deployment, 'replaced'));
+    for (const old of await this.list(owner)) if (replaces.includes(old.id)) await this.setAside(old.id);
+  }
+
+  setAside(volumeId: string): Promise<void> {
+    return this.#tag(volumeId, assignmentTags(this.#options.deployment, 'replaced'));
   }
 
   async #tag(volumeId: string, tags: Tags): Promise<void> {

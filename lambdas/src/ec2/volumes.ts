@@ -37,6 +37,8 @@ export interface Volumes extends DiskStore {
   attach(volumeId: string, instanceId: string): Promise<void>;
   /** Records that the volume may have data. */
   markUsed(volumeId: string): Promise<void>;
+  /** Marks the volume as replaced, so that its node no longer finds it. */
+  setAside(volumeId: string): Promise<void>;
 }
 
 /** The name under which a volume is attached. On Nitro instances, it appears as an NVMe device instead. */

@@ -85,6 +85,10 @@ export class ModelEbs implements Volumes {
     this.made.find((each) => each.volumeId === volumeId)!.mayHaveData = true;
   }
 
+  setAside(): Promise<void> {
+    return Promise.reject(new Error('The model has no group with members.'));
+  }
+
   async delete({ id }: Disk): Promise<void> {
     await this.#gates.pass('delete volume');
     const volume = this.made.find((each) => each.volumeId === id)!;

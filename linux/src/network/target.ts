@@ -1,9 +1,6 @@
 /** The interfaces of this folder. kernel-network.ts implements `KernelTarget`, and helper.ts `NetworkHelper`. */
 import type { Address, Conditions, PathConditions } from '@skep/host';
 
-/** Runs the network helper in a container of Skep's image. */
-export const networkHelperCommand = ['python3', '-BIS', '/skep/skep-network-helper'] as const;
-
 export type NatKind = 'full-cone' | 'restricted' | 'port-restricted' | 'symmetric';
 
 export interface Nat {

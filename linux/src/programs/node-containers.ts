@@ -2,7 +2,6 @@
  * The containers of a node. Docker, Kubernetes and AWS each translate this description, and decide only where its folders come from.
  * As in a pod, the containers share one network.
  */
-import { networkHelperCommand } from '../network/target.ts';
 import {
   BUSYBOX,
   DATA_DIRECTORY,
@@ -91,6 +90,9 @@ export interface NodeParts {
 const noCapabilities = { drop: ['ALL'] };
 /** Many images need the default capabilities to change their user. Raw sockets would bypass the faults and the firewall. */
 const imageCapabilities = { drop: ['NET_RAW'] };
+
+/** Runs the network helper in a container of Skep's image. */
+const networkHelperCommand = ['python3', '-BIS', '/skep/skep-network-helper'] as const;
 
 const mountsIf = (condition: unknown, folder: NodeFolder, ...targets: string[]): NodeMount[] =>
   condition ? targets.map((target) => ({ folder, target })) : [];

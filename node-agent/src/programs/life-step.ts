@@ -16,6 +16,7 @@ export type LifeCommand = Pick<
   | 'repeatsChecks'
   | 'desired'
   | 'heldFor'
+  | 'isLeaving'
   | 'awaitsMachines'
 > &
   Partial<Pick<ListedProgram, 'hasActiveFaults' | 'nodes' | 'specVersion'>>;

@@ -40,6 +40,7 @@ const restartAfterFailure: Backoff = { firstMs: 1_000, maxMs: 30_000 };
 const STABLE_MS = 60_000;
 /** A program without `ready` is ready when it has run for this long. */
 const DEFAULT_READY_MS = 1_000;
+const LEAVING_PAUSE_MS = 5_000;
 const EXPLAIN_AFTER_MS = 5_000;
 const READY_POLL_MS = 100;
 /** A ready command costs more than the other checks, so it runs less often. */
@@ -298,6 +299,7 @@ export class ProgramLife {
     else if (news.kind === 'checked') this.#finishCheck(nowMs, running, news.missing, outputs);
     else if (news.kind === 'rechecked') this.#finishRecheck(nowMs, running, news.missing, outputs);
     else if (news.kind === 'exited' && news.isExpected) this.#exitByFault(news.exit, outputs);
+    else if (this.#command!.isLeaving) this.#endWhileLeaving(nowMs);
     else if (news.kind === 'exited') this.#exit(nowMs, running, news.exit, outputs);
     else this.#fail(nowMs, news.failure, outputs);
   }
@@ -309,6 +311,11 @@ export class ProgramLife {
       event: { kind: 'program-exited-by-fault', data: { ending: endingOf(exit) } },
     });
     outputs.push({ kind: 'drop-values', start: this.start });
+  }
+
+  /** Many programs exit when their group removes them. This one still starts again, because `leave` may need it or may fail. */
+  #endWhileLeaving(nowMs: number): void {
+    this.#phase = { name: 'down', state: 'restarting', startAtMs: nowMs + LEAVING_PAUSE_MS, needsStop: true };
   }
 
   #allowRestart(nowMs: number): void {
@@ -404,7 +411,7 @@ export class ProgramLife {
     if (hasActiveFaults || awaitsMachines) running.waitsSinceMs = ranMs;
     const isLate = ranMs - running.waitsSinceMs > withinMs;
     const problem = `was not ready after ${withinMs / 1_000} s: ${missing}`;
-    if (isLate && !isLasting) {
+    if (isLate && !isLasting && !this.#command!.isLeaving) {
       this.#fail(nowMs, { cause: 'not-ready', problem }, outputs);
       return;
     }

@@ -23,6 +23,7 @@ const blank: ModelState = {
   torrents: new Map(),
   earlierSpecs: new Map(),
   removedSlots: new Map(),
+  memberships: new Map(),
   disks: new Map(),
   effects: new Map(),
   faults: new Map(),

@@ -170,7 +170,7 @@ class Cluster:
         return cast(models.Node, self._request("POST", "/nodes", {"group": group}))
 
     def remove_node(self, slot: str) -> None:
-        """Stops a node gracefully in the background, then removes its slot."""
+        """Stops a node gracefully in the background, then removes its slot. A member first leaves its group."""
         self._request("DELETE", _node_path(slot))
 
     def stop_node(self, slot: str) -> models.Node:

@@ -121,6 +121,29 @@ ClusterFileGroupsPublic = TypedDict(
 )
 
 
+class ClusterFileGroupsMembers(TypedDict):
+    """
+    Makes the nodes join and leave one at a time. Each command runs where the program of another member runs.
+    """
+
+    join: NotRequired[str | list[str | float | bool]]
+    """
+    Adds `$SKEP_MEMBER`, before its program starts.
+    """
+    leave: NotRequired[str | list[str | float | bool]]
+    """
+    Removes `$SKEP_MEMBER`, before its program stops for good.
+    """
+    forget: NotRequired[str | list[str | float | bool]]
+    """
+    Runs after the program of `$SKEP_MEMBER` has stopped.
+    """
+    within: NotRequired[Literal[0] | str]
+    """
+    For how long Skep repeats a command that fails. One try gets half of that. By default, 60 s.
+    """
+
+
 ClusterFilePublic = TypedDict(
     'ClusterFilePublic',
     {
@@ -281,6 +304,29 @@ ClusterSpecGroupsPublic = TypedDict(
         'elasticIps': NotRequired[int],
     },
 )
+
+
+class ClusterSpecGroupsMembers(TypedDict):
+    """
+    Makes the nodes join and leave one at a time. Each command runs where the program of another member runs.
+    """
+
+    join: NotRequired[str | list[str | float | bool]]
+    """
+    Adds `$SKEP_MEMBER`, before its program starts.
+    """
+    leave: NotRequired[str | list[str | float | bool]]
+    """
+    Removes `$SKEP_MEMBER`, before its program stops for good.
+    """
+    forget: NotRequired[str | list[str | float | bool]]
+    """
+    Runs after the program of `$SKEP_MEMBER` has stopped.
+    """
+    withinMs: NotRequired[int]
+    """
+    For how long Skep repeats a command that fails. One try gets half of that. By default, 60 s.
+    """
 
 
 ClusterSpecGroupsAfterItem: TypeAlias = str
@@ -635,6 +681,24 @@ class ProgramStatusFailures(TypedDict):
     lastAgoMs: float
 
 
+class ProgramStatusMembershipResult(TypedDict):
+    """
+    The result of the latest command of `members` that this node has run.
+    """
+
+    id: str
+    problem: NotRequired[str]
+
+
+class ProgramStatusLeader(TypedDict):
+    """
+    The latest answer of the command `leader`, and the time since that began.
+    """
+
+    isLeader: bool
+    agoMs: float
+
+
 class ProgramStatusWorkload(TypedDict):
     """
     The operations that this node has finished.
@@ -643,118 +707,6 @@ class ProgramStatusWorkload(TypedDict):
     acknowledged: int
     unknown: int
     reads: int
-
-
-class ProgramStatus(TypedDict):
-    state: Literal[
-        'starting',
-        'ready',
-        'unready',
-        'paused',
-        'restarting',
-        'stopped',
-        'exited',
-        'failed',
-    ]
-    """
-    `unready`: runs, but has failed several checks in a row, or has missed `ready.within`. `restarting`: down, and will come back. `stopped`: down after `skep nodes stop`, or after a fault without `for`. `exited`: finished with exit code 0.
-    """
-    starts: int
-    """
-    How often the program has started on this machine.
-    """
-    specVersion: NotRequired[int]
-    """
-    The version of the spec with which the latest start began.
-    """
-    container: NotRequired[str]
-    """
-    The container of that start, once the machine has changed its image.
-    """
-    image: NotRequired[str]
-    """
-    The image of that container.
-    """
-    imageDigest: NotRequired[str]
-    """
-    On AWS, the digest of that image.
-    """
-    download: NotRequired[ProgramStatusDownload]
-    """
-    The result of the latest download of a new version. With `update`, the node has fetched it in advance.
-    """
-    heldFor: NotRequired[int]
-    """
-    Confirms to this update that the program has stopped, and waits for its group.
-    """
-    appliedFaults: list[ProgramStatusAppliedFault]
-    """
-    The latest faults that have reached the program.
-    """
-    waitsFor: NotRequired[str]
-    """
-    Why the program is not ready, after its first seconds. For a ready one, why its latest check has failed.
-    """
-    waitedMs: NotRequired[float]
-    """
-    For how long an `unready` program has not been ready.
-    """
-    failures: NotRequired[ProgramStatusFailures]
-    """
-    The failures of the current version on this machine.
-    """
-    crashesAgoMs: NotRequired[list[float]]
-    """
-    In a lasting cluster, the ages of the latest failures of this version after it had been ready.
-    """
-    downMs: NotRequired[float]
-    """
-    In a lasting cluster, for how long the program has not been ready, through all its starts.
-    """
-    desired: NotRequired[DesiredState]
-    """
-    The latest stop or start that the node has performed and saved.
-    """
-    passedAgoMs: NotRequired[float]
-    """
-    Time since its last successful check began. Missing unless `ready` repeats.
-    """
-    metrics: dict[str, float | str]
-    """
-    The last value of each metric since that start.
-    """
-    usage: NotRequired[dict[str, float | str]]
-    """
-    The values of the cluster's `usageMetrics` on this node.
-    """
-    metricsAgeMs: NotRequired[float]
-    """
-    Time since the program last printed metrics or was scraped.
-    """
-    failedAssertion: NotRequired[str]
-    """
-    The first Antithesis assertion that has failed on this machine. It will not be reported again.
-    """
-    load: NotRequired[NodeLoad]
-    """
-    Whether the program has got the processor time that it wanted.
-    """
-    disk: NotRequired[DiskUsage]
-    """
-    Set if the node has a disk.
-    """
-    workload: NotRequired[ProgramStatusWorkload]
-    """
-    The operations that this node has finished.
-    """
-    observedAgeMs: NotRequired[float]
-    """
-    Time since it last printed an observation.
-    """
-    observed: NotRequired[dict[str, str]]
-    """
-    The observations of all starts, in millionths. Each text has the largest one, their sum and a compressed HdrHistogram, with spaces between them.
-    """
 
 
 class ReasonGrowth(TypedDict):
@@ -1459,6 +1411,14 @@ class ClusterFileGroups(TypedDict):
     """
     Opens ports of these programs to computers outside the cluster. Only a stack on AWS does that.
     """
+    members: NotRequired[ClusterFileGroupsMembers]
+    """
+    Makes the nodes join and leave one at a time. Each command runs where the program of another member runs.
+    """
+    leader: NotRequired[str | list[str | float | bool]]
+    """
+    A command that exits with 0 on the node that leads. An update takes that node last, and it has the metric `isLeader`.
+    """
     after: NotRequired[list[str]]
     """
     Groups of programs. This group first starts when all their nodes are ready.
@@ -1796,6 +1756,14 @@ class ClusterSpecGroups(TypedDict):
     """
     Opens ports of these programs to computers outside the cluster. Only a stack on AWS does that.
     """
+    members: NotRequired[ClusterSpecGroupsMembers]
+    """
+    Makes the nodes join and leave one at a time. Each command runs where the program of another member runs.
+    """
+    leader: NotRequired[str | list[str | float | bool]]
+    """
+    A command that exits with 0 on the node that leads. An update takes that node last, and it has the metric `isLeader`.
+    """
     after: NotRequired[list[ClusterSpecGroupsAfterItem]]
     """
     Groups of programs. This group first starts when all their nodes are ready.
@@ -1863,7 +1831,7 @@ class Disk(TypedDict):
     """
     assignment: NotRequired[Literal['prepared', 'replaced']]
     """
-    Set if its node does not find it by name. A restore has `prepared` it for that node, or has `replaced` it by another disk.
+    Set if its node does not find it by name. A restore has `prepared` it for that node. It is `replaced` after a restore, or if its node has joined again with a new disk.
     """
     machine: NotRequired[str]
     """
@@ -2147,6 +2115,63 @@ class MachineId(TypedDict):
     generation: int
 
 
+class MembersFailure(TypedDict):
+    """
+    Set if the latest change has failed.
+    """
+
+    member: SlotName
+    message: str
+    atMs: float
+
+
+class Members(TypedDict):
+    names: list[SlotName]
+    """
+    The members. Skep holds the programs of all other nodes of the group back.
+    """
+    change: NotRequired[str]
+    """
+    Says what Skep is doing. Missing if it has nothing to do.
+    """
+    isStalled: NotRequired[Literal[True]]
+    """
+    Set if the open change has failed, and waits for an operator.
+    """
+    failure: NotRequired[MembersFailure]
+    """
+    Set if the latest change has failed.
+    """
+
+
+class MembershipRecordStep(TypedDict):
+    """
+    The change that is open.
+    """
+
+    member: SlotName
+    phase: Literal['join', 'start', 'leave', 'stop', 'forget', 'settle']
+
+
+class MembershipRecord(TypedDict):
+    version: float
+    """
+    A later record has a higher version.
+    """
+    isFounding: NotRequired[Literal[True]]
+    """
+    Set for a first member, until the group has been ready.
+    """
+    members: NotRequired[list[SlotName]]
+    """
+    Missing for a group without `members`.
+    """
+    step: NotRequired[MembershipRecordStep]
+    """
+    The change that is open.
+    """
+
+
 class NetworkSpecEdgesBetween(TypedDict):
     between: list[SlotName]
     """
@@ -2188,86 +2213,146 @@ class NetworkSpecTopologyShape(TypedDict):
     """
 
 
-class Node(TypedDict):
-    """
-    A slot and its current machine.
-    """
-
-    slot: SlotName
-    role: Role
-    group: str
-    """
-    `bootstrap`, `index`, `others` for the plain peers, or a group of the spec.
-    """
-    numberInGroup: int
-    """
-    Counts the nodes that the group has had, from 1.
-    """
-    generation: int
-    attempt: int
-    reportIntervalMs: NotRequired[int]
-    state: NodeState
-    health: NodeHealth
-    address: NotRequired[Address]
-    publicAddress: NotRequired[str]
-    """
-    The IP address at which outsiders reach the node. Only an open node has one, once its machine has it.
-    """
-    placement: NotRequired[MachinePlacement]
-    revision: NotRequired[Revision]
-    agent: NotRequired[AgentVersion]
-    """
-    Missing until the machine has joined.
-    """
-    specVersion: NotRequired[int]
-    """
-    Set if the node has the settings of an earlier version of the spec.
-    """
-    outdated: NotRequired[list[str]]
-    """
-    Set if the node needs an update: the parts of its revision and the fields of the spec that have changed.
-    """
-    moving: NotRequired[Literal['joining', 'leaving']]
-    held: NotRequired[Literal[True]]
-    stop: NotRequired[Literal['pending', 'complete']]
-    """
-    Set if an operator has stopped the program. It is `complete` when the program is down, and its disk has the stop.
-    """
-    machine: NotRequired[str]
-    reason: NotRequired[str]
-    heardAgoMs: NotRequired[float]
-    silent: NotRequired[Literal[True]]
-    suspectedBy: NotRequired[list[SlotName]]
-    suspectedSinceMs: NotRequired[float]
-    lamport: NotRequired[float]
-    dhtNodes: NotRequired[int]
-    index: NotRequired[IndexStatus]
-    appliedFaults: NotRequired[list[NodeAppliedFault]]
-    faultAgesMs: NotRequired[dict[str, int]]
-    """
-    With kernel shaping: the milliseconds since the node applied each of its latest network faults.
-    """
-    kernel: NotRequired[KernelFacts]
-    traffic: NotRequired[NodeTraffic]
-    instance: NotRequired[InstanceCounters]
-    ringRole: NotRequired[Literal['follower', 'candidate', 'leader']]
-    term: NotRequired[int]
-    tags: NotRequired[dict[str, str]]
-    """
-    The tags that the node’s program has printed.
-    """
-    client: NotRequired[NodeClient]
-    strategy: NotRequired[StrategyStatus]
-    program: NotRequired[ProgramStatus]
-    tally: NotRequired[NodeTally]
-    torrents: list[TorrentHolding]
-
-
 class OutdatedNode(TypedDict):
     slot: SlotName
     parts: list[str]
     """
     The reasons, as in `outdated` of a node.
+    """
+
+
+class ProgramStatusMembership(TypedDict):
+    """
+    Missing until the node has read its disk.
+    """
+
+    record: NotRequired[MembershipRecord]
+    """
+    Missing while the disk is empty.
+    """
+    result: NotRequired[ProgramStatusMembershipResult]
+    """
+    The result of the latest command of `members` that this node has run.
+    """
+
+
+class ProgramStatus(TypedDict):
+    state: Literal[
+        'starting',
+        'ready',
+        'unready',
+        'paused',
+        'restarting',
+        'stopped',
+        'exited',
+        'failed',
+    ]
+    """
+    `unready`: runs, but has failed several checks in a row, or has missed `ready.within`. `restarting`: down, and will come back. `stopped`: down after `skep nodes stop`, or after a fault without `for`. `exited`: finished with exit code 0.
+    """
+    starts: int
+    """
+    How often the program has started on this machine.
+    """
+    specVersion: NotRequired[int]
+    """
+    The version of the spec with which the latest start began.
+    """
+    container: NotRequired[str]
+    """
+    The container of that start, once the machine has changed its image.
+    """
+    image: NotRequired[str]
+    """
+    The image of that container.
+    """
+    imageDigest: NotRequired[str]
+    """
+    On AWS, the digest of that image.
+    """
+    download: NotRequired[ProgramStatusDownload]
+    """
+    The result of the latest download of a new version. With `update`, the node has fetched it in advance.
+    """
+    heldFor: NotRequired[int]
+    """
+    Confirms to this update that the program has stopped, and waits for its group.
+    """
+    appliedFaults: list[ProgramStatusAppliedFault]
+    """
+    The latest faults that have reached the program.
+    """
+    waitsFor: NotRequired[str]
+    """
+    Why the program is not ready, after its first seconds. For a ready one, why its latest check has failed.
+    """
+    waitedMs: NotRequired[float]
+    """
+    For how long an `unready` program has not been ready.
+    """
+    failures: NotRequired[ProgramStatusFailures]
+    """
+    The failures of the current version on this machine.
+    """
+    crashesAgoMs: NotRequired[list[float]]
+    """
+    In a lasting cluster, the ages of the latest failures of this version after it had been ready.
+    """
+    downMs: NotRequired[float]
+    """
+    In a lasting cluster, for how long the program has not been ready, through all its starts.
+    """
+    desired: NotRequired[DesiredState]
+    """
+    The latest stop or start that the node has performed and saved.
+    """
+    passedAgoMs: NotRequired[float]
+    """
+    Time since its last successful check began. Missing unless `ready` repeats.
+    """
+    membership: NotRequired[ProgramStatusMembership]
+    """
+    Missing until the node has read its disk.
+    """
+    leader: NotRequired[ProgramStatusLeader]
+    """
+    The latest answer of the command `leader`, and the time since that began.
+    """
+    metrics: dict[str, float | str]
+    """
+    The last value of each metric since that start.
+    """
+    usage: NotRequired[dict[str, float | str]]
+    """
+    The values of the cluster's `usageMetrics` on this node.
+    """
+    metricsAgeMs: NotRequired[float]
+    """
+    Time since the program last printed metrics or was scraped.
+    """
+    failedAssertion: NotRequired[str]
+    """
+    The first Antithesis assertion that has failed on this machine. It will not be reported again.
+    """
+    load: NotRequired[NodeLoad]
+    """
+    Whether the program has got the processor time that it wanted.
+    """
+    disk: NotRequired[DiskUsage]
+    """
+    Set if the node has a disk.
+    """
+    workload: NotRequired[ProgramStatusWorkload]
+    """
+    The operations that this node has finished.
+    """
+    observedAgeMs: NotRequired[float]
+    """
+    Time since it last printed an observation.
+    """
+    observed: NotRequired[dict[str, str]]
+    """
+    The observations of all starts, in millionths. Each text has the largest one, their sum and a compressed HdrHistogram, with spaces between them.
     """
 
 
@@ -2411,13 +2496,17 @@ class RunRecordNodes(TypedDict):
 
 
 class RunRecordStage(TypedDict):
-    to: Literal['new', 'old']
+    to: NotRequired[Literal['new', 'old']]
     """
     The version of the scenario’s `update`, or that of its `cluster`.
     """
     nodes: NotRequired[int]
     """
     How many more nodes of each group get that version, the highest numbers first. By default, all.
+    """
+    loseDisk: NotRequired[SlotName]
+    """
+    Instead of `to`: this node of a group with `members` leaves, loses its disk, and joins again.
     """
     atMs: NotRequired[float]
     tookMs: NotRequired[float]
@@ -2430,9 +2519,6 @@ class RunRecordVersionChange(TypedDict):
     slot: SlotName
     atMs: float
     to: Literal['new', 'old']
-    """
-    The version of the scenario’s `update`, or that of its `cluster`.
-    """
 
 
 class RunRecordDownloadFinishedItem(TypedDict):
@@ -2666,6 +2752,81 @@ class NetworkSpec(TypedDict):
     """
     Rates of the machines' links. A machine without a matching entry has no limit.
     """
+
+
+class Node(TypedDict):
+    """
+    A slot and its current machine.
+    """
+
+    slot: SlotName
+    role: Role
+    group: str
+    """
+    `bootstrap`, `index`, `others` for the plain peers, or a group of the spec.
+    """
+    numberInGroup: int
+    """
+    Counts the nodes that the group has had, from 1.
+    """
+    generation: int
+    attempt: int
+    reportIntervalMs: NotRequired[int]
+    state: NodeState
+    health: NodeHealth
+    address: NotRequired[Address]
+    publicAddress: NotRequired[str]
+    """
+    The IP address at which outsiders reach the node. Only an open node has one, once its machine has it.
+    """
+    placement: NotRequired[MachinePlacement]
+    revision: NotRequired[Revision]
+    agent: NotRequired[AgentVersion]
+    """
+    Missing until the machine has joined.
+    """
+    specVersion: NotRequired[int]
+    """
+    Set if the node has the settings of an earlier version of the spec.
+    """
+    outdated: NotRequired[list[str]]
+    """
+    Set if the node needs an update: the parts of its revision and the fields of the spec that have changed.
+    """
+    moving: NotRequired[Literal['joining', 'leaving']]
+    held: NotRequired[Literal[True]]
+    stop: NotRequired[Literal['pending', 'complete']]
+    """
+    Set if an operator has stopped the program. It is `complete` when the program is down, and its disk has the stop.
+    """
+    machine: NotRequired[str]
+    reason: NotRequired[str]
+    heardAgoMs: NotRequired[float]
+    silent: NotRequired[Literal[True]]
+    suspectedBy: NotRequired[list[SlotName]]
+    suspectedSinceMs: NotRequired[float]
+    lamport: NotRequired[float]
+    dhtNodes: NotRequired[int]
+    index: NotRequired[IndexStatus]
+    appliedFaults: NotRequired[list[NodeAppliedFault]]
+    faultAgesMs: NotRequired[dict[str, int]]
+    """
+    With kernel shaping: the milliseconds since the node applied each of its latest network faults.
+    """
+    kernel: NotRequired[KernelFacts]
+    traffic: NotRequired[NodeTraffic]
+    instance: NotRequired[InstanceCounters]
+    ringRole: NotRequired[Literal['follower', 'candidate', 'leader']]
+    term: NotRequired[int]
+    tags: NotRequired[dict[str, str]]
+    """
+    The tags that the node’s program has printed.
+    """
+    client: NotRequired[NodeClient]
+    strategy: NotRequired[StrategyStatus]
+    program: NotRequired[ProgramStatus]
+    tally: NotRequired[NodeTally]
+    torrents: list[TorrentHolding]
 
 
 Reason: TypeAlias = (
@@ -2965,6 +3126,10 @@ class Cluster(TypedDict):
     missing: NotRequired[list[SlotName]]
     """
     Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.
+    """
+    members: NotRequired[dict[str, Members]]
+    """
+    For each group with `members`.
     """
     olderAgents: NotRequired[list[SlotName]]
     """

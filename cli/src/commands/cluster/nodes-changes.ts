@@ -2,9 +2,8 @@ import type { Command } from 'commander';
 import { timeOption } from '../../basics/arguments.ts';
 import type { Perform } from '../../basics/context.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
-import { advisedCommand } from '../../operations/cluster/advised-command.ts';
-import { awaitProgramStops } from '../../operations/cluster/program-stops.ts';
-import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
+import { type RemoveNodeFlags, removeNode } from '../../operations/cluster/remove-node.ts';
+import { clusterCommand } from '../../operations/daemon/connect.ts';
 import { type StopFlags, startNode, stopNode } from './nodes-stop.ts';
 
 export function addNodeCommand(perform: Perform): Command {
@@ -15,6 +14,7 @@ export function addNodeCommand(perform: Perform): Command {
       '--group <group>',
       'group that the node joins: bootstrap (one at a time), index or one of the spec (default: others, the plain peers)',
     )
+    .option('--force', 'skip the command `join` of a group with `members`, and keep the earlier disk')
     .addOption(timeOption('--timeout', 'maximum time to wait for the node (default: as for `skep up`)'))
     .action((slot: string | undefined, flags: AddNodeFlags) =>
       perform(flags, (context) => addNode(context, slot, flags)),
@@ -46,23 +46,11 @@ export function removeNodeCommand(perform: Perform): Command {
   return clusterCommand('remove')
     .description('Stop a node gracefully and remove its slot (bootstrap nodes leave the ring one at a time)')
     .argument('<node>', 'node name, such as bootstrap-4')
-    .option('--force', 'do not wait for proof that a silent machine has ended')
-    .action((slot: string, flags: ClusterFlags & { readonly force?: true }) =>
-      perform(flags, async (context) => {
-        const { api, cluster } = await connectToCluster(context, flags);
-        const node = await api.removeNode({
-          params: { cluster, slot },
-          query: { force: flags.force ? 'true' : 'false' },
-        });
-        await awaitProgramStops(context, { api, cluster }, [node]);
-        context.output.result(node);
-        context.output.line(
-          `Removing ${slot}. Watch the progress with \`${advisedCommand(['events', '-f'], flags)}\`.`,
-        );
-        if (node.program?.disk)
-          context.output.line(
-            `Its disk stays until you run \`${advisedCommand(['disks', 'delete', slot], { ...flags, cluster })}\`.`,
-          );
-      }),
+    .option(
+      '--force',
+      'skip the commands of `members`, and do not wait for proof that a silent machine has ended',
+    )
+    .action((slot: string, flags: RemoveNodeFlags) =>
+      perform(flags, (context) => removeNode(context, slot, flags)),
     );
 }

@@ -11,6 +11,7 @@ import {
 import {
   activeFaults,
   describeAbsent,
+  describeMembers,
   describeMetrics,
   describeOutdated,
   describeTroubles,
@@ -49,7 +50,11 @@ export function nodesCommand(perform: Perform): Command {
           ];
           if (hasPrograms(cluster.spec)) optional.push('RING', 'DHT', 'TORRENTS');
           for (const line of formatFilledColumns(header, rows, optional)) context.output.line(line);
-          for (const line of [...describeTroubles(cluster.nodes), ...describeAbsent(cluster, flags)])
+          for (const line of [
+            ...describeTroubles(cluster.nodes),
+            ...describeAbsent(cluster, flags),
+            ...describeMembers(cluster),
+          ])
             context.output.note(line);
           const outdated = describeOutdated(cluster, flags);
           if (outdated !== undefined) context.output.note(outdated);
@@ -90,7 +95,7 @@ function rowOf(node: NodeView, faults: readonly string[], olderAgents: ReadonlyS
     node.slot,
     String(node.generation),
     stateOf(node),
-    node.moving === undefined ? ring : `${ring} (${node.moving})`,
+    node.moving === undefined || node.program ? ring : `${ring} (${node.moving})`,
     addressOf(node),
     node.publicAddress ?? '-',
     node.machine ?? '-',
@@ -100,12 +105,18 @@ function rowOf(node: NodeView, faults: readonly string[], olderAgents: ReadonlyS
     node.dhtNodes === undefined ? '-' : String(node.dhtNodes),
     torrents.join('; ') || '-',
     isBuiltIn(node.group) ? '-' : node.group,
-    node.program?.state ?? '-',
+    programOf(node),
     String(node.program?.starts ?? '-'),
     describeUsage(node.program?.disk),
     faults.join(', ') || '-',
     describeMetrics(node) || '-',
   ];
+}
+
+function programOf({ program, moving }: NodeView): string {
+  if (program === undefined) return '-';
+  const notes = [program.leader?.isLeader && 'leader', moving].filter(Boolean).join(', ');
+  return notes === '' ? program.state : `${program.state} (${notes})`;
 }
 
 function revisionOf({ revision, outdated }: NodeView): string {

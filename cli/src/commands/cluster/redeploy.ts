@@ -1,5 +1,5 @@
 /** `skep nodes redeploy` starts and follows a rolling update. */
-import { MaxUnavailable, NodeSelector } from '@skep/contract';
+import { MaxUnavailable, type NewUpdate, NodeSelector, prefixOf } from '@skep/contract';
 import { shortList } from '@skep/contract/words';
 import { type Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -49,7 +49,7 @@ export function redeployCommand(perform: Perform): Command {
     .addOption(
       new Option(
         '--empty-disk',
-        'like --force, but also delete the disks of these programs, with their data',
+        'like --force, but also delete the disks of these programs, with their data (in a group with `members`, each leaves and joins again, unless you add --force)',
       ).conflicts(['outdated', 'maxUnavailable']),
     )
     .option('-y, --yes', 'do not ask before --empty-disk deletes data')
@@ -69,33 +69,53 @@ async function redeploy(context: Context, text: string | undefined, flags: Redep
       ? undefined
       : parseInFileForm(MaxUnavailable, flags.maxUnavailable, 'value of --max-unavailable');
   const target = await connectToCluster(context, flags);
-  if (flags.force || flags.emptyDisk) return replaceAtOnce(context, target, nodes!, flags);
+  if (!flags.force && !flags.emptyDisk) return rollOut(context, target, { nodes, maxUnavailable }, flags);
+  if (nodes === 'all') throw usageError('This would stop the whole cluster at once. Name the nodes.');
+  const { slots } = await selectNodes(context, target, nodes!);
+  if (flags.emptyDisk) await confirmEmptying(context, target, slots, flags);
+  const { members = {} } = await target.api.getCluster({ params: { cluster: target.cluster } });
+  const hasOtherMembers = (slot: string) => members[prefixOf(slot)]?.names.some((name) => name !== slot);
+  if (flags.force || !slots.some(hasOtherMembers)) return replaceAtOnce(context, target, slots, flags);
+  return rollOut(context, target, { nodes: slots, emptyDisk: true }, flags);
+}
+
+async function rollOut(
+  context: Context,
+  target: UpdateTarget,
+  body: NewUpdate,
+  flags: RedeployFlags,
+): Promise<void> {
   const params = { cluster: target.cluster };
-  const begun = await awaitingElection(context, () =>
-    target.api.startUpdate({ params, body: { nodes, maxUnavailable } }),
-  );
+  const begun = await awaitingElection(context, () => target.api.startUpdate({ params, body }));
   const update = await followUpdate(context, target, begun, flags);
   if (update.state !== 'complete') await failUpdate(context, target, update);
   reportUpdate(context, update);
 }
 
+async function confirmEmptying(
+  context: Context,
+  { api, cluster }: UpdateTarget,
+  slots: readonly string[],
+  { yes }: RedeployFlags,
+): Promise<void> {
+  const found = await disksOfNodes(api, cluster, slots);
+  const disks = slots.map(
+    (slot) => found.find((disk) => disk.slot === slot) ?? { slot, id: 'no disk found' },
+  );
+  await confirmDataLoss(context, { action: 'deletes the disks of', disks, yes });
+}
+
 async function replaceAtOnce(
   context: Context,
   target: UpdateTarget,
-  selector: NodeSelector,
-  { emptyDisk, yes }: RedeployFlags,
+  slots: readonly string[],
+  { emptyDisk, force }: RedeployFlags,
 ): Promise<void> {
   const { api, cluster } = target;
-  if (selector === 'all') throw usageError('This would stop the whole cluster at once. Name the nodes.');
-  const { slots } = await selectNodes(context, target, selector);
-  if (emptyDisk) {
-    const found = await disksOfNodes(api, cluster, slots);
-    const disks = slots.map(
-      (slot) => found.find((disk) => disk.slot === slot) ?? { slot, id: 'no disk found' },
-    );
-    await confirmDataLoss(context, { action: 'deletes the disks of', disks, yes });
-  }
-  const query = { emptyDisk: emptyDisk ? 'true' : 'false' } as const;
+  const query = {
+    emptyDisk: emptyDisk ? 'true' : 'false',
+    ...(emptyDisk && force && { force: 'true' as const }),
+  } as const;
   const views = await Promise.all(
     slots.map((slot) => api.redeployNode({ params: { cluster, slot }, query })),
   );

@@ -5,9 +5,11 @@ import { CliError, usageError } from '../../basics/failure.ts';
 import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
 import { advisedCommand } from './advised-command.ts';
 import { awaitStart } from './await-node.ts';
+import { awaitMemberChange } from './member-change.ts';
 
 export interface AddNodeFlags extends ClusterFlags {
   readonly group?: string;
+  readonly force?: true;
   /** Milliseconds. */
   readonly timeout?: number;
 }
@@ -25,19 +27,21 @@ export async function addNode(
     throw usageError(`${name} is not the name of a node, such as db-2. For a group, use --group ${name}.`);
   const { api, cluster } = await connectToCluster(context, flags);
   const params = { cluster };
-  const { missing = [] } = await api.getCluster({ params });
-  const wanted = flags.group === undefined ? (name ?? missing[0]) : undefined;
+  const before = await api.getCluster({ params });
+  const wanted = flags.group === undefined ? (name ?? before.missing?.[0]) : undefined;
   const body = wanted === undefined ? { group: flags.group } : { group: prefixOf(wanted), slot: wanted };
-  const { slot } = await api.addNode({ params, body });
-  const node = await awaitStart(context, { api, cluster, slot, timeoutMs: flags.timeout }).catch(
-    async (error) => {
+  const { slot } = await api.addNode({ params, body: { ...body, ...(flags.force && { force: true }) } });
+  const wait = { api, cluster, slot, timeoutMs: flags.timeout };
+  const joining = flags.force ? Promise.resolve() : awaitMemberChange(context, wait, before);
+  const node = await joining
+    .then(() => awaitStart(context, wait))
+    .catch(async (error) => {
       if (error instanceof CliError && error.code === 'launch-refused') {
         await api.removeNode({ params: { cluster, slot } });
         output.note(`Skep has removed ${slot}.`);
       }
       throw error;
-    },
-  );
+    });
   output.result(node);
   const votes = node.moving === 'joining' ? " It can vote once it has the ring's configuration." : '';
   output.line(

@@ -110,6 +110,14 @@ export function describeAbsent({ name, nodes, missing = [] }: ClusterView, flags
   ].filter((line) => line !== undefined);
 }
 
+/** For each group with `members`, the open change or else the failure of the latest one. */
+export function describeMembers({ members = {} }: ClusterView): string[] {
+  return Object.values(members).flatMap(({ change, failure }) => {
+    const text = change ?? (failure && `The latest change has failed. ${failure.message}`);
+    return text === undefined ? [] : printable(text.replace(/\s+/g, ' '));
+  });
+}
+
 /** For example `12% of 9.7 GiB`. */
 export function describeUsage(disk: DiskUsage | undefined): string {
   return disk ? `${formatPercent(disk.usedBytes / disk.totalBytes)} of ${formatBytes(disk.totalBytes)}` : '-';
@@ -135,8 +143,8 @@ export function describeUnusedDisks(disks: readonly Disk[]): string[] {
   return [...Map.groupBy(unused, ({ assignment }) => assignment !== undefined)].map(([isLeftOver, own]) => {
     const names = shortList(own.map(({ cluster, slot }) => `${slot} of ${cluster}`));
     return isLeftOver
-      ? `Disks that a restore has left over: ${names}. No node finds them by name. To delete them, see \`skep disks\`.`
-      : `Unused disks: ${names}. A node of the same name gets its disk again. See \`skep disks\`.`;
+      ? `Disks that a restore or a new membership has left over: ${names}. No node finds them by name. To delete them, see \`skep disks\`.`
+      : `Unused disks: ${names}. A node of the same name gets its disk again, unless it joins running \`members\`. See \`skep disks\`.`;
   });
 }
 

@@ -60,6 +60,7 @@ import { advisedCommand } from './advised-command.ts';
 import { requireReadyInTime, START_MS } from './await-node.ts';
 import { checkOtherRunners } from './disks.ts';
 import { describeAbsent, describeTroubles } from './live-state.ts';
+import { requireMembersWell } from './member-change.ts';
 import { failUpdate, followUpdate } from './update.ts';
 
 /** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
@@ -413,6 +414,7 @@ async function awaitServing(
   let waiting: string[] = [];
   const startedAtMs = host.clock.wallTime();
   let after = 0;
+  let first: ClusterView | undefined;
   const checkRefusals = refusalCheck(
     api,
     name,
@@ -434,6 +436,11 @@ async function awaitServing(
         waiting = cluster.nodes
           .filter((node) => !node.held && (node.stop ? node.stop === 'pending' : !isServing(node)))
           .map((node) => `${node.slot} (${node.health})`);
+        first ??= cluster;
+        for (const [group, members] of Object.entries(cluster.members ?? {})) {
+          requireMembersWell(members, first.members?.[group]);
+          if (members.change !== undefined) waiting.push(`the members of ${group}`);
+        }
         board.show(servingRows(cluster));
         const request = { params: { cluster: name }, query: { after, limit: 1_000 } };
         await checkRefusals(cluster.nodes);

@@ -11,7 +11,8 @@ const MAX_SCRIPT_BYTES = 1_000_000;
 /** Throws `CliError` if a command of a group names such a script in `folder`. */
 export function requireUnixLineEnds(folder: string, groups: readonly GroupSpec[]): void {
   for (const group of groups) {
-    const words = [group.command, group.ready?.command, group.preStop]
+    const { join: ofJoin, leave, forget } = group.members ?? {};
+    const words = [group.command, group.ready?.command, group.preStop, group.leader, ofJoin, leave, forget]
       .flat()
       .join(' ')
       .split(/[\s;&|()]+/);

@@ -22,7 +22,7 @@ ${clusterText(spec, file)}
 ${stringify({ update: next })}
 # If your program promises no way back after the whole update, write part-way. If it promises none at all, write never.
 rollback: always
-
+${lostDiskText(spec)}
 # The nodes of this group run both commands all the time. Each command must exit with 0 only if it has succeeded.
 workload:
   nodes: ${stringify(group).trim()}${choices}
@@ -30,6 +30,14 @@ workload:
   add: ''
   # Prints all stored values, for example: curl -fs $SKEP_ADDRESS:7000
   read: ''
+`;
+}
+
+function lostDiskText(spec: ClusterSpec): string {
+  const group = programGroups(spec).find(({ name, count }) => count > 1 && spec.groups![name]!.members);
+  if (group === undefined) return '';
+  return `# After the update, this member leaves, loses its disk, and joins again.
+loseDisk: ${group.name}-1
 `;
 }
 

@@ -1,5 +1,6 @@
 /** Decisions for operator requests: cancel a redeployment, or replace a slot's machine. */
 import type { Approved, Disk } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import {
   type Change,
   type ClusterState,
@@ -12,6 +13,7 @@ import {
 } from '../decision.ts';
 import { diskDeletion } from '../disks.ts';
 import { forceStops } from '../machine-life.ts';
+import { mustLeave, skipCommands } from '../members/requests.ts';
 import { withCurrentSpec } from '../programs.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
 import { recordOf, withRecords } from '../updates/records.ts';
@@ -109,12 +111,15 @@ export function decideRedeployNode(
     // `skep up` asks for dead machines too, and must not force anything.
     ...(machine.state !== 'dead' && { isForced: true as const }),
   } as const;
-  const replaced = replace(state, slotForRedeployment(state, slot), machine, { ...input, ...by }, now);
+  const { departure, ...staying } = slotForRedeployment(state, slot);
+  const next = input.oldDisks ? staying : { ...staying, ...defined({ departure }) };
+  const replaced = replace(state, next, machine, { ...input, ...by }, now);
   const changes = [...replaced.changes];
   if (input.oldDisks)
     changes.push(
       ...input.oldDisks.map((disk) => diskDeletion(slot, disk, now)),
       put.disk({ slot: slot.slot }),
+      ...(mustLeave(state, slot) ? skipCommands(state, slot, true, now) : []),
     );
   const record = state.update && recordOf(state.update, slot.slot);
   // This is how an operator says that the program may exit from now on.

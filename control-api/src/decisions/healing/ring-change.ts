@@ -55,6 +55,9 @@ import {
 } from '../decision.ts';
 import { getsDisk } from '../disks.ts';
 import { stopGraceOf } from '../groups.ts';
+import { decideArrival } from '../members/founding.ts';
+import { wouldJoin } from '../members/membership.ts';
+import { mustLeave, requestDeparture, resume, skipCommands } from '../members/requests.ts';
 import { missingSlots } from '../programs.ts';
 import { newAddressNumber, openJoinRefusal } from '../public-addresses.ts';
 import { machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
@@ -104,7 +107,9 @@ export function decideAddNode(
     );
   const slot = nameToAdd(state, node);
   const isMissing = missingSlots(state).includes(slot) && prefixOf(slot) === group;
-  if (node.slot !== undefined && !isMissing)
+  // A member that has left may be above the count, and its group may still need it.
+  const hasLeft = node.force && state.removedSlots.has(slot) && prefixOf(slot) === group;
+  if (node.slot !== undefined && !isMissing && !hasLeft)
     return refuse(
       'bad-request',
       `${slot} is not a missing node of ${group}. To add a new node, run \`skep nodes add --group ${group}\`.`,
@@ -116,12 +121,14 @@ export function decideAddNode(
     group,
     addresses,
     batch: companion?.batch ?? about.lastBatch + 1,
-    ...(!isMissing && { isAddedByHand: true as const }),
+    ...(!isMissing && !hasLeft && { isAddedByHand: true as const }),
     ...(node.bootstrap && { bootstrap: node.bootstrap }),
   };
-  const added = decideAddSlot(state, fields, now);
-  const obstacle = 'answer' in added ? openJoinRefusal(state, added.answer) : undefined;
-  return obstacle ? refuse('bad-request', obstacle) : added;
+  const added = decideAddSlot(state, fields, now, node);
+  if ('refusal' in added) return added;
+  const obstacle = openJoinRefusal(state, added.answer);
+  if (obstacle) return refuse('bad-request', obstacle);
+  return node.force ? added : { ...added, changes: [...resume(state, group, now), ...added.changes!] };
 }
 
 /** The name of the next node that an operator adds. It avoids the names that a running update will add. */
@@ -138,7 +145,12 @@ export function nameToAdd(state: ClusterState, { slot, group }: NewNode): string
 type NewSlotFields = Omit<SlotRow, 'role' | 'numberInGroup' | 'generation' | 'specVersion'>;
 
 /** Adds a slot with the current spec. A bootstrap slot joins the ring immediately, as a learner. */
-export function decideAddSlot(state: ClusterState, fields: NewSlotFields, now: number): Decision<SlotRow> {
+export function decideAddSlot(
+  state: ClusterState,
+  fields: NewSlotFields,
+  now: number,
+  options: Pick<NewNode, 'force'> = {},
+): Decision<SlotRow> {
   const { about, ring } = state;
   const { slot: name, group, addresses, batch } = fields;
   // Another request may have been given the same addresses before either was committed.
@@ -152,7 +164,8 @@ export function decideAddSlot(state: ClusterState, fields: NewSlotFields, now: n
   const generation = earlier + 1;
   const slot: SlotRow = {
     ...fields,
-    ...(desired && { desired }),
+    // A node that joins gets a new disk, so an old stop ends too.
+    ...(desired && (options.force || !wouldJoin(state, name)) && { desired }),
     ...(role === 'bootstrap' && newAddressNumber(state, name)),
     role,
     numberInGroup,
@@ -165,8 +178,11 @@ export function decideAddSlot(state: ClusterState, fields: NewSlotFields, now: n
     put.about({ ...grown, ...(rewired && { addedEdges: rewired.addedEdges }) }),
     ...firstMachine(about, slot, now),
   ];
-  if (getsDisk(about, group)) changes.push(put.disk(state.disks.get(name) ?? { slot: name }));
-  else if (state.disks.has(name)) changes.push(remove('disks', name));
+  const arrival = decideArrival(state, slot, options, now);
+  if ('refusal' in arrival) return arrival;
+  changes.push(...arrival);
+  if (getsDisk(about, group) && !state.disks.has(name)) changes.push(put.disk({ slot: name }));
+  if (!getsDisk(about, group) && state.disks.has(name)) changes.push(remove('disks', name));
   const events: DecidedEvent[] = [
     { kind: 'node-added', slot: name, generation, data: {} },
     ...(rewired?.events ?? []),
@@ -195,6 +211,23 @@ export function decideAddSlot(state: ClusterState, fields: NewSlotFields, now: n
   };
 }
 
+/** An operator's request to remove a node. A member first leaves its group, unless the request is forced. */
+export function decideRemoveOnRequest(
+  state: ClusterState,
+  { name, isForced }: { name: string; isForced: boolean },
+  reports: RingReports,
+  drainMs: number,
+  now: number,
+): Decision<SlotRow> {
+  const slot = state.slots.get(name);
+  const removal = decideRemoveNode(state, name, reports, drainMs, now);
+  if ('refusal' in removal || !mustLeave(state, slot!)) return removal;
+  if (isForced)
+    return { ...removal, changes: [...removal.changes!, ...skipCommands(state, slot!, false, now)] };
+  const departure = { kind: 'remove' } as const;
+  return { answer: { ...slot!, departure }, changes: requestDeparture(state, slot!, departure, now) };
+}
+
 /** Starts removing a slot. Its machine gets `drainMs` to exit. Idempotent. */
 export function decideRemoveNode(
   state: ClusterState,
@@ -210,7 +243,8 @@ export function decideRemoveNode(
   const slot = state.slots.get(name);
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${name}`);
   if (slot.leaving) return { answer: slot };
-  const leaving: SlotRow = { ...slot, leaving: true };
+  const { departure: _, ...staying } = slot;
+  const leaving: SlotRow = { ...staying, leaving: true };
   const member = ring.members.find((candidate) => candidate.slot === name);
   if (member === undefined) {
     const changes = drainSlot(state, leaving, drainMs, now);

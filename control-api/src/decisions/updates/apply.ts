@@ -25,9 +25,12 @@ import {
   remove,
 } from '../decision.ts';
 import { choosePins, provenVersionOf, type Resolutions, withPins } from '../image-pins.ts';
+import { followSpec } from '../members/founding.ts';
+import { describeWork } from '../members/membership.ts';
 import type { AboutRow, NodeRecord, UpdateRow } from '../rows.ts';
 import { firstEdgesFor } from '../topology.ts';
 import { isFailing, type JudgedNode, judgeNodes, type Reports } from './health.ts';
+import { leads } from './members.ts';
 import { inPhase, recordsOf, watched } from './records.ts';
 import { begin, refuseDeleting } from './requests.ts';
 import { runningCluster, slotsOf } from './update-row.ts';
@@ -58,7 +61,14 @@ export function decideApply(
   const early = callerRefusal(state.about, request) ?? answerToOldDeployment(state, request);
   if (early !== undefined) return early;
   const { pins, notes, provenImages } = choosePins(state, request, request.resolutions ?? new Map(), now);
-  const planned = planChange(runningCluster(state), request, { base: state.baseRevision, abilities, pins });
+  const nodes = judgeNodes(state, reports, now);
+  const leaders = nodes.filter(leads).map(({ slot }) => slot.slot);
+  const planned = planChange(runningCluster(state), request, {
+    base: state.baseRevision,
+    abilities,
+    pins,
+    leaders,
+  });
   if ('refusal' in planned) return refuse('update-not-possible', planned.refusal);
   const plan = { ...planned.plan, ...defined({ provenImages }), notes: [...planned.plan.notes, ...notes] };
   const { ifVersion = specVersion, declaredAtMs } = request;
@@ -70,11 +80,7 @@ export function decideApply(
   if (request.isDryRun) return { answer: { plan } };
 
   const stored = storeSpec(state, planned);
-  const {
-    answer: update,
-    changes = [],
-    events = [],
-  } = startUpdate(state, planned, judgeNodes(state, reports, now), now);
+  const { answer: update, changes = [], events = [] } = startUpdate(state, planned, nodes, now);
   const about = {
     ...stored.about,
     ...defined({ project: request.project, searchPaths: searchPathsAfter(state, stored.about, request) }),
@@ -86,7 +92,7 @@ export function decideApply(
   };
   return {
     answer: { plan, update },
-    changes: [...stored.changes, put.about(about), ...changes],
+    changes: [...stored.changes, put.about(about), ...followSpec(state, about, now), ...changes],
     events: [...stored.events, ...events],
   };
 }
@@ -213,8 +219,11 @@ function startUpdate(
   const begun = begin(state, slotsOf([...plan.replace, ...plan.restart]), work, now);
   const isWatching = inPhase(recordsOf(begun.answer), 'starting').length > 0;
   const isOperatorUpdating = isUpdating(last) && last?.request !== undefined;
+  const hasMemberWork = state.memberships
+    .values()
+    .some(({ group, members }) => members && describeWork(state, group));
   // A failed update stays visible until a later one has ended.
-  const hasLeftovers = (last !== undefined && last.state !== 'complete') || isWatching;
+  const hasLeftovers = (last !== undefined && last.state !== 'complete') || isWatching || hasMemberWork;
   return hasWork(plan) || (hasLeftovers && !isOperatorUpdating) ? begun : { answer: undefined };
 }
 

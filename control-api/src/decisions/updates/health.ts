@@ -45,6 +45,8 @@ interface HeardNode {
   readonly silentMs: number | undefined;
   /** When the last successful check of its program began. Infinity if it has no check that repeats. */
   readonly passedAtMs: number;
+  /** When its latest command `leader` began. */
+  readonly askedAtMs: number;
 }
 
 interface Judgement {
@@ -67,7 +69,16 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
     const heardAtMs = latest?.atMs ?? Math.max(machine.sinceMs, reports.sinceMs);
     const silentMs = latest?.isOverdue === false ? undefined : now - heardAtMs;
     const passedAtMs = heardAtMs - (latest?.report.program?.passedAgoMs ?? -Infinity);
-    return { slot, machine, name: formatMachineId(machine), report: latest?.report, silentMs, passedAtMs };
+    const askedAtMs = heardAtMs - (latest?.report.program?.leader?.agoMs ?? Infinity);
+    return {
+      slot,
+      machine,
+      name: formatMachineId(machine),
+      report: latest?.report,
+      silentMs,
+      passedAtMs,
+      askedAtMs,
+    };
   });
   const reporting = nodes.filter(({ silentMs }) => silentMs === undefined);
   // If most nodes are silent, the control API is probably the one that is cut off.

@@ -18,19 +18,22 @@
 
 import {
   describeFailedPreStop,
+  faultDurationMs,
   formatMachineId,
   formatTime,
   isUpdating,
   MAX_STARTING,
   MIN_READY_MS,
+  prefixOf,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { firstLineOf } from '@skep/contract/words';
 import { type Change, type ClusterState, type DecidedEvent, put } from '../decision.ts';
 import { policyOf, startTimeOf, stopGraceOf } from '../groups.ts';
+import { isChanging } from '../members/membership.ts';
 import type { MachineRow, NodeRecord, UpdateFailure, UpdateRow } from '../rows.ts';
-import { isFailing, isUp, isWellSince, type JudgedNode } from './health.ts';
+import { isFailing, isUp, isWellSince, type JudgedNode, type Reports } from './health.ts';
 import { enter, inPhase, pack, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { remedyOf, slotChanges, staysEmpty, stopped } from './update-row.ts';
 
@@ -42,6 +45,18 @@ export interface Timing {
   /** When this control API started, or when the latest fault ended. The time before that does not count towards a deadline. */
   readonly sinceMs: number;
   readonly now: number;
+}
+
+/** An injected fault may keep a good version from becoming healthy. A clock that stays wrong does not count as one. */
+export function timingOf(
+  { faults }: ClusterState,
+  input: Omit<Timing, 'sinceMs' | 'now'> & { reports: Reports },
+  now: number,
+): Timing {
+  const faultEndsMs = [...faults.values()].map(({ fault, injectedAtMs, untilMs }) =>
+    faultDurationMs(fault) > 0 ? Math.min(untilMs, now) : injectedAtMs,
+  );
+  return { ...input, sinceMs: Math.max(input.reports.sinceMs, ...faultEndsMs), now };
 }
 
 /** One instance in hundreds fails to boot, even with a good image. So a new machine gets a second attempt. */
@@ -61,7 +76,9 @@ export function withProgress(
   const absent = recordsOf(update).filter(({ slot }) => !bySlot.has(slot));
   const present = nodes.map((node) => nextRecord({ state, update, node, now }));
   // After an outage, healing may have replaced more machines than one row can hold. The update then judges a part of them.
-  const starting = inPhase(present, 'starting');
+  const starting = inPhase(present, 'starting').filter(
+    ({ slot }) => !isChanging(state, bySlot.get(slot)!.slot),
+  );
   const unwatched = starting.splice(2 * MAX_STARTING).map(idle);
   const records = [...absent.map(nextOfAbsent), ...present, ...unwatched];
   const fail = (failure: UpdateFailure) => stopped({ ...update, nodes: pack(records) }, failure, now);
@@ -71,6 +88,8 @@ export function withProgress(
     const node = bySlot.get(entry.slot);
     const { isStopped, atMs = 0 } = node?.slot.desired ?? {};
     if (node !== undefined && !(isStopped && atMs > entry.sinceMs)) continue;
+    if (node === undefined && state.memberships.get(prefixOf(entry.slot))?.step?.member === entry.slot)
+      continue;
     const message = `${formatMachineId(entry)} was ${node ? 'stopped' : 'removed'} while it was not ready, so its version may be bad.`;
     return fail({ cause: 'removal', message });
   }
@@ -117,6 +136,11 @@ function nextRecord(seen: Observation): NodeRecord {
   const { state, update, node } = seen;
   const record = recordOf(update, node.slot.slot);
   if (record.phase === 'to-remove') return record;
+  // The membership has its own limits, so the time of a new machine begins when that is done with it.
+  if (isChanging(state, node.slot))
+    return record.phase === 'starting' ? { ...record, sinceMs: seen.now } : record;
+  // The node could not leave.
+  if (record.phase === 'removed') return enter(record, { slot: record.slot, phase: 'to-remove' });
   if (node.slot.desired?.isStopped) return record.phase === 'done' ? record : idle(record);
   if (remedyOf(state, update, node.machine) !== undefined) return pending(record, node);
   if (record.phase === 'pending') return nextOfPending(record, seen);
@@ -261,7 +285,7 @@ function withSignsOfLife(entry: Starting, { health, report }: JudgedNode, timing
 }
 
 /** A program may fail a few times until it has found the other nodes. A restart by a fault is no failure. */
-const MAX_FAILURES = 5;
+export const MAX_FAILURES = 5;
 
 function failureOf(
   state: ClusterState,

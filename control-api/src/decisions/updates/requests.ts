@@ -21,7 +21,9 @@ import {
   type Refused,
   refuse,
 } from '../decision.ts';
-import type { NodeFacts, NodeRecord, UpdateRow } from '../rows.ts';
+import { slotsIn } from '../members/membership.ts';
+import { mustLeave } from '../members/requests.ts';
+import type { NodeFacts, NodeRecord, SlotRow, UpdateRow } from '../rows.ts';
 import { enter, heldSlots, inPhase, pack, type RecordIn, recordsOf, watched } from './records.ts';
 import { runningCluster, slotsOf } from './update-row.ts';
 
@@ -51,6 +53,7 @@ export function decideUpdateSelected(
   request: NewUpdate,
   slots: readonly string[],
   now: number,
+  oldDisks?: UpdateRow['oldDisks'],
 ): Decision<UpdateRow> {
   const conflict = conflictOf(state, request);
   if (conflict !== undefined) return conflict;
@@ -58,14 +61,26 @@ export function decideUpdateSelected(
     const row = state.slots.get(slot);
     if (row === undefined) return refuse('node-not-found', `${state.about.name} has no slot ${slot}`);
     if (row.leaving) return refuse('held', `${slot} is being removed and cannot be redeployed`);
+    if (request.emptyDisk && !(state.disks.has(slot) && mustLeave(state, row)))
+      return refuse(
+        'update-not-possible',
+        `${slot} has no disk, or no other member that could run \`leave\` for it. To empty a disk without that command, add --force.`,
+      );
   }
+  const isStaying = (other: SlotRow) => !slots.includes(other.slot) && mustLeave(state, other);
+  const lost = slots.find((slot) => request.emptyDisk && !slotsIn(state, prefixOf(slot)).some(isStaying));
+  if (lost !== undefined)
+    return refuse(
+      'update-not-possible',
+      `At least one member of ${prefixOf(lost)} must keep its disk. Name fewer nodes.`,
+    );
   const [first] = slots;
   if (first !== undefined && slots.every((slot) => state.slots.get(slot)!.desired?.isStopped))
     return refuse(
       'update-not-possible',
       `${first} is stopped, so an update could not tell whether a new machine works. Start it, or redeploy it with --force.`,
     );
-  return beginOnRequest(state, slots, slots, { request }, now);
+  return beginOnRequest(state, slots, slots, { request, ...defined({ oldDisks }) }, now);
 }
 
 /** Leaves the stopped ones among `slots` alone, and says so. `replaced` are those that get new machines. */
@@ -107,7 +122,14 @@ export interface Work
   extends Partial<
     Pick<
       UpdateRow,
-      'takesOutdated' | 'only' | 'request' | 'warnings' | 'batch' | 'firstGroups' | 'shrinkingGroup'
+      | 'takesOutdated'
+      | 'oldDisks'
+      | 'only'
+      | 'request'
+      | 'warnings'
+      | 'batch'
+      | 'firstGroups'
+      | 'shrinkingGroup'
     >
   > {
   /** The nodes to add, to watch and to remove. */

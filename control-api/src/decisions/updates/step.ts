@@ -12,7 +12,6 @@
 
 import {
   clusterKindOf,
-  faultDurationMs,
   formatTime,
   isUpdating,
   keepsContainer,
@@ -28,6 +27,8 @@ import { type ClusterState, type Decided, put, storedSpecs } from '../decision.t
 import { type CurrentGroup, declaredSpec, groupOf } from '../groups.ts';
 import { isHeld } from '../healing/lease.ts';
 import { replace } from '../healing/redeployment.ts';
+import { describeWork, isChanging, withinMsOf } from '../members/membership.ts';
+import { requestDeparture } from '../members/requests.ts';
 import { nextDownload, withCurrentSpec } from '../programs.ts';
 import type { UpdateRow } from '../rows.ts';
 import {
@@ -41,7 +42,8 @@ import {
   type JudgedNode,
   judgeNodes,
 } from './health.ts';
-import { describeDownload, isLate, withProgress } from './progress.ts';
+import { awaitMembers, followersAmong, leads, memberFailure, openStepIn } from './members.ts';
+import { describeDownload, isLate, type Timing, timingOf, withProgress } from './progress.ts';
 import { enter, inPhase, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { addNext, adoptNext, growNext, removeNext, removeUseless, withFinishedRemovals } from './resize.ts';
 import { countCopies, lastCopyRefusal, riskToRing, riskToTorrents } from './safety.ts';
@@ -55,6 +57,7 @@ import {
   type StepInput,
 } from './situation.ts';
 import { goTogether, hold, nextOfHeld } from './together.ts';
+import { undoRemovals } from './undo.ts';
 import {
   ended,
   groupNameOf,
@@ -70,22 +73,18 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const stored = state.update;
   if (stored === undefined || !isUpdating(stored) || stored.failure || state.about.state === 'deleting')
     return { answer: undefined };
-  // An injected fault may keep a good version from becoming healthy. A clock that stays wrong does not count as one.
-  const faultEndsMs = [...state.faults.values()].map(({ fault, injectedAtMs, untilMs }) =>
-    faultDurationMs(fault) > 0 ? Math.min(untilMs, now) : injectedAtMs,
-  );
-  const timing = { ...input, sinceMs: Math.max(input.reports.sinceMs, ...faultEndsMs), now };
+  const timing = timingOf(state, input, now);
   const nodes = judgeNodes(state, input.reports, now);
   const sorted = withProgress(state, stored, nodes, timing);
   if (sorted.failure) return save(state, sorted);
+  const ofMembers = memberFailure(state, sorted);
+  if (ofMembers !== undefined) return save(state, stopped(sorted, ofMembers, now));
   const copies = input.abilities?.losesDisks ? countCopies(state, nodes, sorted) : [];
-  const parts = Object.groupBy(nodes, ({ slot }) => {
-    if (recordOf(sorted, slot.slot).phase === 'to-remove') return 'surplus';
-    return slot.desired?.isStopped ? 'stopped' : 'staying';
-  });
-  const facts = { state, nodes, surplus: [], stopped: [], staying: [], ...parts, copies, input, now };
+  const facts = { state, nodes, ...partsOf(state, sorted, nodes), copies, input, now };
   const situation = withFinishedRemovals({ ...facts, update: sorted, records: recordsOf(sorted) });
   const { update, records } = situation;
+  const undoing = undoRemovals(situation, timing);
+  if (undoing !== undefined) return undoing;
   const isRunning = update.state === 'running';
   const refusal = isRunning ? (lastCopyRefusal(copies, update) ?? dataRefusal(situation)) : undefined;
   if (refusal !== undefined) return save(state, stopped(update, { cause: 'data', message: refusal }, now));
@@ -95,20 +94,48 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
 
   // A group that has begun to stop together goes on even after a cancellation, or it would start with mixed versions.
   const ofHeld = nextOfHeld(situation, (node) => updateNode(situation, node));
-  const step = ofHeld ?? (isRunning ? nextStep(situation) : undefined);
+  const step = ofHeld ?? (isRunning ? nextStep(situation) : finishSteps(state));
   if (typeof step === 'object') return step;
   const [starting] = inPhase(records, 'starting');
   const awaited = nodes.find(({ slot }) => slot.slot === starting?.slot);
   if (awaited !== undefined)
-    return save(state, { ...update, message: ofHeld === undefined ? describeNode(awaited) : step! });
+    return save(state, {
+      ...update,
+      message:
+        ofHeld === undefined ? (describeWork(state, awaited.slot.group) ?? describeNode(awaited)) : step!,
+    });
   if (step === undefined) return ended(update, isRunning ? 'complete' : 'cancelled', now);
+  return waitFor(situation, step, timing);
+}
+
+function partsOf(state: ClusterState, update: UpdateRow, nodes: readonly JudgedNode[]) {
+  const {
+    surplus = [],
+    stopped = [],
+    staying = [],
+  } = Object.groupBy(nodes, ({ slot }) => {
+    if (isChanging(state, slot)) return 'changing';
+    if (recordOf(update, slot.slot).phase === 'to-remove') return 'surplus';
+    return slot.desired?.isStopped ? 'stopped' : 'staying';
+  });
+  return { surplus, stopped, staying };
+}
+
+/** A cancelled update ends only when no member is half in or half out. */
+const finishSteps = (state: ClusterState): Step =>
+  firstStep(state.memberships.keys(), (group) => openStepIn(state, group));
+
+/** Stores why the update waits, or stops it after its deadline. */
+function waitFor({ state, update, input, now }: Situation, reason: string, timing: Timing): Decided<Next> {
   // The update may be waiting for a program that stops, or for one that catches up after healing.
   const { readyMs } = programTimesOf(declaredSpec(state.about.spec));
   const stopMs = Math.max(...storedSpecs(state).map((spec) => programTimesOf(declaredSpec(spec)).stopMs));
-  const deadlineMs = input.deadlineMs + readyMs + stopMs;
-  if (!isLate(update.changedAtMs, { ...timing, deadlineMs }))
-    return save(state, { ...update, message: step });
-  const message = `The update could not go on for ${formatTime(deadlineMs)}. ${step}`;
+  const changing = [...state.memberships.values()].filter(({ members }) => members);
+  const commandMs = Math.max(0, ...changing.map(({ group }) => 2 * withinMsOf(state, group)));
+  const deadlineMs = input.deadlineMs + readyMs + stopMs + commandMs;
+  const changedAtMs = Math.max(update.changedAtMs, ...changing.map(({ version }) => version));
+  if (!isLate(changedAtMs, { ...timing, deadlineMs })) return save(state, { ...update, message: reason });
+  const message = `The update could not go on for ${formatTime(deadlineMs)}. ${reason}`;
   return save(state, stopped(update, { cause: 'deadline', message }, now));
 }
 
@@ -147,7 +174,9 @@ function nextStep(situation: Situation): Step {
   const removal = removeUseless(situation);
   if (typeof removal === 'object') return removal;
   const work = startGroups() ?? changeOthers() ?? awaitLastMachines(situation);
-  return work ?? removeNext(situation) ?? adoptNext(situation);
+  const members = () =>
+    firstStep(situation.state.memberships.keys(), (group) => awaitMembers(situation, group));
+  return work ?? members() ?? removeNext(situation) ?? adoptNext(situation);
 }
 
 /** New nodes can take the quorum from the old ones. Those must not then count as broken from the start, or they would all get the new version. */
@@ -169,7 +198,8 @@ function hasOpenCheck({ update }: Situation, node: JudgedNode): boolean {
 
 function updateNext(situation: Situation): Step {
   const { update, records, nodes } = situation;
-  const isPending = ({ slot }: JudgedNode) => recordOf(update, slot.slot).phase === 'pending';
+  const isPending = ({ slot }: JudgedNode) =>
+    recordOf(update, slot.slot).phase === 'pending' && !isChanging(situation.state, slot);
   // The groups of peers alternate in the slots. Their order must not change with each node that the update takes.
   const groups = [...Map.groupBy(nodes, ({ slot }) => slot.group).values()]
     .map((members) => members.filter(isPending))
@@ -233,10 +263,17 @@ function updateInGroup(situation: Situation, candidates: readonly JudgedNode[]):
   const limit = limitIn(situation, group);
   if (typeof limit === 'string') return limit;
   if (mustWait || roomIn(situation, group) < 1) return MACHINES_START;
-  const trouble = troubleOf(situation, group.name);
+  const trouble = openStepIn(state, group.name) ?? troubleOf(situation, group.name);
   if (trouble !== undefined) return trouble;
-  const leader = formatActor(state.lease.holder);
-  const followers = candidates.filter(({ name }) => name !== leader);
+  const ofProgram = followersAmong(situation, candidates);
+  if (typeof ofProgram === 'string') return ofProgram;
+  // The leader goes alone, so that its successor has all others.
+  if (
+    candidates.every(leads) &&
+    inPhase(records, 'starting').some((entry) => groupNameOf(state, entry) === group.name)
+  )
+    return MACHINES_START;
+  const followers = ofProgram.filter(({ name }) => name !== formatActor(state.lease.holder));
   const inTurn = followers.length > 0 ? followers : candidates;
   const next = inTurn.find((node) => riskOf(situation, node) === undefined);
   return next === undefined ? riskOf(situation, inTurn[0]!) : updateNode(situation, next);
@@ -291,10 +328,11 @@ function updateNode(situation: Situation, node: JudgedNode): Decided<Next> {
   const { state, update, now } = situation;
   const { machine } = node;
   const slot = withCurrentSpec(state, node.slot);
+  const oldDisks = update.oldDisks?.[slot.slot];
   const isRestart = machine.state !== 'dead' && remedyOf(state, update, machine) === 'restart';
   const { changes = [], events } = isRestart
     ? { changes: [put.slot(slot)], events: [] }
-    : replaceNode(situation, { ...node, slot });
+    : replaceNode(situation, { ...node, slot }, oldDisks);
   const entry: RecordIn<'starting'> = {
     ...watched(isRestart ? machine : { slot: slot.slot, generation: slot.generation + 1 }, now),
     ...(isRestart && { isRestart }),
@@ -310,7 +348,21 @@ function updateNode(situation: Situation, node: JudgedNode): Decided<Next> {
   return { answer: 'again', changes: [...changes, put.update(next)], guards: ['lease', 'ring'], events };
 }
 
-function replaceNode({ state, update, input, now }: Situation, node: JudgedNode): Decided<unknown> {
+/** With `oldDisks`, the member first leaves its group, and keeps its settings until then. */
+function replaceNode(
+  { state, update, input, now }: Situation,
+  node: JudgedNode,
+  oldDisks?: readonly string[],
+): Decided<unknown> {
+  if (oldDisks !== undefined) {
+    const changes = requestDeparture(
+      state,
+      state.slots.get(node.slot.slot)!,
+      { kind: 'renew', oldDisks },
+      now,
+    );
+    return { answer: undefined, changes, events: [] };
+  }
   const replacement = {
     by: { kind: 'operator' },
     cause: 'operator',

@@ -133,7 +133,9 @@ export function updateView(row: UpdateRow): UpdateView {
 /** The input for `planChange`. */
 export function runningCluster(state: ClusterState): RunningCluster {
   const { about } = state;
-  const slots = [...state.slots.values()].filter(({ leaving }) => !leaving).sort(inSlotOrder(state));
+  const slots = [...state.slots.values()]
+    .filter(({ leaving, departure }) => !leaving && departure?.kind !== 'remove')
+    .sort(inSlotOrder(state));
   return {
     spec: declaredSpec(about.spec),
     specVersion: about.specVersion,

@@ -191,6 +191,7 @@ export class AwsLauncher implements Launcher {
       list: async (which) => (await this.#deploy({ action: 'disks', ...which }, DisksAnswer)).disks,
       delete: (disk) => this.#deleteDisk(disk),
       markUsed: (node) => marks.add(node),
+      setAside: ({ id }) => this.#deploy({ action: 'set-aside', id }, DisksAnswer).then(() => undefined),
     };
     this.#events = new InstanceEvents(
       {

@@ -5,6 +5,9 @@ import { diskFor, type LaunchRequest, newDiskId, slotPorts } from '../../ports/l
 import { type DockerEngine, isAlive } from './engine.ts';
 import { diskLabels, diskNamesOf, diskSelector, labels, shortId } from './naming.ts';
 
+/** The labels of a volume cannot change, so an empty volume with this name marks a replaced disk. */
+const markOf = (id: string) => `${id}-replaced`;
+
 /** The methods reject with `EngineError`. */
 export class DockerDisks implements DiskStore {
   readonly #engine: DockerEngine;
@@ -30,6 +33,7 @@ export class DockerDisks implements DiskStore {
         ...names,
         id: name,
         state: user ? 'in-use' : 'unused',
+        assignment: volumes.some((other) => other.name === markOf(name)) ? 'replaced' : undefined,
         machine: user && shortId(user.id),
         createdAtMs,
         mayHaveData: true,
@@ -63,5 +67,10 @@ export class DockerDisks implements DiskStore {
       if (container.volumes.includes(id) && !isAlive(container.state))
         await this.#engine.remove(container.id);
     await this.#engine.removeVolume(id);
+    await this.#engine.removeVolume(markOf(id));
+  }
+
+  setAside({ id, cluster, slot }: Disk): Promise<void> {
+    return this.#engine.createVolume(markOf(id), diskSelector(this.#owner, { cluster, slot }));
   }
 }

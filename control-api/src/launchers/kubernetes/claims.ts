@@ -118,8 +118,12 @@ export class Claims implements DiskRestorer {
     for (const disk of disks) {
       await label(disk.id, { ...diskLabels(this.#parts.release, disk), [labels.assignment]: 'current' });
       for (const { id } of await this.#store.list(disk))
-        if (disk.replaces.includes(id)) await label(id, { [labels.assignment]: 'replaced' });
+        if (disk.replaces.includes(id)) await this.setAside(id);
     }
+  }
+
+  setAside(id: string): Promise<void> {
+    return this.#api.patch(pathOf(id), { metadata: { labels: { [labels.assignment]: 'replaced' } } });
   }
 
   /** Describes the claim of a pod that has started. */

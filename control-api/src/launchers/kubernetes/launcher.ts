@@ -21,6 +21,7 @@ import {
   LaunchError,
   type LaunchedMachine,
   type Launcher,
+  type LauncherDisks,
   type LaunchRequest,
   type MachineExit,
   type MachineRef,
@@ -105,7 +106,7 @@ export class KubernetesLauncher implements Launcher {
   readonly maxConcurrency = launchLimits.podsAtOnce;
   readonly api: KubernetesApi;
   readonly secretStore: SecretStore;
-  readonly disks: ClaimStore;
+  readonly disks: LauncherDisks;
   readonly restorer: DiskRestorer;
   readonly #host: Host;
   readonly #options: KubernetesLauncherOptions;
@@ -127,8 +128,13 @@ export class KubernetesLauncher implements Launcher {
     this.#fenceMs = options.fenceMs ?? DEFAULT_FENCE_MS;
     this.api = new KubernetesApi(components.host.clock, options);
     this.secretStore = kubernetesSecretStore(this.api);
-    this.disks = new ClaimStore({ api: this.api, clock: components.host.clock }, options.release);
-    this.#claims = new Claims({ api: this.api, store: this.disks, random: components.host.random }, options);
+    const store = new ClaimStore({ api: this.api, clock: components.host.clock }, options.release);
+    this.#claims = new Claims({ api: this.api, store, random: components.host.random }, options);
+    this.disks = {
+      list: (which) => store.list(which),
+      delete: (disk) => store.delete(disk),
+      setAside: ({ id }) => this.#claims.setAside(id),
+    };
     this.restorer = this.#claims;
     this.#pods = new PodWatch(
       { clock: components.host.clock, api: this.api },

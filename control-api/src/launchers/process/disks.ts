@@ -2,6 +2,7 @@
  * The disks of programs on the process runner. Each is a folder `disks/<id>/` beside the folder of the machines:
  * - `disk.json` says whose disk it is.
  * - `machine.json` names the latest machine that has got it.
+ * - `replaced` exists if its node has got another disk.
  * - `data/` has the files, unless the program has its own user.
  */
 import { existsSync, readFileSync } from 'node:fs';
@@ -39,6 +40,7 @@ const machineFormat = {
 };
 /** `disk.json` gets this name first, so that no launch takes a disk whose deletion has begun. */
 const DELETING = 'deleting.json';
+const REPLACED = 'replaced';
 
 /** The methods throw `UnreadableData` for a newer or damaged file. */
 export class ProcessDisks implements DiskStore {
@@ -72,6 +74,7 @@ export class ProcessDisks implements DiskStore {
       ...known,
       id,
       state: own === undefined ? 'deleting' : unlessDeleting,
+      assignment: existsSync(join(this.#root, id, REPLACED)) ? 'replaced' : undefined,
       machine,
       mayHaveData: true,
       folder,
@@ -104,6 +107,10 @@ export class ProcessDisks implements DiskStore {
   /** Says whose disk a folder is. */
   record(id: string, names: Omit<z.infer<typeof diskFormat.schema>, 'deployment'>): Promise<void> {
     return this.#write(id, 'disk.json', { deployment: dirname(this.#root), ...names });
+  }
+
+  setAside({ id }: Disk): Promise<void> {
+    return this.#write(id, REPLACED, {});
   }
 
   async delete(disk: Approved<Disk>): Promise<void> {

@@ -1,6 +1,7 @@
 /** The view of a cluster of programs: their traffic, a timeline with one row per node, and a node's log. */
 
 import { agentLinesOf, bundleLinesOf } from '@skep/contract/cluster/log-lines';
+import { LEADER_METRIC } from '@skep/contract/cluster/membership';
 import { runsProgram } from '@skep/contract/cluster/roles';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
 import {
@@ -107,9 +108,11 @@ function Overlay({ player }: { player: Player }) {
           const { x, y, dx, dy, look } = places.get(node.slot)!;
           const outage = outages.get(node.slot);
           const isBeside = Math.abs(dx) > 0.93;
-          const word = [outage, node.reading && `${moment.metric} ${node.reading}`]
-            .filter(Boolean)
-            .join(', ');
+          const leads =
+            !outage && player.recording.readings.at(LEADER_METRIC, node.slot, moment.timeMs) === 1;
+          const reading = moment.metric === LEADER_METRIC ? undefined : node.reading;
+          const status = leads ? 'leads' : outage;
+          const word = [status, reading && `${moment.metric} ${reading}`].filter(Boolean).join(', ');
           const colour = `var(--${outage ? outageColours[outage] : colourOf(look)})`;
           return (
             <g key={node.slot} transform={`translate(${x} ${y})`}>
@@ -132,7 +135,7 @@ function Overlay({ player }: { player: Player }) {
                 >
                   {node.slot}
                   <tspan x="0" dy="12">
-                    {hasLongLabels ? word : (outage ?? node.reading)}
+                    {hasLongLabels ? word : (status ?? reading)}
                   </tspan>
                 </text>
               )}

@@ -6,7 +6,7 @@ import { type HuntPlan, type Targets, type TimedFault, timedEntries } from './ta
 import { faultOf, LOSS_RATE, MAX_IN_TURN, nameOf, SHORT_FAULT_MS, scopes, variantsOf } from './timelines.ts';
 
 /** They reach from the shutdown of the old program to the first seconds of the new one. */
-const DELAYS_MS = [0, 500, 1_000, 200, 2_000, 4_000];
+const delaysMs = [0, 500, 1_000, 200, 2_000, 4_000];
 /** These kinds need data on the disk. A node that an update adds may have none yet. */
 const kindsWithData: readonly unknown[] = ['power', 'disk'];
 
@@ -66,7 +66,7 @@ export function runDuringUpdate(
       ? ({ scope: 'one', slot: during } as const)
       : { scope: pick(['one', ...scopes] as const) };
     const fault = faultOf(targets, { ...variant, ...aim, forMs, lossRate: LOSS_RATE }, random);
-    const atMs = crash ? DELAYS_MS[id]! : pick(DELAYS_MS);
+    const atMs = crash ? delaysMs[id]! : pick(delaysMs);
     if (fault !== undefined) timeline.push({ id, atMs, kind, fault, during });
   }
   // The update changes all nodes, so it meets each fault's node in whichever order it goes.

@@ -129,7 +129,7 @@ export function scenarioWith(text: string, plan: HuntPlan, { timeline, forMs = 0
     document.setIn(['cluster', 'powerCuts'], true);
   if (stages?.keepsOldVersion) keepOldVersion(document, plan);
   // The stages in the timeline take the place of this field.
-  if (stages) document.delete('rollback');
+  if (stages) for (const field of ['rollback', 'loseDisk']) document.delete(field);
   const quietMs = Math.ceil(endOfTimeline(plan, timeline) / 1_000) * 1_000;
   const first = stages && { at: seconds(FIRST_STAGE_MS), update: { to: 'new', nodes: stages.nodes } };
   const lastMs = Math.max(forMs, quietMs + LAST_STAGE_DELAY_MS);

@@ -15,7 +15,7 @@ import { InconclusiveRun } from '../../cluster/subject.ts';
 import { minimumDistributionMs, slotRates } from '../../plan/bound.ts';
 import { swarmOf } from '../../record/sampled-metrics.ts';
 import { type ActionContext, ELECTION_TIMEOUT_MS, inOwnSequence, logAction } from './action-context.ts';
-import { churn, depart } from './churn.ts';
+import { awaitMembers, churn, depart } from './churn.ts';
 import { injectFault } from './inject.ts';
 import { runScript } from './script.ts';
 
@@ -73,6 +73,7 @@ async function join({ group, count }: JoinPlan, run: ActionContext): Promise<voi
   const first = await subject.addPeer(group);
   logAction('join', run);
   for (let added = 1; added < count; added++) await subject.addPeer(group, first);
+  awaitMembers(group, run);
   await monitor.poll();
 }
 

@@ -1,5 +1,5 @@
 /** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
-import { type ChurnPlan, type NodeView, traitsOf } from '@skep/contract';
+import { type ChurnPlan, type NodeView, prefixOf, traitsOf } from '@skep/contract';
 import { drawExponential } from '../../basics/selectors.ts';
 import { type ActionContext, dueAt, inOwnSequence, logAction } from './action-context.ts';
 import { injectFault } from './inject.ts';
@@ -33,6 +33,7 @@ async function arrive(plan: ChurnPlan, endMs: number, run: ActionContext): Promi
       logAction('arrival', arrival);
       monitor.emit({ kind: 'peer-arrived', data: { slot } });
       await monitor.poll();
+      awaitMembers(plan.group, run);
       await stay(slot, plan, endMs, { ...run, label });
     });
   }
@@ -76,6 +77,16 @@ async function stay(slot: string, plan: ChurnPlan, endMs: number, run: ActionCon
   await depart(slot, run, plan.leaveBy);
 }
 
+/** Keeps the run going until a group with `members` has taken all its steps. */
+export function awaitMembers(group: string | undefined, run: ActionContext): void {
+  const { monitor } = run;
+  if (group === undefined || monitor.view.members?.[group] === undefined) return;
+  run.background(async () => {
+    await monitor.poll();
+    while (monitor.view.members?.[group]?.change !== undefined) await run.sleep(run.plan.sampleIntervalMs);
+  });
+}
+
 /** Makes a peer leave. A program stops first, in the background, so that its node can report its last values. */
 export async function depart(
   slot: string,
@@ -89,6 +100,8 @@ export async function depart(
     await subject.removePeer(slot);
   };
   if (traitsOf(slot).faultTarget === 'machine') return remove();
+  // `leave` may need the member's vote.
+  if (monitor.view.members?.[prefixOf(slot)]) return remove().then(() => awaitMembers(prefixOf(slot), run));
   run.background(async () => {
     const id = await subject.inject({ kind, nodes: [slot] });
     const isStopping = (node: NodeView) =>

@@ -3,11 +3,11 @@ import { type ClusterSpec, isFixedImage, movableImagesOf, repositoryOf } from '@
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import type { Liveness } from '../agents/liveness.ts';
+import type { ClusterRecord } from '../clusters/cluster-record.ts';
+import type { Clusters } from '../clusters/clusters.ts';
 import { decideAdoptImage, type Resolutions, unpinnedImages } from '../decisions/image-pins.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import { type Launcher, machineRef } from '../ports/launcher.ts';
-import type { ClusterRecord } from './cluster-record.ts';
-import type { Clusters } from './clusters.ts';
 
 interface ImagesComponents {
   readonly host: Host;

@@ -1,0 +1,35 @@
+/** The work of `skep nodes remove`. */
+import type { Context } from '../../basics/context.ts';
+import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
+import { advisedCommand } from './advised-command.ts';
+import { awaitMemberChange } from './member-change.ts';
+import { awaitProgramStops } from './program-stops.ts';
+
+export interface RemoveNodeFlags extends ClusterFlags {
+  readonly force?: true;
+}
+
+/** Waits until the node's program has stopped, and until a member has left its group. */
+export async function removeNode(context: Context, slot: string, flags: RemoveNodeFlags): Promise<void> {
+  const { output } = context;
+  const { api, cluster } = await connectToCluster(context, flags);
+  const before = await api.getCluster({ params: { cluster } });
+  const node = await api.removeNode({
+    params: { cluster, slot },
+    query: { force: flags.force ? 'true' : 'false' },
+  });
+  const { names = [] } = before.members?.[node.group] ?? {};
+  const leaves = !flags.force && names.some((name) => name !== slot);
+  if (leaves) await awaitMemberChange(context, { api, cluster, slot }, before);
+  await awaitProgramStops(context, { api, cluster }, [node]);
+  output.result(node);
+  output.line(
+    leaves
+      ? `${slot} has left ${node.group}.`
+      : `Removing ${slot}. Watch the progress with \`${advisedCommand(['events', '-f'], flags)}\`.`,
+  );
+  if (node.program?.disk)
+    output.line(
+      `Its disk stays until you run \`${advisedCommand(['disks', 'delete', slot], { ...flags, cluster })}\`.`,
+    );
+}

@@ -1,0 +1,138 @@
+/**
+ * Finds the members of a group that starts on earlier disks: after `skep down`, a destroy, a lost store, a restore or `count: 0`.
+ * Each machine reports the record on its disk while its program waits, and the latest record wins. If that names other members,
+ * they get machines too, because one of them may have a later record still.
+ */
+import { isUpdating, type MembershipRecord, numberOf, prefixOf } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
+import { agentOf } from '../agent-versions.ts';
+import { type Change, type ClusterState, type Decision, put, remove } from '../decision.ts';
+import { currentGroups } from '../groups.ts';
+import { decideAddSlot } from '../healing/ring-change.ts';
+import type { SlotPlace } from '../rows.ts';
+import type { JudgedNode } from '../updates/health.ts';
+import { isAddingTo, recordOf } from '../updates/records.ts';
+import { staysEmpty } from '../updates/update-row.ts';
+import { foundedBy } from './founding.ts';
+import { absentMembers, commandsOf, revised } from './membership.ts';
+import type { Departure, MemberStep } from './row.ts';
+import type { MemberDecision, MemberSituation, Return } from './situation.ts';
+
+/** Data that nobody can read counts as founded. */
+const unreadable: MembershipRecord = { version: 0 };
+
+/** Undefined until the node has read its disk. */
+function recordOn(
+  { state, input }: MemberSituation,
+  { slot, machine, report }: JudgedNode,
+): MembershipRecord | 'empty' | undefined {
+  const { membership } = report?.program ?? {};
+  if (membership !== undefined) return membership.record ?? 'empty';
+  const cannotTell =
+    machine.state === 'failed' ||
+    staysEmpty(state, slot, machine) ||
+    agentOf(machine)?.abilities.includes('members') === false;
+  if (!cannotTell) return undefined;
+  return input.slotsWithDisks?.includes(slot.slot) ? unreadable : 'empty';
+}
+
+export function recover(situation: MemberSituation): MemberDecision {
+  const { state, row, nodes, input, now } = situation;
+  const { group } = row;
+  if (nodes.length === 0 || (isUpdating(state.update) && isAddingTo(state.update!, group))) return undefined;
+  const found = new Map(nodes.map((node) => [node.slot.slot, recordOn(situation, node)]));
+  if (found.values().some((record) => record === undefined)) return undefined;
+  if (input.slotsWithDisks === undefined) return { answer: 'list-disks' };
+  const records = [...found.values()].filter((record) => typeof record === 'object');
+  const unread = input.slotsWithDisks.filter((slot) => prefixOf(slot) === group && !state.slots.has(slot));
+  const done = (...changes: Change[]): MemberDecision => ({ answer: 'again', changes });
+  const isFounding = row.recovery!.mayFound && records.every((record) => record.isFounding);
+  const founding = foundedBy(
+    state.about,
+    nodes.map(({ slot }) => slot),
+    now,
+  );
+  if (!commandsOf(state, group))
+    return done(isFounding && unread.length === 0 ? put.membership(founding) : remove('memberships', group));
+  if (records.length === 0 && unread.length > 0) return returnOf(situation, unread[0]!);
+  if (records.length === 0 && isFounding) return done(put.membership(founding));
+
+  const [latest] = [...records, row]
+    .filter(({ members }) => members)
+    .sort((one, other) => other.version - one.version);
+  // The disks are from before the group had `members`.
+  const members = latest?.members ?? [...found.keys()].filter((slot) => found.get(slot) !== 'empty');
+  const awaited = members.find((name) => unread.includes(name));
+  if (awaited !== undefined) return returnOf(situation, awaited);
+  const step = latest?.step && resumed(latest.step, now);
+  const changed = {
+    recovery: undefined,
+    founders: isFounding ? founding.founders : undefined,
+    members,
+    step,
+    failure: undefined,
+  };
+  const departures = nodes.flatMap(({ slot }): Change[] => {
+    const isEmpty = !isFounding && members.includes(slot.slot) && found.get(slot.slot) === 'empty';
+    if (!isEmpty && (step?.phase !== 'leave' || step.member !== slot.slot)) return [];
+    const kind = slot.departure?.kind ?? 'renew';
+    return [put.slot({ ...slot, departure: isEmpty ? { kind, isEmpty, oldDisks: [] } : { kind } })];
+  });
+  return done(
+    put.membership(revised({ ...row, version: latest?.version ?? 0 }, changed, now)),
+    ...departures,
+  );
+}
+
+/** Nobody knows how far the command of an open step has come. So the step ends with `leave`, and its node may then join again. */
+function resumed(
+  { member, phase }: NonNullable<MembershipRecord['step']>,
+  now: number,
+): MemberStep | undefined {
+  if (phase === 'start' || phase === 'settle') return undefined;
+  const hasLeft = phase === 'stop' || phase === 'forget';
+  return {
+    member,
+    phase: hasLeft ? 'forget' : 'leave',
+    begunAtMs: now,
+    sinceMs: now,
+    wereReady: [],
+    tries: 0,
+  };
+}
+
+/** Brings back a member whose slot is gone, unless the running update will do that. */
+export function returnAbsent(situation: MemberSituation): MemberDecision {
+  const { slots, update } = situation.state;
+  const isComing = (slot: string) => update?.state === 'running' && recordOf(update, slot).phase === 'to-add';
+  const slot = absentMembers(situation.state, situation.row).find(
+    (name) => !slots.has(name) && !isComing(name),
+  );
+  return slot === undefined ? undefined : returnOf(situation, slot);
+}
+
+function returnOf({ state, row: { group, founders }, input }: MemberSituation, slot: string): MemberDecision {
+  if (input.slotsWithDisks === undefined) return { answer: 'list-disks' };
+  const isCounted = numberOf(slot) <= (currentGroups(state.about).get(group)?.count ?? 0);
+  const isEmpty = founders === undefined && !input.slotsWithDisks.includes(slot);
+  const ofEmpty: Departure = { kind: isCounted ? 'renew' : 'remove', isEmpty: true, oldDisks: [] };
+  const withData: Departure | undefined = isCounted ? undefined : { kind: 'remove', isSurplus: true };
+  return { answer: { slot, group, departure: isEmpty ? ofEmpty : withData } };
+}
+
+/** Adds the slot that a step has asked for, unless the group no longer needs it. */
+export function decideReturn(
+  state: ClusterState,
+  { slot, group, departure }: Return,
+  addresses: SlotPlace,
+  now: number,
+): Decision<unknown> {
+  const row = state.memberships.get(group);
+  const isNeeded = row !== undefined && (row.recovery !== undefined || row.members?.includes(slot));
+  if (!isNeeded || state.slots.has(slot) || state.about.state === 'deleting') return { answer: undefined };
+  return decideAddSlot(
+    state,
+    { slot, group, addresses, batch: state.about.lastBatch + 1, ...defined({ departure }) },
+    now,
+  );
+}

@@ -1,0 +1,58 @@
+/** The part of a rolling update that concerns groups with `members` or a `leader`. ../members/steps.ts performs each change. */
+import { numberOf } from '@skep/contract';
+import { agentOf } from '../agent-versions.ts';
+import { type ClusterState, currentMachine } from '../decision.ts';
+import { currentGroups, policyOf } from '../groups.ts';
+import { describeWork } from '../members/membership.ts';
+import { resume } from '../members/requests.ts';
+import type { UpdateFailure, UpdateRow } from '../rows.ts';
+import { isWell, type JudgedNode } from './health.ts';
+import type { Situation, Step } from './situation.ts';
+
+/** Waits for the work on a group's members. A step that has stalled before this update gets another try. */
+export function awaitMembers({ state, update, now }: Situation, group: string): Step {
+  const { stalledAtMs = Infinity } = state.memberships.get(group)?.step ?? {};
+  if (stalledAtMs < update.startedAtMs) return { answer: 'again', changes: resume(state, group, now) };
+  return describeWork(state, group);
+}
+
+/** Says why no member may restart now. A stalled step is no reason, because the new version may have the command that ends it. */
+export function openStepIn(state: ClusterState, group: string): string | undefined {
+  const { step } = state.memberships.get(group) ?? {};
+  return step !== undefined && step.stalledAtMs === undefined ? describeWork(state, group) : undefined;
+}
+
+/** A change that an earlier update has begun counts only if it keeps a node that this spec does not want. */
+export function memberFailure(state: ClusterState, { startedAtMs }: UpdateRow): UpdateFailure | undefined {
+  for (const { group, failure, step } of state.memberships.values()) {
+    if (failure === undefined || failure.atMs < startedAtMs) continue;
+    const slot = state.slots.get(failure.member);
+    const isThere = slot !== undefined && !slot.leaving;
+    const isWanted = numberOf(failure.member) <= (currentGroups(state.about).get(group)?.count ?? 0);
+    if (failure.begunAtMs < startedAtMs && (step !== undefined || isWanted || !isThere)) continue;
+    const generation = slot
+      ? currentMachine(state, slot).generation
+      : (state.removedSlots.get(failure.member)?.generation ?? 1);
+    return { cause: 'program', message: failure.message, machine: `${failure.member}@${generation}` };
+  }
+  return undefined;
+}
+
+/** The candidates that do not lead, by answers from after the update's last change. Returns the reason to wait for those answers. */
+export function followersAmong(
+  { state, update }: Situation,
+  candidates: readonly JudgedNode[],
+): readonly JudgedNode[] | string {
+  if (candidates.length < 2 || policyOf(state, candidates[0]!.slot).leader === undefined) return candidates;
+  const unasked = candidates.find(
+    (node) =>
+      isWell(node) &&
+      agentOf(node.machine)?.abilities.includes('members') &&
+      node.report?.program?.state === 'ready' &&
+      node.askedAtMs < update.changedAtMs,
+  );
+  if (unasked !== undefined) return `Skep asks which node of ${unasked.slot.group} leads.`;
+  return candidates.filter((node) => !leads(node));
+}
+
+export const leads = ({ report }: JudgedNode): boolean => report?.program?.leader?.isLeader === true;

@@ -1,0 +1,76 @@
+/**
+ * Keeps the record of a node's group on its disk, and gives the program the variables that follow from it. A disk that has once said
+ * "founded" never founds again, whatever the control API says.
+ */
+import type { RunProgram } from '@skep/contract';
+import { MembershipRecord } from '@skep/contract/cluster/membership';
+import { jsonOf, messageOf } from '@skep/contract/unknown-values';
+import { HostError } from '@skep/host';
+import type { MachineContext } from '../ports/service.ts';
+import type { ListedProgram } from './node-lists.ts';
+
+const MAX_BYTES = 16_384;
+const founded: MembershipRecord = { version: 0 };
+
+export class SavedMembership {
+  /** Undefined until the disk has been read. Its `record` is missing while the disk is empty. */
+  status: { readonly record?: MembershipRecord } | undefined;
+  readonly #context: MachineContext;
+  readonly #warn: (message: string) => void;
+  readonly #read: Promise<void>;
+  #written: string | undefined;
+
+  /** `dataFolder` is `SKEP_DATA`. */
+  constructor(context: MachineContext, dataFolder: string, warn: (message: string) => void) {
+    this.#context = context;
+    this.#warn = warn;
+    this.#read = this.#find(dataFolder).then((record) => {
+      this.status = record ? { record } : {};
+      if (context.config.diskDirectory !== undefined) context.reportNow();
+    });
+  }
+
+  /** Data without a record counts as founded, and so does all that the agent cannot read. */
+  async #find(dataFolder: string): Promise<MembershipRecord | undefined> {
+    const { host, config } = this.#context;
+    const { files } = host;
+    if (config.diskDirectory === undefined) return undefined;
+    const unlessMissing = (error: unknown) =>
+      error instanceof HostError && error.code === 'not-found' ? undefined : Promise.reject(error);
+    try {
+      const bytes = await files
+        .read(`${config.diskDirectory}/membership.json`, MAX_BYTES)
+        .catch(unlessMissing);
+      if (bytes !== undefined) return MembershipRecord.parse(jsonOf(new TextDecoder().decode(bytes)));
+      const hasHadProgram = (await files.stat(`${config.diskDirectory}/generation`)) !== undefined;
+      const data = (await files.list(dataFolder).catch(unlessMissing)) ?? [];
+      return hasHadProgram || data.length > 0 ? founded : undefined;
+    } catch {
+      return founded;
+    }
+  }
+
+  /** Call this with each command, before anything else writes to the disk. A disk that fails cannot hold the program up. */
+  async follow({ membership = founded }: RunProgram): Promise<void> {
+    const { host, config } = this.#context;
+    await this.#read;
+    const before = this.status!.record;
+    const { isFounding, ...rest } = membership;
+    const record = isFounding && (before === undefined || before.isFounding) ? membership : rest;
+    const text = `${JSON.stringify(record)}\n`;
+    if (text === this.#written) return;
+    this.#written = text;
+    if (config.diskDirectory !== undefined)
+      await host.files
+        .writeAtomic(`${config.diskDirectory}/membership.json`, new TextEncoder().encode(text))
+        .catch((error) => this.#warn(`The disk cannot record the members of its group: ${messageOf(error)}`));
+    this.status = { record };
+    if (record.step) this.#context.reportNow();
+  }
+
+  variables({ group, nodes }: ListedProgram): Record<string, string> {
+    const { isFounding, members = nodes.flatMap((node) => (node.group === group ? node.name : [])) } =
+      this.status?.record ?? {};
+    return { SKEP_MEMBERS: members.join(' '), SKEP_FOUNDING: isFounding ? '1' : '0' };
+  }
+}
