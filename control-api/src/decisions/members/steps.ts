@@ -118,8 +118,13 @@ function begin(situation: MemberSituation): MemberDecision {
     .filter(({ slot }) => slot.departure && (areAllReady || !slot.departure.isSurplus))
     .toReversed()
     .sort((one, other) => Number(isWell(one)) - Number(isWell(other)))[0];
-  if (departing !== undefined)
-    return isMember(situation, departing) ? open(departing, 'leave') : dismiss(situation, departing);
+  if (departing !== undefined) {
+    if (!isMember(situation, departing)) return dismiss(situation, departing);
+    // A step ends the founding. If the group had no quorum by then, it could never get one.
+    const isFounded =
+      row.founders === undefined || members.some((node) => node !== departing && isWell(node));
+    return isFounded ? open(departing, 'leave') : undefined;
+  }
   if (row.founders !== undefined || nodes.some(({ slot }) => slot.departure)) return undefined;
   const candidate = nodes.find(
     (node) => !isMember(situation, node) && isUp(node.machine) && node.report?.program?.membership,
@@ -260,10 +265,13 @@ function afterLeave(
       { members: without(row.members, step.member), step: inPhase(step, 'stop', now) },
       node && endMachine(situation, node),
     );
-  if (node !== undefined && isMember(situation, node) && isWellSince(node, step.sinceMs))
+  if (node !== undefined && isMember(situation, node) && isWell(node)) {
+    // Even the last try may have removed the member, so only a later check shows that it has not.
+    if (!isWellSince(node, step.last?.atMs ?? step.sinceMs)) return undefined;
     return fail(situation, step, `${problem}\n${step.member} keeps running, and is still a member.`, {
       changes: [stays(node)],
     });
+  }
   const advice = `Skep cannot tell whether ${step.member} is still a member, and changes no other. Correct the cause, and repeat your command. For a group without a quorum, add --force.`;
   return fail(situation, step, `${problem}\n${advice}`, {}, { ...step, stalledAtMs: now });
 }
