@@ -29,7 +29,7 @@ export function undoRemovals(situation: Situation, timing: Timing): Decided<Next
   // A fault or a dead machine would explain that too, and the update waits for its end.
   const isExplained =
     !isLate(-Infinity, { ...timing, deadlineMs: timing.minReadyMs }) ||
-    survivors.some(({ health }) => health === 'down');
+    survivors.some(({ health, report }) => health === 'down' || report?.program?.state === 'stopped');
   if (removed.length === 0 || harmed === undefined || isExplained || openStepIn(state, group))
     return undefined;
   const names = shortList(removed.map(({ slot }) => slot));
