@@ -54,9 +54,15 @@ export function isHeldBack({ memberships }: ClusterState, { slot, group, departu
   return recovery !== undefined || members?.includes(slot) === false || departure?.isEmpty === true;
 }
 
-/** Whether a slot is on its way into its group or out of it. A rolling update then leaves it alone. */
+/** Whether a slot is on its way into its group or out of it. */
 export function isChanging({ memberships }: ClusterState, { slot, group, departure }: SlotRow): boolean {
   return departure !== undefined || memberships.get(group)?.step?.member === slot;
+}
+
+/** Whether a slot changes, or cannot join before the change of another one has ended. An update neither restarts nor judges it. */
+export function isInTransit(state: ClusterState, slot: SlotRow): boolean {
+  const { members, step } = state.memberships.get(slot.group) ?? {};
+  return isChanging(state, slot) || (step !== undefined && members?.includes(slot.slot) === false);
 }
 
 /** The members whose slots are gone while the rest of their group goes on, as after `count: 0` and a lower count. */

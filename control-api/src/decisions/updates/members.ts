@@ -7,13 +7,27 @@ import { describeWork } from '../members/membership.ts';
 import { resume } from '../members/requests.ts';
 import type { UpdateFailure, UpdateRow } from '../rows.ts';
 import { isWell, type JudgedNode } from './health.ts';
-import type { Situation, Step } from './situation.ts';
+import { recordOf } from './records.ts';
+import { firstStep, type Situation, type Step } from './situation.ts';
 
-/** Waits for the work on a group's members. A step that has stalled before this update gets another try. */
+/** Waits for the work on a group's members. A stalled step that has begun before this update gets another try. */
 export function awaitMembers({ state, update, now }: Situation, group: string): Step {
-  const { stalledAtMs = Infinity } = state.memberships.get(group)?.step ?? {};
-  if (stalledAtMs < update.startedAtMs) return { answer: 'again', changes: resume(state, group, now) };
+  const { step } = state.memberships.get(group) ?? {};
+  if (step?.stalledAtMs !== undefined && step.begunAtMs < update.startedAtMs)
+    return { answer: 'again', changes: resume(state, group, now) };
   return describeWork(state, group);
+}
+
+/** Resumes a stalled step once the other nodes of its group are up to date, because the rest of the update may wait for it. */
+export function resumeStalled(situation: Situation): Step {
+  const { state, update, staying } = situation;
+  const isOpen = ({ slot }: JudgedNode) =>
+    ['pending', 'starting'].includes(recordOf(update, slot.slot).phase);
+  const busyGroups = new Set(staying.filter(isOpen).map(({ slot }) => slot.group));
+  const step = firstStep(state.memberships.keys(), (group) =>
+    busyGroups.has(group) ? undefined : awaitMembers(situation, group),
+  );
+  return typeof step === 'object' ? step : undefined;
 }
 
 /** Says why no member may restart now. A stalled step is no reason, because the new version may have the command that ends it. */
@@ -49,7 +63,7 @@ export function followersAmong(
       isWell(node) &&
       agentOf(node.machine)?.abilities.includes('members') &&
       node.report?.program?.state === 'ready' &&
-      node.askedAtMs < update.changedAtMs,
+      node.askedAtMs <= update.changedAtMs,
   );
   if (unasked !== undefined) return `Skep asks which node of ${unasked.slot.group} leads.`;
   return candidates.filter((node) => !leads(node));

@@ -31,7 +31,7 @@ import { defined } from '@skep/contract/unknown-values';
 import { firstLineOf } from '@skep/contract/words';
 import { type Change, type ClusterState, type DecidedEvent, put } from '../decision.ts';
 import { policyOf, startTimeOf, stopGraceOf } from '../groups.ts';
-import { isChanging } from '../members/membership.ts';
+import { isInTransit } from '../members/membership.ts';
 import type { MachineRow, NodeRecord, UpdateFailure, UpdateRow } from '../rows.ts';
 import { isFailing, isUp, isWellSince, type JudgedNode, type Reports } from './health.ts';
 import { enter, inPhase, pack, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
@@ -77,7 +77,7 @@ export function withProgress(
   const present = nodes.map((node) => nextRecord({ state, update, node, now }));
   // After an outage, healing may have replaced more machines than one row can hold. The update then judges a part of them.
   const starting = inPhase(present, 'starting').filter(
-    ({ slot }) => !isChanging(state, bySlot.get(slot)!.slot),
+    ({ slot }) => !isInTransit(state, bySlot.get(slot)!.slot),
   );
   const unwatched = starting.splice(2 * MAX_STARTING).map(idle);
   const records = [...absent.map(nextOfAbsent), ...present, ...unwatched];
@@ -137,7 +137,7 @@ function nextRecord(seen: Observation): NodeRecord {
   const record = recordOf(update, node.slot.slot);
   if (record.phase === 'to-remove') return record;
   // The membership has its own limits, so the time of a new machine begins when that is done with it.
-  if (isChanging(state, node.slot))
+  if (isInTransit(state, node.slot))
     return record.phase === 'starting' ? { ...record, sinceMs: seen.now } : record;
   // The node could not leave.
   if (record.phase === 'removed') return enter(record, { slot: record.slot, phase: 'to-remove' });

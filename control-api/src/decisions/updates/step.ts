@@ -27,7 +27,7 @@ import { type ClusterState, type Decided, put, storedSpecs } from '../decision.t
 import { type CurrentGroup, declaredSpec, groupOf } from '../groups.ts';
 import { isHeld } from '../healing/lease.ts';
 import { replace } from '../healing/redeployment.ts';
-import { describeWork, isChanging, withinMsOf } from '../members/membership.ts';
+import { describeWork, isChanging, isInTransit, withinMsOf } from '../members/membership.ts';
 import { requestDeparture } from '../members/requests.ts';
 import { nextDownload, withCurrentSpec } from '../programs.ts';
 import type { UpdateRow } from '../rows.ts';
@@ -42,7 +42,7 @@ import {
   type JudgedNode,
   judgeNodes,
 } from './health.ts';
-import { awaitMembers, followersAmong, leads, memberFailure, openStepIn } from './members.ts';
+import { awaitMembers, followersAmong, leads, memberFailure, openStepIn, resumeStalled } from './members.ts';
 import { describeDownload, isLate, type Timing, timingOf, withProgress } from './progress.ts';
 import { enter, inPhase, type RecordIn, recordOf, recordsOf, watched, withRecords } from './records.ts';
 import { addNext, adoptNext, growNext, removeNext, removeUseless, withFinishedRemovals } from './resize.ts';
@@ -96,8 +96,10 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const ofHeld = nextOfHeld(situation, (node) => updateNode(situation, node));
   const step = ofHeld ?? (isRunning ? nextStep(situation) : finishSteps(state));
   if (typeof step === 'object') return step;
-  const [starting] = inPhase(records, 'starting');
-  const awaited = nodes.find(({ slot }) => slot.slot === starting?.slot);
+  // A node in transit has no deadline of its own, so only an open step limits the wait for it.
+  const awaited = inPhase(records, 'starting')
+    .flatMap((record) => nodes.find(({ slot }) => slot.slot === record.slot) ?? [])
+    .find(({ slot }) => !isInTransit(state, slot) || openStepIn(state, slot.group));
   if (awaited !== undefined)
     return save(state, {
       ...update,
@@ -116,6 +118,7 @@ function partsOf(state: ClusterState, update: UpdateRow, nodes: readonly JudgedN
   } = Object.groupBy(nodes, ({ slot }) => {
     if (isChanging(state, slot)) return 'changing';
     if (recordOf(update, slot.slot).phase === 'to-remove') return 'surplus';
+    if (isInTransit(state, slot)) return 'changing';
     return slot.desired?.isStopped ? 'stopped' : 'staying';
   });
   return { surplus, stopped, staying };
@@ -174,6 +177,7 @@ function nextStep(situation: Situation): Step {
   const removal = removeUseless(situation);
   if (typeof removal === 'object') return removal;
   const work = startGroups() ?? changeOthers() ?? awaitLastMachines(situation);
+  if (typeof work === 'string') return resumeStalled(situation) ?? work;
   const members = () =>
     firstStep(situation.state.memberships.keys(), (group) => awaitMembers(situation, group));
   return work ?? members() ?? removeNext(situation) ?? adoptNext(situation);
@@ -199,7 +203,7 @@ function hasOpenCheck({ update }: Situation, node: JudgedNode): boolean {
 function updateNext(situation: Situation): Step {
   const { update, records, nodes } = situation;
   const isPending = ({ slot }: JudgedNode) =>
-    recordOf(update, slot.slot).phase === 'pending' && !isChanging(situation.state, slot);
+    recordOf(update, slot.slot).phase === 'pending' && !isInTransit(situation.state, slot);
   // The groups of peers alternate in the slots. Their order must not change with each node that the update takes.
   const groups = [...Map.groupBy(nodes, ({ slot }) => slot.group).values()]
     .map((members) => members.filter(isPending))
