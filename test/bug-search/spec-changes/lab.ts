@@ -11,7 +11,9 @@ import {
 } from '@skep/contract';
 import type { Row } from '@skep/control-api';
 import { ADMIN_TOKEN, createWorld, FakeAgent, type World } from '@skep/control-api/testing';
+import { Etcd } from './etcd.ts';
 import { Machine } from './machine.ts';
+import type { ModelDisk } from './machine-members.ts';
 
 export const params = { cluster: 'lab' };
 
@@ -26,6 +28,8 @@ export class Lab {
   readonly api: ApiClient;
   /** The slots that should leave. The programs of their group no longer count them as members. */
   surplus: readonly string[] = [];
+  /** If set, the command `quorum` needs most of this many nodes, even after removals. */
+  quorumSize: number | undefined;
   /** Called just before the control API stops a program that is ready. */
   onReadyStop: ((slot: string) => void) | undefined;
   /** Called when a program starts. */
@@ -42,6 +46,9 @@ export class Lab {
   pullMs = 3_000;
   /** Whether new machines have the agent of 0cddb55c. */
   hasOldAgents = false;
+  readonly etcd = new Etcd(() => [...this.living().values()]);
+  /** The content of each volume that a machine has had, by the volume's id. */
+  readonly disks = new Map<string, ModelDisk>();
   /** All machines so far, by their tokens. */
   readonly #machines = new Map<string, Machine>();
 
@@ -120,8 +127,13 @@ export class Lab {
   #newMachine(agent: FakeAgent): Machine {
     const { slot } = agent.id;
     if (this.hasOldAgents) agent.version = undefined;
+    const { volume } = this.world.launcher.machines.get(agent.launched.machine.token)!;
+    if (volume && !this.disks.has(volume.id)) this.disks.set(volume.id, new Map());
     return new Machine(agent, {
+      disk: volume && this.disks.get(volume.id),
+      etcd: this.etcd,
       group: () => this.membersOf(prefixOf(slot)),
+      quorumSize: () => this.quorumSize,
       usageOf: (machine) => this.usageOf(machine),
       digestOf: (machine) => this.digestOf(machine),
       onReadyStop: () => this.onReadyStop?.(slot),

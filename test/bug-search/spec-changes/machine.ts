@@ -3,18 +3,25 @@ import type { AgentEvent, DiskUsage, Download, ProgramStatus, Report, RunProgram
 import type { FakeAgent } from '@skep/control-api/testing';
 import { ProgramLife } from '../../../node-agent/src/programs/life.ts';
 import type { LifeInput, LifeOutput } from '../../../node-agent/src/programs/life-step.ts';
+import type { Etcd } from './etcd.ts';
+import { MachineMembers, type ModelDisk } from './machine-members.ts';
 
 /**
  * The commands of bad programs. `crash` fails at once, and `crash late` after 15 s. `hang` stops answering after 3 s, and `exit` ends
  * with 0 at that time. `break quorum` then makes all checks of its group fail. The command `quorum` is good, but
  * it is ready only while most of its group runs. No machine can pull the image `missing`. The check `ask` needs a running program.
+ * The command `etcd` plays the model in etcd.ts.
  */
 export const badCommands = ['crash', 'crash late', 'hang', 'exit', 'break quorum'];
 
 export interface Surroundings {
+  readonly disk: ModelDisk | undefined;
+  readonly etcd: Etcd;
   digestOf(machine: Machine): string | undefined;
   /** The machines of this one's group, with itself. */
   group(): Machine[];
+  /** The size of its group that the command `quorum` assumes. By default, the number of machines. */
+  quorumSize(): number | undefined;
   /** Called just before the control API stops a program that is ready. */
   onReadyStop(): void;
   /** Called when the program starts. */
@@ -27,6 +34,8 @@ export interface Surroundings {
 export class Machine {
   readonly agent: FakeAgent;
   readonly slot: string;
+  readonly disk: ModelDisk | undefined;
+  readonly members: MachineMembers;
   /** The settings of the program's latest start, with the image that the machine then had. */
   started: RunProgram | undefined;
   isRunning = false;
@@ -52,6 +61,12 @@ export class Machine {
     this.agent = agent;
     this.slot = agent.id.slot;
     this.images = [agent.launched.config.image];
+    const { disk, etcd } = surroundings;
+    this.disk = disk;
+    this.members = new MachineMembers(disk, {
+      run: (command) => etcd.run(this, command),
+      leads: () => (['ready', 'unready'].includes(this.#life.state) ? etcd.leader === this.slot : undefined),
+    });
   }
 
   get isReady(): boolean {
@@ -78,7 +93,14 @@ export class Machine {
     this.#step({ kind: 'timer' });
     const [image] = this.images;
     const imageDigest = this.#surroundings.digestOf(this);
-    const status = { ...this.#life.status(nowMs), image, imageDigest, download: this.#download };
+    const ofMembers = this.agent.version && this.members.act(nowMs);
+    const status = {
+      ...this.#life.status(nowMs),
+      ...ofMembers,
+      image,
+      imageDigest,
+      download: this.#download,
+    };
     const fields: Partial<Report> = this.#isProgram
       ? { program: { ...status, metrics: {}, disk: this.#surroundings.usageOf(this) } }
       : {};
@@ -100,6 +122,7 @@ export class Machine {
       const isByOperator = command.kind === 'run-program' && command.desired?.isStopped;
       if (stops && wasReady && this.#isProgram && !isByOperator) this.#surroundings.onReadyStop();
       if (command.kind !== 'run-program') continue;
+      if (this.agent.version) await this.members.follow(command);
       this.#command = command;
       this.#step({ kind: 'command', command });
       const { next } = command;
@@ -148,6 +171,7 @@ export class Machine {
   }
 
   #endIfDue(): void {
+    if (this.#behaviour === 'etcd' && this.#surroundings.etcd.isObsolete(this.disk!)) this.crashProgram();
     const endsAfterMs = { crash: 0, 'crash late': 15_000, exit: 3_000 }[String(this.#behaviour)] ?? Infinity;
     const exit = { code: this.#behaviour === 'exit' ? 0 : 1, signal: null };
     if (this.#nowMs - this.#startedAtMs >= endsAfterMs)
@@ -156,6 +180,7 @@ export class Machine {
 
   /** Says why the check fails. */
   #check(): string | undefined {
+    if (this.started?.command === 'etcd') return this.#surroundings.etcd.check(this);
     const own = this.#behaviour;
     const group = this.#surroundings.group().map((machine) => machine.#behaviour);
     const actsAs = (behaviour: string) => (machine: Machine) =>
@@ -166,9 +191,8 @@ export class Machine {
     // Only an operator can undo this one, because an update must not stop the last ready node.
     if (own !== 'break others' && group.includes('break others')) return 'no quorum';
     const working = group.filter((each) => each !== undefined && each !== 'hang');
-    return own === 'quorum' && group.length > 0 && working.length * 2 <= group.length
-      ? 'no quorum'
-      : undefined;
+    const size = this.#surroundings.quorumSize() ?? group.length;
+    return own === 'quorum' && size > 0 && working.length * 2 <= size ? 'no quorum' : undefined;
   }
 
   #perform(output: LifeOutput): void {
@@ -196,6 +220,7 @@ export class Machine {
       this.started = { ...this.#command!, image: this.images[0] };
       this.#startedAtMs = this.#nowMs;
       this.#surroundings.onLaunch();
+      if (this.#behaviour === 'etcd' && !this.#surroundings.etcd.start(this)) this.crashProgram();
       this.#endIfDue();
     }
     this.#step({ kind: 'task-done' });
