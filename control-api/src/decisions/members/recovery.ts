@@ -84,16 +84,23 @@ export function recover(situation: MemberSituation): MemberDecision {
   );
 }
 
-/** Nobody knows how far the command of an open step has come. So the step ends with `leave`, and its node may then join again. */
+/** Nobody knows how far an open `join` has come. So its step ends with `leave`, and its node may then join again. */
+const resumedPhases = {
+  join: 'leave',
+  start: 'start',
+  leave: 'leave',
+  stop: 'forget',
+  forget: 'forget',
+} as const;
+
 function resumed(
   { member, phase }: NonNullable<MembershipRecord['step']>,
   now: number,
 ): MemberStep | undefined {
-  if (phase === 'start' || phase === 'settle') return undefined;
-  const hasLeft = phase === 'stop' || phase === 'forget';
+  if (phase === 'settle') return undefined;
   return {
     member,
-    phase: hasLeft ? 'forget' : 'leave',
+    phase: resumedPhases[phase],
     begunAtMs: now,
     sinceMs: now,
     wereReady: [],
