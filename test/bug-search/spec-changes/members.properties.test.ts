@@ -1,5 +1,5 @@
 /** Mixes changes of a group's members with cancellations, failing commands and deaths. The programs play the model in etcd.ts. */
-import { isUpdating } from '@skep/contract';
+import { isUpdating, type NodeView } from '@skep/contract';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { etcdSpec, type Trouble, troubles } from './etcd.ts';
@@ -49,6 +49,10 @@ interface Wanted {
   readonly version: number;
 }
 
+/** A node that has died several times counts as `crashing` for a while, even if its program is ready. */
+const readySlots = (nodes: readonly NodeView[]) =>
+  nodes.filter(({ program }) => program?.state === 'ready').map((node) => node.slot);
+
 class Model {
   readonly #lab: Lab;
   /** The specs that the control API has accepted, with the latest one first. */
@@ -91,8 +95,8 @@ class Model {
     const cluster = await api.getCluster({ params }).catch(ignoreRefusal);
     const { names = [], change } = cluster?.members?.db ?? {};
     if (names.length === 0) return;
-    const healthy = cluster!.nodes.filter(({ health }) => health === 'healthy').map((node) => node.slot);
-    if (names.every((name) => healthy.includes(name))) etcd.hasBeenReady = true;
+    const ready = readySlots(cluster!.nodes);
+    if (names.every((name) => ready.includes(name))) etcd.hasBeenReady = true;
     for (const [id, disk] of disks) {
       const name = world.launcher.volumes.get(id)?.slot;
       if (etcd.isObsolete(disk) && !names.includes(name!) && !change?.includes('`forget`'))
@@ -111,7 +115,6 @@ class Model {
     if (etcd.violations.length > 0) throw new Error(etcd.violations[0]);
   }
 
-  /** A machine runs its try in the second after it has got it, so the effect of the command may still follow the death. */
   #killVictim(): void {
     const living = this.#lab.living();
     const runner = living.values().find(({ members }) => members.openTry);
@@ -210,7 +213,7 @@ class Model {
       'The members in Skep': names,
       'The members in etcd': etcd.names,
       'The nodes': cluster.nodes.map((node) => node.slot),
-      'The healthy nodes': cluster.nodes.flatMap((node) => (node.health === 'healthy' ? node.slot : [])),
+      'The ready nodes': readySlots(cluster.nodes),
     };
     const wrong = Object.entries(lists).find(([, list]) => list.toSorted().join(' ') !== expected);
     return wrong && `${wrong[0]} are ${wrong[1].join(' ')}, and not ${expected}.`;
