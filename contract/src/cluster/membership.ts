@@ -6,8 +6,6 @@ import { SlotName } from './identity.ts';
 export const MEMBERS_WITHIN_MS = 60_000;
 /** Each command and each disk gets the whole list. */
 export const MAX_MEMBERS = 100;
-/** The name of the metric that the command `leader` gives. */
-export const LEADER_METRIC = 'isLeader';
 
 export const MemberCommand = z.enum(['join', 'leave', 'forget']);
 export type MemberCommand = z.infer<typeof MemberCommand>;

@@ -32,3 +32,6 @@ export function ownMetricsOf(node: Measured): Record<string, number | string> | 
     ? lastMetricsOf(node)
     : undefined;
 }
+
+/** The name of the metric that the command `leader` gives. */
+export const LEADER_METRIC = 'isLeader';

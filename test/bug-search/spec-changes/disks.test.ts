@@ -331,6 +331,19 @@ it('empties a disk in a fault only on request', async () => {
   await api.injectFault({ ...request, query: { emptyDisk: 'true' } });
 });
 
+it('needs no such request in a rehearsal, whose disks end with it', async () => {
+  const lab = await Lab.open('kubernetes');
+  onTestFinished(() => lab.close());
+  const { api } = lab;
+  await api.createCluster({
+    query: { owner: 'run' },
+    body: { name: params.cluster, ...specWith({}), run: { isRehearsal: true } },
+  });
+  await lab.pass(10);
+  const body = { kind: 'restart' as const, nodes: ['db-1'], disk: 'lose' as const };
+  expect(await api.injectFault({ params, body })).toMatchObject({ fault: body });
+});
+
 describe('a program with data in a VOLUME', () => {
   /** Only the programs of this image write to their VOLUME. */
   async function startWith(image: string) {

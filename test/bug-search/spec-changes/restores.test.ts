@@ -2,6 +2,7 @@
 import type { NewRestore } from '@skep/contract';
 import { EndUnconfirmed, type Launcher } from '@skep/control-api';
 import { expect, it, onTestFinished } from 'vitest';
+import { etcdSpec } from './etcd.ts';
 import { Lab, params } from './lab.ts';
 
 const zones = ['north-a', 'north-b', 'north-c'];
@@ -9,7 +10,7 @@ const specWith = (fields: object = {}) => ({ groups: { db: { count: 3, command: 
 const node = (slot: string) => ({ params: { ...params, slot } });
 
 /** Each node has the snapshot `snap-N`, and lies in a zone of its own. */
-async function start(fields: { count?: number; disk?: string } = {}) {
+async function start(fields: object = {}) {
   const lab = await Lab.open('aws');
   onTestFinished(() => lab.close());
   const { api } = lab;
@@ -168,6 +169,28 @@ it('keeps a stopped node stopped, and protects the disk that a node waits for', 
   await lab.pass(60);
   expect(await api.listNodes({ params })).toMatchObject([{ generation: 2, stop: 'complete' }]);
 });
+
+it('lets a member that moves with an empty disk leave and join', async () => {
+  const { lab, restore } = await start(etcdSpec({}).groups.db);
+  await restore([{ slot: 'db-2', from: null, zone: 'north-a' }]);
+  await lab.pass(60);
+  expect(lab.etcd.changes).toEqual(['leave db-2', 'join db-2']);
+  expect([lab.etcd.names.toSorted(), lab.etcd.violations]).toEqual([['db-1', 'db-2', 'db-3'], []]);
+});
+
+it.each([true, false])(
+  'keeps the members through a restore of the whole group (with data: %s)',
+  async (hasData) => {
+    const { lab, api, restore, all } = await start(etcdSpec({}).groups.db);
+    // The restore creates vol-4 to vol-6.
+    for (const number of hasData ? [1, 2, 3] : [])
+      lab.disks.set(`vol-${number + 3}`, lab.disks.get(`vol-${number}`)!);
+    await restore(all);
+    await lab.pass(30);
+    expect((await api.getCluster({ params })).members).toEqual({ db: { names: ['db-1', 'db-2', 'db-3'] } });
+    expect(lab.etcd.changes).toEqual([]);
+  },
+);
 
 it('moves a node out of a failed zone only by force', async () => {
   const { lab, api, restore, cutOff, running, disks } = await start();

@@ -73,9 +73,10 @@ async function redeploy(context: Context, text: string | undefined, flags: Redep
   if (nodes === 'all') throw usageError('This would stop the whole cluster at once. Name the nodes.');
   const { slots } = await selectNodes(context, target, nodes!);
   if (flags.emptyDisk) await confirmEmptying(context, target, slots, flags);
+  if (flags.force) return replaceAtOnce(context, target, slots, flags);
   const { members = {} } = await target.api.getCluster({ params: { cluster: target.cluster } });
   const hasOtherMembers = (slot: string) => members[prefixOf(slot)]?.names.some((name) => name !== slot);
-  if (flags.force || !slots.some(hasOtherMembers)) return replaceAtOnce(context, target, slots, flags);
+  if (!slots.some(hasOtherMembers)) return replaceAtOnce(context, target, slots, flags);
   return rollOut(context, target, { nodes: slots, emptyDisk: true }, flags);
 }
 

@@ -55,7 +55,9 @@ export function recover(situation: MemberSituation): MemberDecision {
   if (!commandsOf(state, group))
     return done(isFounding && unread.length === 0 ? put.membership(founding) : remove('memberships', group));
   if (records.length === 0 && unread.length > 0) return returnOf(situation, unread[0]!);
-  if (records.length === 0 && isFounding) return done(put.membership(founding));
+  // After a restore, even empty disks found no new group.
+  if (records.length === 0)
+    return done(put.membership(isFounding ? founding : defined({ ...founding, founders: undefined })));
 
   const [latest] = [...records, row]
     .filter(({ members }) => members)

@@ -1,7 +1,7 @@
 /** The view of a cluster of programs: their traffic, a timeline with one row per node, and a node's log. */
 
 import { agentLinesOf, bundleLinesOf } from '@skep/contract/cluster/log-lines';
-import { LEADER_METRIC } from '@skep/contract/cluster/membership';
+import { LEADER_METRIC } from '@skep/contract/cluster/node-figures';
 import { runsProgram } from '@skep/contract/cluster/roles';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
 import {
