@@ -65,6 +65,20 @@ it('a rehearsal fails an etcd whose `leave` does nothing, and names the step', a
   expect(code).toBe(1);
 });
 
+it('a timeline’s `join` and `leave` run the commands, and a selector finds the leader', async () => {
+  const { runWith } = await copyExample('members', 'store-rehearsal.yaml');
+  const hasMembers = (count: number) =>
+    `test $(etcdctl member list | grep -c ', started, .*false$') = ${count}`;
+  const timeline = [
+    { at: '1s', join: { group: 'db', count: 2 } },
+    { at: '3s', leave: { highest: 'db.isLeader' } },
+    { at: 'end', script: hasMembers(4) },
+  ];
+  expect(await runWith({ update: undefined, loseDisk: undefined, timeline })).toMatchObject({
+    verdict: 'passed',
+  });
+});
+
 it.each(['store-rehearsal.yaml', 'sentinel/rehearsal.yaml', 'nats/rehearsal.yaml'])(
   'the example %s goes 3, 5, 3',
   async (file) => {

@@ -7,7 +7,7 @@ import { examples } from './examples.ts';
 import { type DiskRunner, openProject, patiently } from './kept-data.ts';
 
 const WRITER = `touch $SKEP_DATA/acknowledged; n=0; while sleep 0.1; do n=$((n + 1)); member=db-$((n % 5 + 1)); key=key-$SKEP_INCARNATION-$n
-grep -qw $member /etc/hosts || continue
+grep -qw $member $SKEP_NODES || continue
 etcdctl --endpoints $member:2379 --dial-timeout 1s --command-timeout 1s put $key x >/dev/null 2>&1 && echo $key >>$SKEP_DATA/acknowledged; done`;
 /** Prints the number of acknowledged keys, and then those that a member lacks. */
 const lostOn = (member: string) => `cd $SKEP_DATA; sort acknowledged >written

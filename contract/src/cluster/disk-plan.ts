@@ -77,7 +77,14 @@ export function planDisks(situation: DiskSituation): DiskPlan | { readonly refus
   if (withData.length > 0) {
     const aged = withData.map(({ slot, createdAtMs }) => `${slot} (${describeAge(nowMs - createdAtMs)} old)`);
     const isRunning = withData.some(({ state }) => state === 'unknown-machine');
-    const way = isRunning ? `\`skep down --cluster ${spec.name} --delete-disks\`` : deletion(found);
+    // Any disk of a group with `members` may bring the old members back.
+    const groupsOfMembers = new Set(
+      found.map(({ slot }) => prefixOf(slot)).filter((group) => spec.groups?.[group]?.members),
+    );
+    const inTheWay = disks.filter(
+      (disk) => found.includes(disk) || (disk.state === 'unused' && groupsOfMembers.has(prefixOf(disk.slot))),
+    );
+    const way = isRunning ? `\`skep down --cluster ${spec.name} --delete-disks\`` : deletion(inTheWay);
     // The data of another project is not the user's to give up.
     const advice = foreign.length > 0 ? '' : ` To start empty instead, run ${way} before you start them.`;
     notes.push(`These nodes get their earlier disks, with the data: ${shortList(aged)}.${advice}`);

@@ -59,7 +59,9 @@ def leads() -> None:
 
 def add() -> None:
     """For the workload. Each value is a subject of one stream."""
-    require(ask("$JS.API.STREAM.CREATE.values", {"name": "values", "subjects": ["values.*"], "num_replicas": 3}))
+    require(
+        ask("$JS.API.STREAM.CREATE.values", {"name": "values", "subjects": ["values.*"], "num_replicas": 3})
+    )
     require(ask(f"values.{os.environ['SKEP_VALUE']}", 1))
 
 

@@ -98,7 +98,9 @@ def mount_safely(root: str, name: str) -> Path:
     target.mkdir(parents=True)
     source = f"/proc/self/fd/{folder}"
     try:
-        subprocess.run(["mount", "--no-canonicalize", "--bind", source, target], pass_fds=[folder], check=True)
+        subprocess.run(
+            ["mount", "--no-canonicalize", "--bind", source, target], pass_fds=[folder], check=True
+        )
     except subprocess.CalledProcessError:
         target.rmdir()
         raise
@@ -114,7 +116,9 @@ def with_volumes(image: str, options: list[str], volumes: dict[str, str]) -> lis
         return options
     if "/data" in volumes:
         options = [option for option in options if ",target=/data/" not in option]
-    sources = {target: source for source, target in re.findall(r"source=([^,]+),target=(\S+)", " ".join(options))}
+    sources = {
+        target: source for source, target in re.findall(r"source=([^,]+),target=(\S+)", " ".join(options))
+    }
     root = "/skep-disk" if "/skep-disk" in sources else "/skep-slot"
     docker(
         *["run", "--pull", "never", "--rm", "--no-healthcheck", *options],
@@ -122,7 +126,10 @@ def with_volumes(image: str, options: list[str], volumes: dict[str, str]) -> lis
         *[word for pair in volumes.items() for word in pair],
     )
     mounts = {path: mount_safely(sources[root], name) for path, name in volumes.items()}
-    return [*options, *[f"--mount=type=bind,source={source},target={path}" for path, source in mounts.items()]]
+    return [
+        *options,
+        *[f"--mount=type=bind,source={source},target={path}" for path, source in mounts.items()],
+    ]
 
 
 class Images:

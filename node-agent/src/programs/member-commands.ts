@@ -69,7 +69,8 @@ export class MemberCommands {
       ...output.split('\n').filter(Boolean),
     ];
     for (const line of lines) log.info('output', { line: `skep: ${line}` });
-    this.result = defined({ id, problem: problem && printable(`${problem} ${output}`.trim().slice(0, 700)) });
+    const printed = output && ` It printed “${output}”.`;
+    this.result = defined({ id, problem: problem && printable(problem + printed).slice(0, 700) });
     reportNow();
   }
 

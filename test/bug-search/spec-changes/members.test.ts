@@ -46,6 +46,38 @@ it('keeps a node whose `leave` fails, and stops the update with the output', asy
   expect(launches).toEqual([]);
 });
 
+it('keeps the disk of a member whose `leave` fails, and says so', async () => {
+  const { lab, api, etcd, apply } = await start({ count: 3 });
+  etcd.troubleOf = () => 'fails';
+  await api.startUpdate({ params, body: { nodes: 'db-2', emptyDisk: true } });
+  expect(await lab.finish()).toMatchObject({
+    state: 'failed',
+    message: expect.stringMatching(/^`leave`.*db-2 keeps running/),
+  });
+  etcd.troubleOf = () => undefined;
+  expect(await apply({ count: 4 })).toMatchObject({ state: 'complete' });
+  expect(etcd.changes).toEqual(['join db-4']);
+});
+
+it.each(['db-1', 'db-3'])(
+  'founds a new group if only the disk of %s is left, which has left the old one',
+  async (slot) => {
+    const { lab, api, health, members } = await start({ count: 3 });
+    await api.removeNode(node(slot));
+    await lab.pass(20);
+    await api.deleteCluster({ params });
+    await lab.pass(20);
+    const { volumes } = lab.world.launcher;
+    for (const [key, volume] of volumes) if (volume.slot !== slot) volumes.delete(key);
+    const [kept] = volumes.keys();
+    await api.applySpec({ params, body: etcdSpec({ count: 2 }) });
+    await lab.pass(40);
+    expect(await health()).toEqual({ 'db-1': 'healthy', 'db-2': 'healthy' });
+    expect(await members()).toEqual(['db-1', 'db-2']);
+    expect(volumes.has(kept!)).toBe(true);
+  },
+);
+
 it('stalls if `leave` fails after its effect, and goes on with the next apply', async () => {
   const { etcd, apply, health } = await start({ count: 3 });
   etcd.troubleOf = () => 'acts and fails';

@@ -1,6 +1,6 @@
-import type { ClusterView, Disk } from '@skep/contract';
+import type { ClusterView, Disk, NodeView } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { describeNewerAmi, describeUnusedDisks } from './live-state.ts';
+import { describeNewerAmi, describeTroubles, describeUnusedDisks } from './live-state.ts';
 
 const cluster = { name: 'bees', newerAmi: { id: 'ami-2', slots: ['db-1'] } } as unknown as ClusterView;
 
@@ -23,4 +23,20 @@ it('does not say that a node gets a disk again that a restore has left over', ()
     expect.stringMatching(/restore.*: db-2 of mq.* db-3 of mq\. No node/),
   ]);
   expect(describeUnusedDisks(disks.slice(1))).toHaveLength(1);
+});
+
+it('says that a group has no leader only if all its nodes have answered', () => {
+  const troublesWith = (...answers: (boolean | undefined)[]) =>
+    describeTroubles(
+      answers.map(
+        (isLeader, at) =>
+          ({
+            slot: `db-${at + 1}`,
+            group: 'db',
+            program: isLeader === undefined ? {} : { leader: { isLeader } },
+          }) as NodeView,
+      ),
+    );
+  expect(troublesWith(false, false)).toEqual([expect.stringContaining('No node of db leads')]);
+  expect([...troublesWith(false, true), ...troublesWith(false, undefined)]).toEqual([]);
 });

@@ -180,8 +180,16 @@ export function describeTroubles(nodes: readonly NodeView[]): string[] {
     ...unlaunched,
     ...nodes.flatMap(describeDiskTroubles),
     ...unready,
+    ...describeLeaderless(nodes),
     ...recovered,
   ].slice(0, MAX_SHOWN_NODES);
+}
+
+/** A `leader` with a typo answers no on every node. */
+function describeLeaderless(nodes: readonly NodeView[]): string[] {
+  return [...Map.groupBy(nodes, ({ group }) => group)]
+    .filter(([, own]) => own.every(({ program }) => program?.leader?.isLeader === false))
+    .map(([group]) => `No node of ${group} leads now. If that lasts, try its \`leader\` with \`skep exec\`.`);
 }
 
 function describeOutage(nodes: readonly NodeView[]): string[] {

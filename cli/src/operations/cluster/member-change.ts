@@ -17,7 +17,7 @@ export function requireMembersWell(
   before: MembersView | undefined,
 ): void {
   if (failure === undefined || (!isStalled && failure.atMs === before?.failure?.atMs)) return;
-  const message = failure.message.split('\n').map(printable).join('\n');
+  const message = printable(failure.message);
   throw new CliError('member-change-failed', exitCodes.failed, message, { details: { failure } });
 }
 

@@ -36,6 +36,10 @@ function recordOn(
   return input.slotsWithDisks?.includes(slot.slot) ? unreadable : 'empty';
 }
 
+/** The last record on the disk of a member that has left is that of its own step. */
+const hasLeft = (slot: string, { step }: MembershipRecord): boolean =>
+  step?.member === slot && step.phase === 'leave';
+
 export function recover(situation: MemberSituation): MemberDecision {
   const { state, row, nodes, input, now } = situation;
   const { group } = row;
@@ -54,10 +58,16 @@ export function recover(situation: MemberSituation): MemberDecision {
   );
   if (!commandsOf(state, group))
     return done(isFounding && unread.length === 0 ? put.membership(founding) : remove('memberships', group));
-  if (records.length === 0 && unread.length > 0) return returnOf(situation, unread[0]!);
-  // After a restore, even empty disks found no new group.
-  if (records.length === 0)
-    return done(put.membership(isFounding ? founding : defined({ ...founding, founders: undefined })));
+  const hasMemberData = found
+    .entries()
+    .some(([slot, record]) => typeof record === 'object' && !hasLeft(slot, record));
+  if (!hasMemberData && unread.length > 0) return returnOf(situation, unread[0]!);
+  const empty = nodes.flatMap(({ slot }) => (found.get(slot.slot) === 'empty' ? slot : []));
+  if (!hasMemberData && empty.length > 0) {
+    const { founders, ...fresh } = foundedBy(state.about, empty, now);
+    // After a restore, even empty disks found no new group.
+    return done(put.membership(row.recovery!.mayFound ? { ...fresh, founders } : fresh));
+  }
 
   const [latest] = [...records, row]
     .filter(({ members }) => members)

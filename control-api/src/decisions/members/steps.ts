@@ -268,12 +268,12 @@ function afterLeave(
   if (node !== undefined && isMember(situation, node) && isWell(node)) {
     // Even the last try may have removed the member, so only a later check shows that it has not.
     if (!isWellSince(node, step.last?.atMs ?? step.sinceMs)) return undefined;
-    return fail(situation, step, `${problem}\n${step.member} keeps running, and is still a member.`, {
+    return fail(situation, step, `${problem} ${step.member} keeps running, and is still a member.`, {
       changes: [stays(node)],
     });
   }
   const advice = `Skep cannot tell whether ${step.member} is still a member, and changes no other. Correct the cause, and repeat your command. For a group without a quorum, add --force.`;
-  return fail(situation, step, `${problem}\n${advice}`, {}, { ...step, stalledAtMs: now });
+  return fail(situation, step, `${problem} ${advice}`, {}, { ...step, stalledAtMs: now });
 }
 
 const stays = ({ slot }: JudgedNode) => put.slot(defined({ ...slot, departure: undefined }));
@@ -301,7 +301,7 @@ function afterForget(
   return fail(
     situation,
     step,
-    `${problem}\n${step.member} has left. Correct the cause, and run that command with \`skep exec\`.`,
+    `${problem} ${step.member} has left. Correct the cause, and run that command with \`skep exec\`.`,
   );
 }
 
@@ -326,7 +326,7 @@ function awaitOthers(situation: MemberSituation, step: MemberStep): MemberDecisi
     : 0;
   if (!isLate(sinceMs, { ...timing, deadlineMs: readyWithinMs + healingMs })) return undefined;
   const message =
-    `Since ${member} has stopped, ${shortList(troubled.map(({ slot }) => slot.slot))} had no successful check for ${formatTime(readyWithinMs)}: ${describeNode(troubled[0]!)}\n` +
+    `Since ${member} has stopped, ${shortList(troubled.map(({ slot }) => slot.slot))} had no successful check for ${formatTime(readyWithinMs)}: ${describeNode(troubled[0]!)} ` +
     `\`leave\` has exited with 0, but may not have removed ${member}. To bring it back with its disk, run \`skep nodes add ${member} --force\`.`;
   return fail(situation, step, message);
 }
@@ -339,7 +339,7 @@ function fail(
   work: Partial<Decided<unknown>> = {},
   stalled?: MemberStep,
 ): MemberDecision {
-  const message = undoes === undefined ? problem : `${undoes}\n${problem}`;
+  const message = undoes === undefined ? problem : `${undoes} ${problem}`;
   const data = { message, members: situation.row.members!.join(' ') };
   const events: DecidedEvent[] = [{ kind: 'member-change-failed', ...eventOf(situation, member), data }];
   return commit(

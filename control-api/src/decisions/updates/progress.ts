@@ -141,6 +141,7 @@ function nextRecord(seen: Observation): NodeRecord {
     return record.phase === 'starting' ? { ...record, sinceMs: seen.now } : record;
   // The node could not leave.
   if (record.phase === 'removed') return enter(record, { slot: record.slot, phase: 'to-remove' });
+  if (record.phase === 'starting' && record.generation > node.slot.generation) return pending(record, node);
   if (node.slot.desired?.isStopped) return record.phase === 'done' ? record : idle(record);
   if (remedyOf(state, update, node.machine) !== undefined) return pending(record, node);
   if (record.phase === 'pending') return nextOfPending(record, seen);
