@@ -36,10 +36,22 @@ function messageParts(endpoints: Record<string, current.Endpoint>, side: 'body' 
   return new Set(parts);
 }
 
+/** The new parts, without those inside a new field. */
+function addedParts(parts: Iterable<string>, old: ReadonlySet<string>): Set<string> {
+  const added = [...parts].filter((part) => !old.has(part));
+  const isInside = (part: string, field: string) =>
+    ['.', '=', ' is strict'].some((mark) => part.startsWith(field + mark));
+  return new Set(added.filter((part) => !added.some((field) => isInside(part, field))));
+}
+
 it('an agent sends nothing that the old control API would reject', { tags: ['slow'] }, async () => {
   const old = messageParts((await importOld('api/agent-endpoints.ts')).agentEndpoints, 'body');
   expect(old).toContain('report.program.state=ready');
-  expect([...messageParts(agentEndpoints, 'body').difference(old)]).toEqual([]);
+  // It ignores a new field, but would reject a new value of a field that it knows.
+  expect(old).not.toContain('report.program is strict');
+  expect(addedParts(messageParts(agentEndpoints, 'body'), old)).toEqual(
+    new Set(['imageDigest', 'membership', 'leader'].map((name) => `report.program.${name}`)),
+  );
 });
 
 it('the control API ignores each unknown field of an agent', () => {
@@ -50,8 +62,15 @@ it('each new part of a command is in the table, so an old agent never gets it', 
   tags: ['slow'],
 }, async () => {
   const old = messageParts((await importOld('api/agent-endpoints.ts')).agentEndpoints, 'response');
-  const withheld = Object.keys(current.addedFields).map((name) => `report.commands(run-program).${name}`);
-  expect(messageParts(agentEndpoints, 'response').difference(old)).toEqual(
+  // `volumes` belongs to the launch of a machine.
+  const commandFieldsOf: Record<string, string[]> = {
+    members: ['membership', 'memberRun', 'isLeaving'],
+    volumes: [],
+  };
+  const withheld = Object.keys(current.addedFields)
+    .flatMap((name) => commandFieldsOf[name] ?? name)
+    .map((name) => `report.commands(run-program).${name}`);
+  expect(addedParts(messageParts(agentEndpoints, 'response'), old)).toEqual(
     new Set([
       'health.build',
       // An old agent ignores this, and keeps the PATH that it has always had.
@@ -63,8 +82,9 @@ it('each new part of a command is in the table, so an old agent never gets it', 
 
 it('each new field of a spec is in the table, so it raises the format', { tags: ['slow'] }, async () => {
   const old = new Set(partsOf((await importOld('index.ts')).ClusterSpec));
-  const added = partsOf(current.ClusterSpec).filter((part) => !old.has(part));
-  expect(added).toEqual(Object.keys(current.addedFields).map((name) => `.groups.${name}`));
+  expect(addedParts(partsOf(current.ClusterSpec), old)).toEqual(
+    new Set(Object.keys(current.addedFields).map((name) => `.groups.${name}`)),
+  );
 });
 
 it('no new default changes a spec, its nodes or its stored settings', { tags: ['slow'] }, async () => {

@@ -3,8 +3,15 @@
  * exits, and its data can never run again.
  */
 import type { MemberRun } from '@skep/contract';
-import type { Machine } from './machine.ts';
 import type { ModelDisk, Outcome } from './machine-members.ts';
+
+/** The part of a machine that this model needs. */
+interface Machine {
+  readonly slot: string;
+  readonly disk: ModelDisk | undefined;
+  readonly isRunning: boolean;
+  readonly members: { readonly variables: Readonly<Record<string, string>> };
+}
 
 interface Member {
   readonly name: string;
