@@ -117,7 +117,7 @@ export const options: Table = {
   sampleIntervalMs: [{ sampleInterval: '400ms' }, { sampleInterval: '3s' }],
   waitFor: 'The store never finishes. ../evidence.properties.test.ts has programs that do.',
   content: NO_PROGRAMS,
-  ...withReason(REHEARSED, 'update rollback'),
+  ...withReason(REHEARSED, 'update rollback loseDisk'),
   ...withReason(IN_ALL, 'cluster timeline expect'),
   ...withReason(
     NO_VERDICT,
