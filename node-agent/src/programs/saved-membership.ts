@@ -1,6 +1,6 @@
 /**
- * Keeps the record of a node's group on its disk, and gives the program the variables that follow from it. A disk that has once said
- * "founded" never founds again, whatever the control API says.
+ * Keeps the record of a node's group on its disk, and gives the program the variables that follow from it. Once the disk records that
+ * the group is founded, `SKEP_FOUNDING` stays 0, even if the control API sends another value.
  */
 import type { RunProgram } from '@skep/contract';
 import { MembershipRecord } from '@skep/contract/cluster/membership';
