@@ -120,9 +120,10 @@ function commandSections(program: Command): string {
 }
 
 function endpointItem(name: EndpointName): string {
-  const { method, path, access, summary, query, body, status }: Endpoint = endpoints[name];
+  const { method, path, access, adminSwitch, summary, query, body, status }: Endpoint = endpoints[name];
   const usualAccess = method === 'GET' ? 'viewer' : 'admin';
   const facts = access === usualAccess ? [] : [`Access: ${access}.`];
+  if (adminSwitch) facts.push(`Only an admin may set ${code(adminSwitch)}.`);
   if (query) facts.push(`Query: ${Object.keys(query.shape).map(code).join(', ')}.`);
   const bodyName = typeof body === 'string' ? body : body?.meta()?.id;
   if (bodyName) facts.push(`Body: ${code(bodyName)}.`);

@@ -107,6 +107,15 @@ export const commandGroups: Readonly<Record<string, Readonly<Record<string, Comm
       description: "Show a cluster's events (with --json, one object per line)",
       load: async () => (await import('./commands/cluster/events.ts')).eventsCommand,
     },
+    tokens: {
+      description: 'Create, list, rotate and revoke the named tokens of a team',
+      load: async () => (await import('./commands/cluster/tokens.ts')).tokensCommand,
+    },
+    audit: {
+      usage: '[options]',
+      description: 'Show who has changed something, has entered a node or was refused',
+      load: async () => (await import('./commands/cluster/audit.ts')).auditCommand,
+    },
     aws: {
       description: 'Price, deploy, reach and destroy a cluster on AWS',
       load: async () => (await import('./commands/aws/aws.ts')).awsCommand,

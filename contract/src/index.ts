@@ -1,6 +1,8 @@
+export * from './api/access-endpoints.ts';
 export * from './api/agent-endpoints.ts';
 export * from './api/api-client.ts';
 export * from './api/api-error.ts';
+export * from './api/audit-words.ts';
 export * from './api/build-endpoints.ts';
 export * from './api/client.ts';
 export * from './api/endpoint.ts';
@@ -11,6 +13,7 @@ export * from './api/problem.ts';
 export * from './api/search-endpoints.ts';
 export * from './api/server-sent-events.ts';
 export * from './api/study-endpoints.ts';
+export * from './api/token-roles.ts';
 export * from './api/upload-parts.ts';
 export * from './api/watch-endpoints.ts';
 export * from './aws/ipv4.ts';

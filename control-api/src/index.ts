@@ -2,10 +2,11 @@
  * Exports for embedding the control API. Persistent stores and real launchers have their own entry points.
  */
 
+export type { TokenSecrets } from './access/tokens.ts';
 export { ClusterRecord } from './clusters/cluster-record.ts';
 export { Clusters } from './clusters/clusters.ts';
 export { Orders } from './clusters/orders.ts';
-export { readNameRow } from './clusters/stored-rows.ts';
+export { listNameRows, readNameRow } from './clusters/stored-rows.ts';
 export {
   type ControlApi,
   type ControlApiComponents,

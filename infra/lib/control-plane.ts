@@ -177,6 +177,7 @@ export class ControlPlane extends Construct {
             SKEP_STATE_DIRECTORY: '/data',
             SKEP_RESULTS_BUCKET: this.state.bundles.bucketName,
             SKEP_REVISION: this.revision,
+            SKEP_STACK: stack.stackName,
             SKEP_NAME: this.name,
             AWS_REGION: stack.region,
           },

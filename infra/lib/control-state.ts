@@ -47,10 +47,17 @@ export class ControlState extends Construct {
     this.identity = this.#secret('Identity', 'seed', 'Seed for the keys and certificate of the control API');
   }
 
-  /** Allows reading and writing the table, and the bucket's studies and uploads. Allows reading the secrets. */
+  /** Allows reading and writing the table, and the bucket's studies and uploads. Allows reading the secrets, and rotating the admin's. */
   grantUse(grantee: iam.IGrantable): void {
     this.grantRows(grantee);
     this.adminToken.grantRead(grantee);
+    grantee.grantPrincipal.addToPrincipalPolicy(
+      new iam.PolicyStatement({
+        sid: 'RotateAdminToken',
+        actions: ['secretsmanager:PutSecretValue'],
+        resources: [this.adminToken.secretArn],
+      }),
+    );
     this.identity.grantRead(grantee);
     const files = controlApiKeys.map((keys) => this.bundles.arnForObjects(keys));
     for (const arn of files) acknowledgeWildcard(grantee, arn, 'The control API names these files.');

@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { listNameRows } from '@skep/control-api';
 import { serverIdentity } from '@skep/control-api/certificate';
 import { SqliteStore } from '@skep/control-api/stores/sqlite';
 import type { Host } from '@skep/host';
@@ -31,6 +32,18 @@ export async function openDirectory(host: Host, env: Environment): Promise<Home>
     ...(name && { tls: { name, identity: await serverIdentity(tlsSeed(), name) } }),
     adminToken: secretFile(host, adminTokenFile),
     viewerToken: secretFile(host, viewerTokenFile),
+    tokenSecrets: {
+      refreshMs: 1_000,
+      remedy: `put 32 new characters into ${adminTokenFile}, and wait five seconds`,
+      read: async () => ({
+        admin: secretFile(host, adminTokenFile),
+        viewer: secretFile(host, viewerTokenFile),
+      }),
+      write: {
+        admin: async (token) => writeAtomic(adminTokenFile, token),
+        viewer: async (token) => writeAtomic(viewerTokenFile, token),
+      },
+    },
     masterSecret: Buffer.from(secretFile(host, join(directory, 'master-secret')), 'hex'),
     isShared: false,
     tokenFiles: { adminTokenFile, viewerTokenFile },
@@ -38,7 +51,7 @@ export async function openDirectory(host: Host, env: Environment): Promise<Home>
       if (requested !== 0 || !existsSync(portFile)) return requested;
       // Reuse the previous port only if agents may know it. Otherwise a new port is safer, because another
       // program may have taken the previous one.
-      const isKept = (await store.list('name/')).length > 0 || (await hasMachines());
+      const isKept = (await listNameRows(store)).length > 0 || (await hasMachines());
       return isKept ? Number(readFileSync(portFile, 'utf8')) : requested;
     },
     onListening: (port) => writeAtomic(portFile, String(port)),

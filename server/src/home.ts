@@ -3,13 +3,14 @@
  * table and secrets of an AWS deployment.
  */
 
-import type { Journal, Store } from '@skep/control-api';
+import type { Journal, Store, TokenSecrets } from '@skep/control-api';
 import type { ServerIdentity } from '@skep/host';
 
 export interface Home {
   readonly store: Store & Journal;
   readonly adminToken: string;
   readonly viewerToken: string;
+  readonly tokenSecrets: TokenSecrets;
   readonly masterSecret: Uint8Array;
   /** The TLS key, certificate and server name. Set if machines connect over TLS. */
   readonly tls?: { readonly identity: ServerIdentity; readonly name: string };

@@ -9,11 +9,14 @@ import type { ControlApi } from '@skep/control-api';
 const BASE_URL = 'http://control-api.invalid';
 const remote = { host: '127.0.0.1', port: 0 };
 
-export function inProcessClient(api: Pick<ControlApi, 'handler'>, token: string): ApiClient {
+/** Each request waits for `started`. The audit record shows it under `name`. */
+export function inProcessClient(started: Promise<ControlApi>, name: string, isAudited = true): ApiClient {
   return createApiClient({
     baseUrl: BASE_URL,
-    token,
-    fetch: async (url, { method, headers, body }) =>
-      api.handler(new Request(url, { method, headers, ...(body !== undefined && { body }) }), remote),
+    async fetch(url, { method, headers: given, body }) {
+      const api = await started;
+      const headers = { ...given, authorization: `Bearer ${api.ownToken(name, isAudited)}` };
+      return api.handler(new Request(url, { method, headers, ...(body !== undefined && { body }) }), remote);
+    },
   });
 }

@@ -25,6 +25,8 @@ export interface Runner {
   readonly imageBuilder?: ImageBuilder | undefined;
   /** Absent if the runner runs no programs. */
   readonly secretStore?: SecretStore;
+  /** Set if the platform keeps the admin's token, and mounts it as a file that cannot be written. */
+  readonly adminSecret?: { readonly remedy: string; write(token: string): Promise<void> };
   /** True if the nodes may have another architecture than the control API. */
   readonly mixesArchitectures?: boolean;
   /** Overrides the join timeout for machines that start more slowly than processes or containers. */
@@ -188,6 +190,10 @@ async function kubernetesRunner(host: Host, { env }: RunnerOptions): Promise<Run
     slowMachines: true,
     adoptDisks: adoptClaims(launcher.api, settings.release),
     secretStore: launcher.secretStore,
+    adminSecret: {
+      remedy: `put 32 new characters into the key token of the Secret ${settings.release}, and wait two minutes`,
+      write: (token) => launcher.api.patch(`secrets/${settings.release}`, { data: { token: btoa(token) } }),
+    },
     mixesArchitectures: true,
     installation,
     start: () => launcher.start(),

@@ -27,6 +27,8 @@ import { Uploads } from '../../control-api/src/seedbox/uploads.ts';
 import { MemoryLauncher } from '../../control-api/src/testing/memory-launcher.ts';
 
 export const ADMIN_TOKEN = 'admin-token-of-the-fuzzer';
+/** Stands for the operator's token of each fixture. */
+export const OPERATOR_TOKEN = 'operator-token-of-the-fuzzer';
 export const remote = { host: '127.0.0.1', port: 1 };
 const PORT = 7700;
 const MAX_SLOTS = 200;
@@ -56,6 +58,8 @@ export interface Fixture {
   readonly infoHash: string;
   readonly ticket: string;
   readonly signInCode: string;
+  /** By handler, the secret of a token with the role operator. */
+  readonly operatorTokens: ReadonlyMap<HttpHandler, string>;
   /** An unused disk of `programApi`. */
   readonly disk: string;
 }
@@ -175,7 +179,23 @@ async function populate(
   await client.runScript({ params: { ...params, test: the.testRun.id }, body: examples.runScript.body });
   await client.injectFault({ params, body: the.fault.fault });
   const { code: signInCode } = await client.createSignInCode({});
-  return { world, clusterApi, seedboxApi, programApi, agent, infoHash, ticket, signInCode, disk };
+  const operatorTokens = new Map<HttpHandler, string>();
+  for (const handler of [clusterApi, seedboxApi, programApi]) {
+    const body = { name: parameterExamples.tokenName, role: 'operator' } as const;
+    operatorTokens.set(handler, (await clientOf(handler).createToken({ body })).token);
+  }
+  return {
+    world,
+    clusterApi,
+    seedboxApi,
+    programApi,
+    agent,
+    infoHash,
+    ticket,
+    signInCode,
+    operatorTokens,
+    disk,
+  };
 }
 
 function clientOf(handler: HttpHandler): ApiClient {

@@ -22,6 +22,8 @@ export interface Pass {
   readonly args: readonly string[];
   /** Sets all path parameters to their examples, so that requests name existing resources. */
   readonly pinsPaths?: boolean;
+  /** @default ADMIN_TOKEN */
+  readonly token?: string;
   /** Lets operations see each other's changes. */
   readonly sharesState?: boolean;
 }
@@ -59,7 +61,8 @@ export async function fuzz(passes: readonly Pass[]): Promise<FuzzResult> {
 }
 
 /** Resolves with the output if the pass fails. */
-async function run({ args, pinsPaths }: Pass, url: string, directory: string): Promise<string | undefined> {
+async function run(pass: Pass, url: string, directory: string): Promise<string | undefined> {
+  const { args, pinsPaths, token = ADMIN_TOKEN } = pass;
   const config = await readFile(join(import.meta.dirname, 'schemathesis.toml'), 'utf8');
   await writeFile(join(directory, 'schemathesis.toml'), config + (pinsPaths ? pinnedPaths() : ''));
   // A proxy from the environment must not receive the requests.
@@ -67,7 +70,7 @@ async function run({ args, pinsPaths }: Pass, url: string, directory: string): P
   return new Promise((resolve) =>
     execFile(
       join(environment, 'bin/schemathesis'),
-      ['run', url, '--no-color', '--header', `Authorization: Bearer ${ADMIN_TOKEN}`, ...args],
+      ['run', url, '--no-color', '--header', `Authorization: Bearer ${token}`, ...args],
       { cwd: directory, env, maxBuffer: 2 ** 26 },
       (error, output) => resolve(error ? `${output}\n${error.message}` : undefined),
     ),

@@ -1,4 +1,6 @@
+import { endpoints } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
+import { OPERATOR_TOKEN } from './fixture.ts';
 import { fuzz } from './fuzz.ts';
 
 /** A copy needs an admin and a node at the same time, but the fuzzer sends one request after another. See copy-handlers.test.ts. */
@@ -20,5 +22,15 @@ describe('Schemathesis', { timeout: 240_000 }, () => {
     const { findings, unreached } = await fuzz([{ args, pinsPaths: true }]);
     expect(findings.join('\n')).toBe('');
     expect(unreached.toSorted()).toEqual(copies);
+  });
+
+  it('reaches the operations of an operator with that role, and none of an admin or an agent', async () => {
+    const args = ['--phases', 'examples,fuzzing', '--max-examples', '5', '--seed', '2'];
+    const { findings, unreached } = await fuzz([{ args, pinsPaths: true, token: OPERATOR_TOKEN }]);
+    expect(findings.join('\n')).toBe('');
+    const named = (...kinds: string[]) =>
+      Object.entries(endpoints).flatMap(([name, { access }]) => (kinds.includes(access) ? [name] : []));
+    expect(unreached).toEqual(expect.arrayContaining(named('admin', 'agent')));
+    expect(named('operator').filter((name) => unreached.includes(name as never))).toEqual([]);
   });
 });

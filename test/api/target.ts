@@ -16,7 +16,7 @@ import * as the from '@skep/contract/openapi/schema-examples';
 import { HISTORY_FILE } from '@skep/contract/study/history';
 import { StudyService } from '@skep/experiments/study';
 import type { Host } from '@skep/host';
-import { ADMIN_TOKEN, createFixture, type Fixture, remote } from './fixture.ts';
+import { ADMIN_TOKEN, createFixture, type Fixture, OPERATOR_TOKEN, remote } from './fixture.ts';
 
 /** Longer than any long poll, in virtual time. */
 const MAX_WAIT_MS = 120_000;
@@ -32,6 +32,7 @@ const harmful: readonly EndpointName[] = [
   'addTorrent',
   'importTorrent',
   'report',
+  'rotateToken',
 ];
 const needsPrograms: readonly EndpointName[] = [
   'setWorkload',
@@ -133,6 +134,8 @@ export class Target {
         ? programApi
         : clusterApi;
     const translated = await withRealValues(request, route, this.#fixture);
+    if (translated.headers.get('authorization') === `Bearer ${OPERATOR_TOKEN}`)
+      translated.headers.set('authorization', `Bearer ${this.#fixture.operatorTokens.get(handler)}`);
     const answer = async () => buffered(await handler(translated, remote));
     // Studies wait for the real disk, so virtual time must stand still meanwhile.
     const response = /^\/v1\/(studies|runs|scenarios)/.test(pathname)

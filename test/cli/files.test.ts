@@ -115,6 +115,13 @@ it('skep ui continues a download after --stop, and serves its files', async () =
   );
   expect(readFileSync(at('Downloads/album/a.bin'))).toEqual(album['album/a.bin']);
 
+  const { token } = await api.createToken({ body: { name: 'alice', role: 'admin' } });
+  const alice = createApiClient({ baseUrl: url, token, fetch });
+  const signed = url + (await alice.listDownloadFiles({ params: { infoHash } })).files[0]!.url;
+  expect((await (await fetch(signed)).arrayBuffer()).byteLength).toBeGreaterThan(0);
+  await api.revokeToken({ params: { tokenName: 'alice' } });
+  expect((await fetch(signed)).status).toBe(403);
+
   await api.addDownload({ body: await upload(api, 'up.bin') });
   expect(readFileSync(at('Downloads/up.bin'))).toEqual(bytes);
   expect(readdirSync(at('state/ui/control-api/uploads'))).toEqual([]);

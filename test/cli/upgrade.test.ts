@@ -125,6 +125,23 @@ it('a rolling update goes on through an upgrade, and restarts each member once',
   expect(await inspect(skep)).toEqual(before.map((starts) => expect.stringMatching(`^${starts} 2 \\d+$`)));
 });
 
+it('a revoked viewer ends the way back, and a named token does not', async () => {
+  const { skep, skepOld, state, writeSpec } = newState();
+  expectSuccess(await skepOld('up', writeSpec()));
+  expect((await skep('exec', 'db-1', 'true')).code).toBe(0);
+  expectSuccess(await skep('upgrade'));
+  expectSuccess(await skep('tokens', 'create', 'alice', '--role', 'operator'));
+  expectSuccess(await skep('tokens', 'rotate', 'admin'));
+  expectSuccess(await skep('upgrade', '--back'));
+  expectSuccess(await skepOld('status'));
+  expectSuccess(await skep('upgrade'));
+  expect((await skep('tokens', 'revoke', 'viewer')).stderr).toContain('can no longer go back');
+  expect((await skep('upgrade', '--back')).stderr).toContain('would accept a token that you have revoked');
+  expectSuccess(await skep('down', '--yes'));
+  expect((await skepOld('up', writeSpec())).stderr).toContain('exited during startup');
+  expect(readFileSync(join(state, 'control-api.log'), 'utf8')).toMatch(/name\/\.store has the format 3/);
+});
+
 it('`skep up` upgrades first, and Skep’s own nodes follow in turn', async () => {
   const { skep, skepOld, status, writeSpec, starts, record } = newState();
   const spec = writeSpec({}, { bootstrap: 3, peers: 1 });

@@ -121,3 +121,19 @@ def test_tokens_stay_out_of_reprs_and_errors(cluster: Cluster, monkeypatch: pyte
 
     viewer = Cluster(Api(cluster.api.url, again.dashboard_url().split("token=")[1].split("&")[0]), "skep")
     assert viewer.leader(timeout=TIMEOUT)["slot"] == "bootstrap-1"
+
+
+def test_named_tokens_and_the_audit_record(cluster: Cluster) -> None:
+    issued = cluster.tokens.create("alice", role="operator", expires_in="1h")
+    assert issued["expiresAtMs"] - issued["createdAtMs"] == 3_600_000
+    alice = Cluster(Api(cluster.api.url, issued["token"]), cluster.name)
+    with pytest.raises(SkepError, match="needs the role admin"):
+        alice.delete()
+    assert [entry["action"] for entry in alice.audit(by="alice", refused=True)] == ["deleteCluster"]
+
+    assert cluster.tokens.rotate("alice")["expiresAtMs"] == issued["expiresAtMs"]
+    with pytest.raises(SkepError, match="has a new secret"):
+        alice.status()
+    cluster.tokens.revoke("alice")
+    cluster.tokens.rotate("admin")
+    assert [token["name"] for token in cluster.tokens.list()] == ["admin", "viewer"]

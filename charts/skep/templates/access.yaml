@@ -11,6 +11,8 @@ rules:
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/exec], verbs: [create, get] }
   - { apiGroups: [""], resources: [secrets], verbs: [create, get, list, deletecollection] }
+  # For `skep tokens rotate admin`.
+  - { apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name | quote }}], verbs: [patch] }
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [create, get, list, patch, delete] }
   - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [create, list, patch, delete, deletecollection] }
 ---

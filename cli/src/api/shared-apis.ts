@@ -8,8 +8,8 @@ import { identifyProcess } from '@skep/host/process-identity';
 import * as z from 'zod';
 import { exitCodes } from '../basics/exit-codes.ts';
 import { CliError } from '../basics/failure.ts';
-import { readProcessRecord, writePrivately } from '../basics/private-files.ts';
-import { readRunningApi } from './records.ts';
+import { readOrEmpty, readProcessRecord, writePrivately } from '../basics/private-files.ts';
+import { readRunningApi, tokenFile } from './records.ts';
 
 export type ApiOwner = 'connect' | 'demo';
 
@@ -54,6 +54,16 @@ export function shareApi(
 /** Replaces the token of the API that this process has registered. */
 export function shareNewToken(stateDirectory: string, owner: ApiOwner, token: string): void {
   writePrivately(sharedTokenFile(stateDirectory, owner), token);
+}
+
+/** After a rotation, renews the copies of a token that the tunnels to Kubernetes and AWS have saved. */
+export function replaceSavedToken(stateDirectory: string, old: string, token: string): void {
+  const files = [
+    tokenFile(stateDirectory),
+    sharedTokenFile(stateDirectory, 'connect'),
+    sharedTokenFile(stateDirectory, 'demo'),
+  ];
+  for (const file of files) if (readOrEmpty(file).trim() === old) writePrivately(file, token);
 }
 
 /** The AWS CLI's options for the region and the profile of `skep aws connect`. */

@@ -1,21 +1,25 @@
 /** The type of an entry in the endpoint tables. */
 import type * as z from 'zod';
+import type { TokenRole } from './token-roles.ts';
 
 /**
  * The credential that an endpoint requires:
  * - `anyone`: none.
  * - `joiner`: a join secret in the body.
  * - `agent`: the token of a machine in the cluster.
- * - `viewer`: the read-only token or the admin token.
- * - `admin`: the admin token.
+ * - `viewer`, `operator`, `admin`: a token with at least this role.
  */
-export type Access = 'anyone' | 'joiner' | 'agent' | 'viewer' | 'admin';
+export type Access = 'anyone' | 'joiner' | 'agent' | TokenRole;
 
 export interface Endpoint {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   /** Path with OpenAPI-style `{name}` parameters. */
   readonly path: string;
   readonly access: Access;
+  /** A field of the query or the body that only an admin may set to true. */
+  readonly adminSwitch?: string;
+  /** Whether a call leaves an entry in the audit record. By default, each call with a role does, except for a GET. */
+  readonly isAudited?: boolean;
   readonly summary: string;
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;

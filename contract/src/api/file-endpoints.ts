@@ -163,6 +163,7 @@ export const fileEndpoints = {
   uploadPart: endpoint({
     ...replace,
     path: '/v1/uploads/{upload}',
+    isAudited: false,
     summary: 'Stores one part of a file that you want to share. You choose the id. A retry is safe.',
     params: z.object({ upload: UploadId }),
     body: UploadPart,

@@ -3,16 +3,32 @@
  * endpoints takes longer than these commands' work. The other tables list each entry again, at its place in the docs.
  */
 import * as z from 'zod';
+import { Architecture } from '../cluster/builds.ts';
 import { ClusterView, TorrentView } from '../cluster/cluster.ts';
 import { Disk } from '../cluster/disks.ts';
 import { ClusterName } from '../cluster/identity.ts';
 import { MAX_LOG_BYTES } from '../cluster/programs.ts';
 import { RedeploymentView } from '../cluster/redeployment.ts';
 import { FaultView } from '../faults/fault.ts';
+import { RunnerName } from '../study/runner-name.ts';
 import { type ApiClientOptions, type BasicResponse, type ClientOf, createClient } from './client.ts';
 import { endpoint } from './endpoint.ts';
 import { cluster, clusterSlot, Secret } from './params.ts';
 import { Problem } from './problem.ts';
+import { tokenRoles } from './token-roles.ts';
+
+export const Session = z
+  .object({
+    role: z.enum(tokenRoles),
+    name: z.string().optional().describe('The name of the caller’s token.'),
+    oldestVersion: z.string().optional().describe('Set if earlier versions would revive a revoked token.'),
+    hasSeedbox: z.boolean().describe('True for `skep ui`, which has downloads instead of clusters.'),
+    hasStudies: z.boolean(),
+    runner: RunnerName.optional().describe('The runner of this server’s clusters.'),
+    architecture: Architecture.optional().describe('The architecture of the nodes, if the server knows it.'),
+  })
+  .meta({ id: 'Session', description: 'What the caller may do, and what this server offers.' });
+export type Session = z.infer<typeof Session>;
 
 export const inspectionEndpoints = {
   health: endpoint({
@@ -30,11 +46,21 @@ export const inspectionEndpoints = {
       wallTimeMs: z.number(),
     }),
   }),
+  getSession: endpoint({
+    method: 'GET',
+    path: '/v1/session',
+    access: 'viewer',
+    summary: 'Returns the name and the role of the caller’s token, and the features of this server.',
+    status: 200,
+    response: Session,
+  }),
   createSignInCode: endpoint({
     method: 'POST',
     path: '/v1/sign-in-codes',
-    access: 'admin',
-    summary: 'Creates a code for a sign-in link. It works once, within an hour.',
+    access: 'operator',
+    isAudited: false,
+    summary:
+      'Creates a code that signs a browser in with the caller’s name and role. It works once, within an hour.',
     status: 201,
     response: z.object({ code: Secret }),
   }),
@@ -43,7 +69,7 @@ export const inspectionEndpoints = {
     path: '/v1/viewer-token',
     access: 'admin',
     summary:
-      'Returns the viewer token (read-only), if there is one. You can share it or put it in the dashboard’s URL.',
+      'Returns the token `viewer`, unless it is revoked. You can share it or put it in the dashboard’s URL.',
     status: 200,
     response: z.object({ token: z.string().optional() }),
   }),
@@ -80,9 +106,26 @@ export const inspectionEndpoints = {
     method: 'POST',
     path: '/v1/clusters/{cluster}/nodes/{slot}/execs',
     access: 'admin',
-    summary: 'Adds to the events that someone runs a command on a node. `skep exec` calls this.',
+    summary:
+      'Adds to the events and the audit record that someone runs a command on a node. `skep exec` calls this.',
     params: clusterSlot,
-    body: z.strictObject({ program: z.string().min(1).max(100) }),
+    body: z.strictObject({
+      program: z.string().min(1).max(100),
+      command: z
+        .array(z.string())
+        .optional()
+        .describe('For the audit record, which keeps 16,384 characters.'),
+    }),
+    status: 204,
+    response: 'none',
+  }),
+  recordTunnel: endpoint({
+    method: 'POST',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/tunnels',
+    access: 'admin',
+    summary: 'Adds to the audit record that someone opens a port of a node. `skep port-forward` calls this.',
+    params: clusterSlot,
+    body: z.strictObject({ port: z.int().min(1).max(65_535) }),
     status: 204,
     response: 'none',
   }),

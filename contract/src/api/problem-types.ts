@@ -15,6 +15,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'cluster-owned': [409, 'The cluster has another owner'],
   'disk-protected': [409, 'This would lose data'],
   'disk-conflict': [409, 'A node cannot take its earlier disk'],
+  'token-conflict': [409, 'This change of a token is not possible'],
   'fault-not-possible': [409, 'This fault is not possible here'],
   'role-vacant': [409, 'No node has this role now'],
   'torrent-exists': [409, 'The torrent exists'],

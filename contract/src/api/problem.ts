@@ -12,6 +12,7 @@ export const ProblemCode = z.enum([
   'cluster-owned',
   'disk-protected',
   'disk-conflict',
+  'token-conflict',
   'disks-unavailable',
   'node-not-found',
   'node-silent',

@@ -1,25 +1,12 @@
 /** The endpoints with which the dashboard signs in and watches a cluster. */
 import * as z from 'zod';
-import { Architecture } from '../cluster/builds.ts';
 import { ClusterView, LeaseView, NodeView } from '../cluster/cluster.ts';
 import { InfoHash, SlotName } from '../cluster/identity.ts';
 import { Sample } from '../cluster/samples.ts';
 import { Link, NodePieces } from '../cluster/swarm-detail.ts';
-import { RunnerName } from '../study/runner-name.ts';
 import { endpoint } from './endpoint.ts';
 import { inspectionEndpoints } from './inspection-endpoints.ts';
 import { cluster, Secret } from './params.ts';
-
-export const Session = z
-  .object({
-    role: z.enum(['admin', 'viewer']),
-    hasSeedbox: z.boolean().describe('True for `skep ui`, which has downloads instead of clusters.'),
-    hasStudies: z.boolean(),
-    runner: RunnerName.optional().describe('The runner of this server’s clusters.'),
-    architecture: Architecture.optional().describe('The architecture of the nodes, if the server knows it.'),
-  })
-  .meta({ id: 'Session', description: 'What the caller may do, and what this server offers.' });
-export type Session = z.infer<typeof Session>;
 
 /** The data of the stream's `nodes` message. The first message lists all nodes as changed. */
 export const NodeChanges = z.object({
@@ -36,19 +23,14 @@ const clusterTorrent = cluster.extend({ infoHash: InfoHash });
 const read = { method: 'GET', access: 'viewer', status: 200 } as const;
 
 export const watchEndpoints = {
-  getSession: endpoint({
-    ...read,
-    path: '/v1/session',
-    summary: 'Returns the role of the caller’s token, and the features of this server.',
-    response: Session,
-  }),
+  getSession: inspectionEndpoints.getSession,
   createSignInCode: inspectionEndpoints.createSignInCode,
   signIn: endpoint({
     method: 'POST',
     path: '/v1/sessions',
     access: 'anyone',
     summary:
-      'Exchanges a sign-in code for a token with admin rights. The token ends when the control API stops.',
+      'Exchanges a sign-in code for a token with the role of the code’s creator. It ends with that creator’s token, or when the control API stops.',
     body: z.strictObject({ code: Secret }),
     status: 201,
     response: z.object({ token: Secret }),
@@ -56,8 +38,9 @@ export const watchEndpoints = {
   signOut: endpoint({
     method: 'DELETE',
     path: '/v1/session',
-    access: 'admin',
-    summary: 'Ends the session of the caller’s token. It has no effect on the admin token.',
+    access: 'operator',
+    isAudited: false,
+    summary: 'Ends the session of the caller’s token. It has no effect on a named token.',
     status: 204,
     response: 'none',
   }),

@@ -601,6 +601,8 @@ export const tableKeys = {
   disks: (clusterUid?: string) => (clusterUid === undefined ? 'disk/' : `disk/${clusterUid}/`),
   /** Key prefix of the rows `name/<name>`, in which the control API stores the `{ uid }` of each cluster. */
   names: 'name/',
+  /** Not a cluster. Earlier releases read the format of each row under `name/`, and so refuse a store that has this one. */
+  storeFormat: 'name/.store',
   /** This row blocks the launches of a cluster, or of the whole deployment. The control API deletes such a cluster. */
   closed: (clusterUid?: string) => `closed/${clusterUid ?? 'deployment'}`,
 } as const;

@@ -21,8 +21,9 @@ const accessTexts: Record<Access, string> = {
   anyone: 'anyone. This call needs no token.',
   joiner: 'a new machine. Send its join secret in the body.',
   agent: 'a machine of the cluster, with the token that it registered when it joined.',
-  viewer: 'the viewer token (read-only) or the admin token.',
-  admin: 'the admin token, or a token from a sign-in.',
+  viewer: 'a token of any role.',
+  operator: 'a token with the role operator or admin.',
+  admin: 'a token with the role admin.',
 };
 
 const successTexts: Record<Endpoint['status'], string> = {
@@ -66,7 +67,7 @@ export function openApiDocument(version: string): { [key: string]: Json } {
 
 function operationOf(name: EndpointName, inputs: Schemas): Json {
   const endpoint: Endpoint = endpoints[name];
-  const { access, body } = endpoint;
+  const { access, adminSwitch, body } = endpoint;
   const example = examples[name] as { body?: Json; response?: Json };
   const parameters = [...parametersOf(endpoint.params, 'path'), ...parametersOf(endpoint.query, 'query')];
   const errors = [...problemsOf(name)].map(([status, codes]) => [
@@ -77,7 +78,7 @@ function operationOf(name: EndpointName, inputs: Schemas): Json {
     operationId: name,
     tags: [tagOf(name)],
     summary: endpoint.summary,
-    description: `Access: ${accessTexts[access]}`,
+    description: `Access: ${accessTexts[access]}${adminSwitch ? ` Only an admin may set \`${adminSwitch}\`.` : ''}`,
     security: access === 'anyone' || access === 'joiner' ? [] : [{ token: [] }],
     ...(parameters.length > 0 && { parameters }),
     ...(body && { requestBody: { required: true, content: requestOf(endpoint, inputs, example.body) } }),

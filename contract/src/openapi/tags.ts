@@ -46,8 +46,8 @@ export const tags = [
   },
   {
     name: 'Sessions',
-    description: 'Sign in, and get tokens.',
-    resources: ['session', 'sessions', 'sign-in-codes', 'viewer-token'],
+    description: 'Sign in, manage tokens, and read the audit record.',
+    resources: ['session', 'sessions', 'sign-in-codes', 'viewer-token', 'tokens', 'audit'],
   },
   { name: 'Agents', description: 'Only the nodes of a cluster make these calls.', resources: [] },
 ];

@@ -1,5 +1,5 @@
 /** The data that `skep run` and `skep hunt` send to their page. Both come from one build, so it needs no schema. */
-import type { Session } from '../api/watch-endpoints.ts';
+import type { Session } from '../api/inspection-endpoints.ts';
 import type { Verdict } from './bundle.ts';
 
 /** `state` is a stream of server-sent events, each with a whole `CommandState`. `report` belongs to its outcome. */

@@ -23,7 +23,7 @@ import type { Journal } from '../ports/journal.ts';
 import { type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';
 import { ClusterRecord } from './cluster-record.ts';
-import { currentUidOf } from './stored-rows.ts';
+import { currentUidOf, listNameRows } from './stored-rows.ts';
 
 const MAX_ATTEMPTS = 20;
 /** With a shared store, rows older than this are reloaded before a request is rejected. */
@@ -70,7 +70,7 @@ export class Clusters {
 
   /** Reads everything from the store. Rejects with `StoreError` or `UnreadableData`. */
   async load(): Promise<void> {
-    for (const row of await this.#store.list('name/')) {
+    for (const row of await listNameRows(this.#store)) {
       const record = new ClusterRecord(currentUidOf(row));
       await this.#reload(record);
       if (record.ended) continue;

@@ -1,8 +1,8 @@
 /** Reads the rows of clusters. The row `name/<name>` has the format of all rows of its cluster. */
-import { BASE_FORMAT, ClusterUid, knownVersion, LATEST_FORMAT, readStored } from '@skep/contract';
+import { BASE_FORMAT, ClusterUid, knownVersion, LATEST_FORMAT, readStored, tableKeys } from '@skep/contract';
 import * as z from 'zod';
 import { type TableName, type Tables, tableSchemas } from '../decisions/rows.ts';
-import { type Row, StoreError } from '../ports/store.ts';
+import { type Row, type Store, StoreError } from '../ports/store.ts';
 
 const remedy =
   'Restore the store from a backup, or start with an empty one. The disks of programs stay in both cases.';
@@ -14,6 +14,14 @@ export const isTable = (name: string): name is TableName => Object.hasOwn(tableS
 export function readRow<T extends TableName>(table: T, row: Pick<Row, 'key' | 'value'>): Tables[T] {
   const schema = tableSchemas[table] as z.ZodType;
   return readStored({ schema, versionOf: () => undefined, remedy }, row.value, placeOf(row)) as Tables[T];
+}
+
+/** The rows `name/<name>` of all clusters. Rejects with `UnreadableData` if the whole store needs a later release. */
+export async function listNameRows(store: Pick<Store, 'list'>): Promise<Row[]> {
+  const rows = await store.list(tableKeys.names);
+  const own = rows.find(({ key }) => key === tableKeys.storeFormat);
+  if (own) knownVersion(Object(own.value).format, LATEST_FORMAT, placeOf(own));
+  return rows.filter((row) => row !== own);
 }
 
 /** Reads a row `name/<name>`, whose cluster may still need its migration. Throws `UnreadableData`. */

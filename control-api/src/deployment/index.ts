@@ -1,10 +1,11 @@
 /** The state and secrets of a deployment on AWS. The control API and the watchdog function share them. */
 import { SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
 import type { Host } from '@skep/host';
+import type { TokenSecrets } from '../access/tokens.ts';
 import { DynamoDbStore } from '../stores/dynamodb.ts';
 import { createDynamoDbClient } from '../stores/dynamodb-client.ts';
 import { type Identity, identityOf } from './identity.ts';
-import { readSecrets } from './secrets.ts';
+import { adminSecret, readSecrets } from './secrets.ts';
 
 export interface DeploymentOptions {
   readonly table: string;
@@ -18,13 +19,20 @@ export interface DeploymentOptions {
 export interface Deployment extends Identity {
   readonly store: DynamoDbStore;
   readonly adminToken: string;
+  readonly tokenSecrets: TokenSecrets;
   close(): Promise<void>;
 }
+
+/** A change of a token waits for a read of the admin's secret that is under way. */
+const SECRET_TIMEOUT_MS = 10_000;
 
 /** Rejects if a secret is invalid or cannot be read. */
 export async function openDeployment(host: Host, options: DeploymentOptions): Promise<Deployment> {
   const { table, name, secrets, onError } = options;
-  const { adminToken, seed } = await readSecrets(new SecretsManagerClient(), secrets);
+  const secretsManager = new SecretsManagerClient({
+    requestHandler: { requestTimeout: SECRET_TIMEOUT_MS, throwOnRequestTimeout: true },
+  });
+  const { adminToken, seed } = await readSecrets(secretsManager, secrets);
   const identity = await identityOf(seed, name);
   const client = createDynamoDbClient();
   const store = new DynamoDbStore({ host, client }, { table, onError });
@@ -32,9 +40,11 @@ export async function openDeployment(host: Host, options: DeploymentOptions): Pr
     ...identity,
     store,
     adminToken,
+    tokenSecrets: adminSecret(secretsManager, secrets.admin),
     async close() {
       await store.close();
       client.destroy();
+      secretsManager.destroy();
     },
   };
 }

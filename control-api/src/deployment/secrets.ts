@@ -1,7 +1,12 @@
-/** Reads the two secrets of a deployment from Secrets Manager. */
-import { GetSecretValueCommand, type SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
+/** The two secrets of a deployment in Secrets Manager. */
+import {
+  GetSecretValueCommand,
+  PutSecretValueCommand,
+  type SecretsManagerClient,
+} from '@aws-sdk/client-secrets-manager';
 import { jsonOf } from '@skep/contract/unknown-values';
 import * as z from 'zod';
+import type { TokenSecrets } from '../access/tokens.ts';
 
 const AdminSecret = z.object({ token: z.string().min(32) });
 const IdentitySecret = z.object({ seed: z.string().min(32) });
@@ -22,6 +27,22 @@ export async function readSecrets(
     read(client, ids.identity, IdentitySecret),
   ]);
   return { adminToken: token, seed };
+}
+
+/** The token `viewer` has no secret of its own, because it is derived from the seed. */
+export function adminSecret(client: SecretsManagerClient, id: string): TokenSecrets {
+  return {
+    refreshMs: 30_000,
+    remedy: `put {"token": "…"} with at least 32 new characters into the secret that the stack's output AdminTokenSecret names`,
+    read: async () => ({ admin: (await read(client, id, AdminSecret)).token }),
+    write: {
+      async admin(token) {
+        await client.send(
+          new PutSecretValueCommand({ SecretId: id, SecretString: JSON.stringify({ token }) }),
+        );
+      },
+    },
+  };
 }
 
 async function read<T extends z.ZodType>(

@@ -26,10 +26,10 @@ async function openWorld() {
   ];
   await node.report();
   /** A new copy ends the node's long poll. Returns the parameters of its calls. */
-  const order = async () => ({
-    cluster: 'bees',
-    copy: (await node.report('serving', { waitMs: 60_000 })).copies![0]!.id,
-  });
+  async function order() {
+    const [{ copies }] = await Promise.all([node.report('serving', { waitMs: 60_000 }), world.advance(100)]);
+    return { cluster: 'bees', copy: copies![0]!.id };
+  }
   return { world, admin, node, other, order };
 }
 

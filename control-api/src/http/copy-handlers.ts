@@ -11,7 +11,7 @@ import type { SlotRow } from '../decisions/rows.ts';
 import { inChunks } from '../page/pages.ts';
 import { StoreError } from '../ports/store.ts';
 import { badRequest } from '../seedbox/sources.ts';
-import type { HandlerComponents, Handlers } from './handler-types.ts';
+import type { CallRequest, HandlerComponents, Handlers } from './handler-types.ts';
 
 const hasScrape = (record: ClusterRecord, row: SlotRow) =>
   templateOf(record, row).program?.scrape !== undefined;
@@ -71,7 +71,7 @@ export function createCopyHandlers(
     return machine;
   }
 
-  function bodyOf({ body }: Request) {
+  function bodyOf({ body }: CallRequest) {
     if (body === null) throw badRequest('The request has no body. Send the bytes in it.');
     return body;
   }

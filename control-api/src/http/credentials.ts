@@ -58,6 +58,16 @@ export function imageGrant(compute: Compute, key: string, { specVersion, image }
   return toHex(compute.hmacSha256(encoder.encode(key), encoder.encode(`${specVersion} ${image}`)));
 }
 
+/** The token `viewer` after a rotation. */
+export function viewerSecret(compute: Compute, masterSecret: Uint8Array, salt: string): string {
+  return `skep_${derive(compute, masterSecret, ['viewer', salt])}`;
+}
+
+/** A public name for the token with this hash: 16 hex digits. */
+export function tokenId(compute: Compute, masterSecret: Uint8Array, hash: string): string {
+  return derive(compute, masterSecret, ['token', hash]).slice(0, 16);
+}
+
 /** SHA-256 in hexadecimal. */
 export function hashText(compute: Pick<Compute, 'hash'>, text: string): string {
   return toHex(compute.hash('sha256', encoder.encode(text)));

@@ -3,6 +3,8 @@ import { type FileList, type fileEndpoints, hasGroupWith, type TorrentSource } f
 import { HostError } from '@skep/host';
 import { fromBase64, toBase64, toHex } from '@skep/host/bytes';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { responseUntilAborted } from '../access/revocable.ts';
+import type { Grant } from '../access/tokens.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { storeTorrent } from '../clusters/store-torrent.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
@@ -11,7 +13,7 @@ import { fileResponse, offeredFiles } from '../seedbox/content.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
 import { type ResolvedSource, resolveSource } from '../seedbox/sources.ts';
 import { equalSecrets } from './credentials.ts';
-import type { HandlerComponents, Handlers } from './handler-types.ts';
+import type { CallRequest, HandlerComponents, Handlers } from './handler-types.ts';
 import { reportedTorrentView, torrentView } from './views.ts';
 
 const TICKET_MS = 3_600_000;
@@ -24,7 +26,7 @@ export function createFileHandlers(
   find: (name: string) => ClusterRecord,
   masterSecret: Uint8Array,
 ): Pick<Handlers, Exclude<keyof typeof fileEndpoints, 'storePack' | 'hasPack'>> {
-  const { host, clusters, liveness } = components;
+  const { host, clusters, liveness, tokens } = components;
   const seedbox = () =>
     components.seedbox ?? refuse('This control API has no seedbox. Start one with `skep ui`.');
   const gateway = () => components.gateway ?? refuse(NO_STORAGE);
@@ -46,7 +48,7 @@ export function createFileHandlers(
   const expand = (path: string) => path.replace(/^~(?=\/|$)/, (tilde) => components.homeFolder ?? tilde);
   const withSource = async <T>(
     source: TorrentSource,
-    { signal }: Request,
+    { signal }: CallRequest,
     use: (resolved: ResolvedSource) => Promise<T>,
   ) =>
     source.kind === 'upload'
@@ -58,7 +60,7 @@ export function createFileHandlers(
             signal,
           ),
         );
-  /** A ticket names one file and an expiry time, followed by their signature. */
+  /** A ticket names one file, an expiry time and the token that has asked for it, followed by their signature. */
   const ticketFor = (...claim: (string | number | undefined)[]) => {
     const signature = host.compute.hmacSha256(
       masterSecret,
@@ -66,7 +68,7 @@ export function createFileHandlers(
     );
     return [...claim, toHex(signature)].join('.');
   };
-  const listFiles = async (from: Seedbox, infoHash: string, offset = 0): Promise<FileList> => {
+  const listFiles = async (by: Grant, from: Seedbox, infoHash: string, offset = 0): Promise<FileList> => {
     const { haveBytes, lengthBytes, message } = from.view(infoHash);
     const stored = await from.content(infoHash);
     const untilMs = Math.round(host.clock.wallTime() + TICKET_MS);
@@ -77,7 +79,7 @@ export function createFileHandlers(
         path,
         lengthBytes: length,
         ...(isExecutable && { isExecutable }),
-        url: `/v1/files/${ticketFor(infoHash, index, untilMs)}`,
+        url: `/v1/files/${ticketFor(infoHash, index, untilMs, by.id)}`,
       }));
     return { progress: haveBytes / (lengthBytes || 1), error: message, fileCount: all.length, files };
   };
@@ -121,21 +123,23 @@ export function createFileHandlers(
       return reportedTorrentView(record, row, liveness);
     },
 
-    async copyTorrent({ params: { cluster, infoHash }, query }) {
+    async copyTorrent({ params: { cluster, infoHash }, query, caller }) {
       const record = reachable(find(cluster));
       const row = record.torrents.get(infoHash);
       if (row === undefined) throw notFound(`${cluster} has no torrent ${infoHash}`);
       const from = await gateway().copy(record, row);
       if (from === undefined) return { progress: 0, fileCount: 0, files: [] };
-      const list = await listFiles(from, infoHash, query.offset);
+      const list = await listFiles(caller, from, infoHash, query.offset);
       if (list.progress === 1 || !row.settings?.stopped) return list;
       return { ...list, error: 'The torrent is stopped. Resume it to copy its files.' };
     },
 
     async getFile({ params: { ticket } }) {
-      const [infoHash = '', index, untilMs] = ticket.split('.');
+      const [infoHash = '', index, untilMs, tokenId = ''] = ticket.split('.');
+      const grant = tokens.grantWithId(tokenId);
       if (
-        !equalSecrets(ticket, ticketFor(infoHash, index, untilMs)) ||
+        !equalSecrets(ticket, ticketFor(infoHash, index, untilMs, tokenId)) ||
+        grant === undefined ||
         Number(untilMs) < host.clock.wallTime()
       )
         throw new ProblemError({
@@ -145,11 +149,12 @@ export function createFileHandlers(
       const from = components.seedbox ?? (await gateway().seedbox());
       const stored = from.modeOf(infoHash) && (await from.content(infoHash));
       if (stored === undefined) throw notFound('The server no longer has this file. List the files again.');
-      return fileResponse(host, stored, Number(index)).catch((error) => {
+      const response = await fileResponse(host, stored, Number(index)).catch((error) => {
         throw error instanceof HostError
           ? notFound(`The file has changed or is gone (${error.message}).`)
           : error;
       });
+      return responseUntilAborted(response, grant.ended);
     },
 
     async addDownload({ body, request }) {
@@ -163,7 +168,7 @@ export function createFileHandlers(
     getDownloadDetail: async ({ params }) => seedbox().detail(params.infoHash),
     removeDownload: async ({ params }) => void (await seedbox().remove(params.infoHash)),
     getDownloadPieces: async ({ params }) => seedbox().pieces(params.infoHash),
-    listDownloadFiles: async ({ params }) => listFiles(seedbox(), params.infoHash),
+    listDownloadFiles: async ({ params, caller }) => listFiles(caller, seedbox(), params.infoHash),
     getSeedboxSettings: async () => seedbox().settings,
     setSeedboxSettings: async ({ body }) =>
       seedbox().configure({

@@ -1,8 +1,11 @@
 /** The form of a handler, and the components that the handlers use. */
 
-import type { AgentVersion, EndpointName, Endpoints, Session } from '@skep/contract';
+import type { AgentVersion, EndpointName, Endpoints, Session, TokenRole } from '@skep/contract';
 import type { Host } from '@skep/host';
 import type * as z from 'zod';
+import type { Audit } from '../access/audit.ts';
+import type { SignIns } from '../access/sign-ins.ts';
+import type { Grant, Tokens } from '../access/tokens.ts';
 import type { AgentReports } from '../agents/agent-reports.ts';
 import type { Allowance } from '../agents/allowance.ts';
 import type { Liveness } from '../agents/liveness.ts';
@@ -29,11 +32,14 @@ import type { Gateway } from '../seedbox/gateway.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
 import type { Uploads } from '../seedbox/uploads.ts';
 import type { EventStreamComponents } from './event-stream.ts';
-import type { SignIns } from './sign-ins.ts';
 
 type Output<T> = T extends z.ZodType ? z.output<T> : undefined;
 
 type Part<E, K extends string> = E extends { readonly [P in K]: infer S } ? Output<S> : undefined;
+
+export type CallRequest = Pick<Request, 'url' | 'headers' | 'signal'> & {
+  readonly body: ReadableStream<Uint8Array> | null;
+};
 
 /** A validated, authorised request. */
 export interface Call<E = unknown> {
@@ -44,8 +50,10 @@ export interface Call<E = unknown> {
   readonly machine: MachineRow | undefined;
   /** The version that an agent has sent in its header. */
   readonly agent: AgentVersion | undefined;
+  /** The calling token. Set only for endpoints with a role. */
+  readonly caller: E extends { readonly access: TokenRole } ? Grant : undefined;
   readonly isAdmin: boolean;
-  readonly request: Request;
+  readonly request: CallRequest;
 }
 
 type Answer<E> = E extends { readonly response: infer R }
@@ -63,6 +71,10 @@ export type Handlers = {
 
 export interface HandlerComponents extends FileComponents, WatchComponents {
   readonly host: Host;
+  readonly tokens: Tokens;
+  readonly signIns: SignIns;
+  readonly audit: Audit;
+  readonly features: Omit<Session, 'role'>;
   readonly store: Store;
   readonly journal: Journal;
   readonly launcher: Launcher;
@@ -99,7 +111,5 @@ export interface FileComponents {
 
 export interface WatchComponents {
   readonly liveness: Liveness;
-  readonly signIns: SignIns;
   readonly swarmWatch: SwarmWatch;
-  readonly features: Omit<Session, 'role'>;
 }

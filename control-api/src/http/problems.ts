@@ -1,7 +1,9 @@
 /** Turns refusals into RFC 9457 problem documents. */
-import type { Problem } from '@skep/contract';
+import { DataLossRefused, type Problem, StudyRefusal } from '@skep/contract';
 import { problemType } from '@skep/contract/api/problem-types';
 import type { Refusal } from '../decisions/decision.ts';
+import { ProblemError } from '../decisions/problem-error.ts';
+import { StoreError } from '../ports/store.ts';
 
 export function problemResponse(
   refusal: Refusal & Pick<Problem, 'issues'>,
@@ -16,4 +18,20 @@ export function problemResponse(
       ...headers,
     },
   });
+}
+
+/** The problem that an error of a handler stands for. */
+export function refusalOf(error: Error): Refusal {
+  if (error instanceof ProblemError) return error.refusal;
+  if (error instanceof DataLossRefused) return { code: 'disk-protected', detail: error.message };
+  if (error instanceof StudyRefusal) return error.problem;
+  if (error instanceof StoreError)
+    return {
+      code: 'store-unavailable',
+      detail: `The store failed (${error.message}). Check it, then try again.`,
+    };
+  return {
+    code: 'internal',
+    detail: 'The control API failed unexpectedly. Please report this with its log.',
+  };
 }

@@ -5,14 +5,13 @@
 import {
   type Access,
   AGENT_HEADER,
-  DataLossRefused,
   type Endpoint,
   type EndpointName,
   endpoints,
+  isTokenRole,
   LAMPORT_HEADER,
   lamportOf,
   parseAgentHeader,
-  StudyRefusal,
 } from '@skep/contract';
 import { formatAnswerLine, parseReportLine } from '@skep/contract/api/shared-reports';
 import { parseLamport } from '@skep/contract/events/lamport';
@@ -20,24 +19,22 @@ import { openApiDocument } from '@skep/contract/openapi/document';
 import type { Clock, Compute, HttpHandler } from '@skep/host';
 import { Hono } from 'hono';
 import { compress } from 'hono/compress';
+import { type AccessComponents, createGuard, noToken } from '../access/guard.ts';
 import { Allowance } from '../agents/allowance.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import { ProblemError, tooMany } from '../decisions/problem-error.ts';
 import type { MachineRow } from '../decisions/rows.ts';
 import { inChunks, type Pages, type SwaggerUiFile, swaggerUiFiles } from '../page/pages.ts';
-import { StoreError } from '../ports/store.ts';
-import { equalSecrets, hashText } from './credentials.ts';
-import type { Call, Handlers } from './handler-types.ts';
-import { problemResponse } from './problems.ts';
+import { hashText } from './credentials.ts';
+import type { Call, CallRequest, Handlers } from './handler-types.ts';
+import { problemResponse, refusalOf } from './problems.ts';
 import { type BodyLimits, type ParsedRequest, parseRequest, parseText } from './requests.ts';
-import type { SignIns } from './sign-ins.ts';
 
-export interface RouteComponents {
+export interface RouteComponents extends AccessComponents {
   readonly clock: Clock;
   readonly compute: Compute;
   readonly clusters: Clusters;
   readonly handlers: Handlers;
-  readonly signIns: SignIns;
   readonly pages: Pages | undefined;
 }
 
@@ -45,8 +42,6 @@ export interface RouteOptions {
   readonly version: string;
   /** Omits the pages and the OpenAPI document, so that only the health check is public. */
   readonly isClosed?: boolean;
-  readonly adminToken: string;
-  readonly viewerToken?: string | undefined;
   /** Receives internal errors and store errors. */
   readonly onError: (message: string) => void;
 }
@@ -105,7 +100,7 @@ export interface Routes {
 function createDispatcher(components: RouteComponents, options: RouteOptions) {
   const { clusters, handlers } = components;
   const failure = createErrorHandler(options.onError);
-  const authorise = authoriser(components, options);
+  const guard = createGuard(components);
   const requests = new Allowance(components.clock, requestAllowance);
 
   async function dispatch(
@@ -114,7 +109,19 @@ function createDispatcher(components: RouteComponents, options: RouteOptions) {
   ): Promise<Outcome> {
     const { access } = endpoints[name];
     const handler = handlers[name] as unknown as (call: Call) => Promise<unknown>;
-    const { machine, isAdmin = false } = authorise(access, token, params.cluster);
+    const maxBodyBytes = bodyBytes[name] ?? DEFAULT_BODY_BYTES;
+    if (isTokenRole(access)) {
+      const answer = await guard({
+        name,
+        token,
+        params,
+        request: request as CallRequest,
+        parse: () => parse({ maxBodyBytes, isUntrusted: false }),
+        act: (call) => handler({ ...call, isAdmin: call.caller.role === 'admin' } as unknown as Call),
+      });
+      return { answer };
+    }
+    const machine = access === 'agent' ? machineOf(components, token, params.cluster) : undefined;
     const record = clusters.byName(params.cluster ?? '');
     const spend = (cost: number): void => {
       if (record === undefined || machine === undefined) return;
@@ -124,11 +131,16 @@ function createDispatcher(components: RouteComponents, options: RouteOptions) {
     };
     const act = async (): Promise<Outcome> => {
       spend(REQUEST_COST);
-      const maxBodyBytes = bodyBytes[name] ?? DEFAULT_BODY_BYTES;
       const parsed = await parse({ maxBodyBytes, charge: spend, isUntrusted: machine !== undefined });
       // Check again: the cluster or the machine may have been replaced while the body arrived.
-      const caller = machine && authorise(access, token, params.cluster).machine;
-      const call = { ...parsed, machine: caller, agent: parseAgentHeader(agentHeader), isAdmin, request };
+      const caller = machine && machineOf(components, token, params.cluster);
+      const call = {
+        ...parsed,
+        machine: caller,
+        agent: parseAgentHeader(agentHeader),
+        isAdmin: false,
+        request,
+      };
       return { answer: await handler(call as unknown as Call) };
     };
     if (record === undefined || !usesLamport.has(access)) return act();
@@ -236,54 +248,30 @@ function documentsOf(
 /** Converts errors to problem documents, and reports internal and store errors to `onError`. */
 function createErrorHandler(onError: (message: string) => void): (error: Error) => Response {
   return (error) => {
-    if (error instanceof ProblemError) return problemResponse(error.refusal, error.headers);
-    if (error instanceof DataLossRefused)
-      return problemResponse({ code: 'disk-protected', detail: error.message });
-    if (error instanceof StudyRefusal) return problemResponse(error.problem);
-    if (error instanceof StoreError) {
-      onError(error.message);
-      return problemResponse({
-        code: 'store-unavailable',
-        detail: `The store failed (${error.message}). Check it, then try again.`,
-      });
-    }
-    onError(error.stack ?? error.message);
-    return problemResponse({
-      code: 'internal',
-      detail: 'The control API failed unexpectedly. Please report this with its log.',
-    });
+    const refusal = refusalOf(error);
+    if (error instanceof ProblemError) return problemResponse(refusal, error.headers);
+    if (refusal.code === 'store-unavailable') onError(error.message);
+    if (refusal.code === 'internal') onError(error.stack ?? error.message);
+    return problemResponse(refusal);
   };
 }
 
-/** `machine` is set for agent endpoints. */
-type Caller = { readonly machine?: MachineRow; readonly isAdmin?: boolean };
-
 const bearerToken = (authorization: string) => /^Bearer +([\x21-\x7e]{1,512})$/i.exec(authorization)?.[1];
 
-/** Creates the access check. It throws ProblemError on failure. */
-function authoriser({ compute, clusters, signIns }: RouteComponents, options: RouteOptions) {
-  const admin = hashText(compute, options.adminToken);
-  const viewer = options.viewerToken === undefined ? undefined : hashText(compute, options.viewerToken);
-  return (access: Access, token: string | undefined, cluster: string | undefined): Caller => {
-    if (access === 'anyone' || access === 'joiner') return {};
-    if (token === undefined) throw unauthorized('send a token as `authorization: Bearer …`');
-    const hash = hashText(compute, token);
-    const isAdmin = equalSecrets(hash, admin) || signIns.hasSession(hash);
-    const isViewer = viewer !== undefined && equalSecrets(hash, viewer);
-    if (access === 'agent') {
-      if (isAdmin || isViewer) throw forbidden('this endpoint requires an agent token');
-      const record = clusters.byName(cluster ?? '');
-      // Respond with `not-found` instead of `unauthorized`, so that the agent learns that its cluster was
-      // deleted.
-      if (record === undefined) throw noCluster(cluster ?? '');
-      const machine = record.machineByToken(hash);
-      if (machine === undefined) throw unauthorized('Unknown token. Join the cluster first.');
-      return { machine };
-    }
-    if (isAdmin || (isViewer && access === 'viewer')) return { isAdmin };
-    if (isViewer) throw forbidden('The viewer token is read-only. Use the admin token.');
-    throw unauthorized('unknown token');
-  };
+/** The machine that has this token. Throws ProblemError. */
+function machineOf(components: RouteComponents, token: string | undefined, cluster = ''): MachineRow {
+  const { compute, clusters, tokens, signIns } = components;
+  if (token === undefined) throw noToken();
+  const hash = hashText(compute, token);
+  const record = clusters.byName(cluster);
+  const machine = record?.machineByToken(hash);
+  if (machine !== undefined) return machine;
+  if (tokens.grantOf(hash) ?? signIns.grantOf(hash))
+    throw new ProblemError({ code: 'forbidden', detail: 'this endpoint requires an agent token' });
+  // With `not-found`, the agent learns that its cluster was deleted.
+  if (record === undefined)
+    throw new ProblemError({ code: 'not-found', detail: `there is no cluster ${cluster}` });
+  throw new ProblemError({ code: 'unauthorized', detail: 'Unknown token. Join the cluster first.' });
 }
 
 function respond(endpoint: Endpoint, answer: unknown): Response {
@@ -298,8 +286,3 @@ function respond(endpoint: Endpoint, answer: unknown): Response {
     headers: { ...headers, 'content-type': 'application/json' },
   });
 }
-
-const unauthorized = (detail: string) => new ProblemError({ code: 'unauthorized', detail });
-const forbidden = (detail: string) => new ProblemError({ code: 'forbidden', detail });
-const noCluster = (name: string) =>
-  new ProblemError({ code: 'not-found', detail: `there is no cluster ${name}` });

@@ -15,7 +15,7 @@ import { countOf } from '@skep/contract/words';
 import type { Clock } from '@skep/host';
 import { mapLimit } from '@skep/host/timing';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
-import { readNameRow } from '../clusters/stored-rows.ts';
+import { listNameRows, readNameRow } from '../clusters/stored-rows.ts';
 import { currentMachine } from '../decisions/decision.ts';
 import { stopGraceOf } from '../decisions/groups.ts';
 import { replace } from '../decisions/healing/redeployment.ts';
@@ -40,7 +40,7 @@ const PARALLEL_STOPS = 32;
 
 /** Rejects with `UnreadableData` before it has changed anything, or with the error of the store or the runner. */
 export async function migrateStore(components: MigrationComponents): Promise<void> {
-  const names = await components.store.list('name/');
+  const names = await listNameRows(components.store);
   const migrations = [];
   for (const row of names)
     if (readNameRow(row).format < BASE_FORMAT) migrations.push(await prepare(components, row));

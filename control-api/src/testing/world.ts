@@ -11,7 +11,12 @@ import {
   type Report,
   type SelfTestReport,
 } from '@skep/contract';
-import { type ControlApi, type ControlApiOptions, createControlApi } from '../control-api.ts';
+import {
+  type ControlApi,
+  type ControlApiComponents,
+  type ControlApiOptions,
+  createControlApi,
+} from '../control-api.ts';
 import type { FileComponents } from '../http/handler-types.ts';
 import type { LaunchRequest } from '../ports/launcher.ts';
 import { CheckedStore } from './checked-store.ts';
@@ -25,7 +30,7 @@ const remote = { host: '127.0.0.1', port: 1 };
 export async function createWorld(
   seed = 1,
   options: Partial<ControlApiOptions> = {},
-  files: FileComponents = {},
+  files: FileComponents & Pick<ControlApiComponents, 'tokenSecrets'> = {},
 ) {
   const virtual = createVirtualHost(seed);
   const store = new CheckedStore();

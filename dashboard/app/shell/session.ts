@@ -10,19 +10,21 @@ const RETRY_MS = 1_000;
 
 /** `unreachable` lasts until the first answer. */
 export const session = signal<Session | 'loading' | 'unreachable' | 'refused' | 'simulated'>('loading');
-export const isAdmin = computed(() =>
-  typeof session.value === 'object' ? session.value.role === 'admin' : session.value === 'simulated',
-);
+export const role = computed(() => {
+  if (typeof session.value === 'object') return session.value.role;
+  return session.value === 'simulated' ? 'admin' : 'viewer';
+});
+export const isAdmin = computed(() => role.value === 'admin');
 /** Whether a command such as `skep run` serves the page. See `CommandSession`. */
 export const isCommand = computed(() => typeof session.value === 'object' && 'isCommand' in session.value);
 /** Whether the page is a playground. There, polling a node would change the run. */
 export const isSimulated = () => session.peek() === 'simulated';
-/** Why the last link did not sign in as the admin. */
+/** Why the last link did not sign in. */
 export const signInProblem = signal<string | undefined>(undefined);
 
 /**
- * Other tabs share the tokens. They are safe to keep: a session ends with the control API's process, and the viewer
- * token can only read. The admin token itself is never kept.
+ * Other tabs share the tokens. They are safe to keep: a session ends with the control API's process, and a viewer's
+ * token can only read. A token with a higher role is never kept.
  */
 const tokenKeys = ['skep-session', 'skep-viewer'] as const;
 let token: string | undefined;
@@ -83,7 +85,8 @@ async function tryTokens(): Promise<void> {
     } catch (error) {
       if (hasStatus(error, 401)) {
         localStorage.removeItem(key);
-        signInProblem.value ??= 'Your session has ended, perhaps because the control API restarted.';
+        signInProblem.value ??=
+          'Your session has ended. The control API has restarted, or your token is no longer valid.';
         continue;
       }
       if (session.peek() === 'loading') session.value = 'unreachable';
@@ -94,7 +97,7 @@ async function tryTokens(): Promise<void> {
   session.value = 'refused';
 }
 
-/** Signs in with a viewer token or an admin token. Rejects if the server refuses it. */
+/** Signs in with a token of any role. Rejects if the server refuses it. */
 export async function signInWithToken(given: string): Promise<void> {
   await keep(given);
   await resume();
@@ -102,8 +105,8 @@ export async function signInWithToken(given: string): Promise<void> {
 
 async function keep(given: string): Promise<void> {
   const client = clientWith(given);
-  if ((await client.getSession({})).role === 'admin') await redeem((await client.createSignInCode({})).code);
-  else localStorage.setItem('skep-viewer', given);
+  if ((await client.getSession({})).role === 'viewer') localStorage.setItem('skep-viewer', given);
+  else await redeem((await client.createSignInCode({})).code);
 }
 
 async function redeem(code: string): Promise<void> {

@@ -1,7 +1,18 @@
+import { roleRights } from '@skep/contract/api/token-roles';
 import { useState } from 'preact/hooks';
-import { Action, copy, Dialog, Problem, show } from './dialog.tsx';
+import { AuditDialog } from './audit.tsx';
+import { Action, copy, Dialog, Problem, show, tell } from './dialog.tsx';
 import { linkTo } from './route.ts';
-import { api, hasStatus, isAdmin, messageOf, signInProblem, signInWithToken, signOut } from './session.ts';
+import {
+  api,
+  isAdmin,
+  messageOf,
+  role,
+  session,
+  signInProblem,
+  signInWithToken,
+  signOut,
+} from './session.ts';
 
 const advice = (
   <p>
@@ -14,7 +25,7 @@ const tokenInput = (
 
 async function submitToken(token: string): Promise<void> {
   await signInWithToken(token.trim()).catch((error) => {
-    throw hasStatus(error, 401) || /[^!-~]/.test(token.trim())
+    throw messageOf(error) === 'unknown token' || /[^!-~]/.test(token.trim())
       ? new Error('The server does not know this token.')
       : error;
   });
@@ -44,30 +55,49 @@ export function SignInPage() {
   );
 }
 
+async function copyViewerLink() {
+  const { token } = await api.getViewerToken({});
+  if (token === undefined) tell('The token viewer is revoked. Run: skep tokens create viewer --role viewer');
+  else await copy(`${linkTo()}&token=${token}`, 'a link with the read-only token');
+}
+
+const roleLabels = { viewer: 'Viewer', operator: 'Operator', admin: 'Admin' };
+
 /** Shows the user's role, and lets the user change it. */
 export function RoleButton() {
-  async function copyViewerLink() {
-    const { token } = await api.getViewerToken({});
-    await copy(`${linkTo()}&token=${token}`, 'a link with the read-only token');
-  }
-  const dialog = isAdmin.value ? (
-    <Dialog title="You are an admin" confirm="Sign out" onConfirm={signOut}>
-      <p>
-        “Copy link” never includes a token. To let others watch, give them a link that has the read-only
-        token.
-      </p>
-      <Action onClick={copyViewerLink}>Copy a link for viewers</Action>
-    </Dialog>
-  ) : (
-    <Dialog title="You can only watch" confirm="Sign in" onConfirm={({ text }) => submitToken(text('token'))}>
-      {signInProblem.value && <p>{signInProblem.value}</p>}
-      {advice}
-      <div class="add">{tokenInput}</div>
-    </Dialog>
-  );
+  const name = typeof session.value === 'object' ? session.value.name : undefined;
+  const dialog =
+    role.value === 'viewer' ? (
+      <Dialog
+        title="You can only watch"
+        confirm="Sign in"
+        onConfirm={({ text }) => submitToken(text('token'))}
+      >
+        {signInProblem.value && <p>{signInProblem.value}</p>}
+        {advice}
+        <div class="add">{tokenInput}</div>
+      </Dialog>
+    ) : (
+      <Dialog title={`You are an ${role.value}`} confirm="Sign out" onConfirm={signOut}>
+        <p>
+          Your token is <b>{name}</b>. You may {isAdmin.value ? '' : 'read, and '}
+          {roleRights[role.value]}.
+        </p>
+        {isAdmin.value && (
+          <p>
+            “Copy link” never includes a token. To let others watch, give them a link that has the read-only
+            token.
+          </p>
+        )}
+        <div class="row">
+          <Action onClick={() => show(<AuditDialog />)}>Show who did what</Action>
+          {isAdmin.value && <Action onClick={copyViewerLink}>Copy a link for viewers</Action>}
+        </div>
+      </Dialog>
+    );
   return (
     <button type="button" class="chip" onClick={() => show(dialog)}>
-      {isAdmin.value ? 'Admin' : 'Viewer'}
+      {roleLabels[role.value]}
     </button>
   );
 }

@@ -17,7 +17,7 @@
  */
 
 import { MachineToken, Revision, readStored, tableKeys } from '@skep/contract';
-import { type Json, readNameRow, type Store, type Write } from '@skep/control-api';
+import { type Json, listNameRows, readNameRow, type Store, type Write } from '@skep/control-api';
 import * as z from 'zod';
 
 /** Launch parameters fixed at the first call. EC2 rejects a retry that has different parameters. */
@@ -172,7 +172,7 @@ export class LaunchAgreements {
 
   /** The control API's clusters. A closed one stays in the list until the control API has deleted it. */
   async clusters(): Promise<{ name: string; uid: string; format: number }[]> {
-    const rows = await this.#store.list(tableKeys.names);
+    const rows = await listNameRows(this.#store);
     return rows.map((row) => ({ name: row.key.slice(tableKeys.names.length), ...readNameRow(row) }));
   }
 

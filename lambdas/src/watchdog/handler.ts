@@ -68,12 +68,11 @@ async function createFallbackApi(
       onError,
     },
   );
-  const { store, adminToken, viewerToken, masterSecret, server } = deployment;
+  const { store, adminToken, masterSecret, server } = deployment;
   const api = await createControlApi(
     { host: nodeHost, store, journal: store, launcher },
     {
       adminToken,
-      viewerToken,
       masterSecret,
       version: 'watchdog',
       baseUrl: () => baseUrl,
@@ -86,7 +85,7 @@ async function createFallbackApi(
   return {
     client: createApiClient({
       baseUrl,
-      token: viewerToken,
+      token: api.ownToken('watchdog', false),
       fetch: async (url, { method, headers }) => api.handler(new Request(url, { method, headers }), remote),
     }),
     start: () => api.start(),

@@ -2,7 +2,7 @@
 
 import { clusterKindOf, rulesOf, tableKeys } from '@skep/contract';
 import type { Store } from '@skep/control-api';
-import { readNameRow } from '@skep/control-api';
+import { listNameRows, readNameRow } from '@skep/control-api';
 import type { AboutRow } from '@skep/control-api/decisions';
 import type { Clock } from '@skep/host';
 import * as z from 'zod';
@@ -21,7 +21,7 @@ export async function metricsLine(clock: Clock, store: Store, deployment: string
   // Without the control API, nobody knows the health of the nodes. A gap in the graph says that.
   const health = isUp ? Heartbeat.parse((await store.get(tableKeys.heartbeat))?.value).health : {};
   const values = { ControlApiDown: isUp ? 0 : 1, ClustersWithoutLeader: 0, Nodes: 0, ...health };
-  for (const row of await store.list('name/')) {
+  for (const row of await listNameRows(store)) {
     const { uid } = readNameRow(row);
     const about = (await store.get(`cluster/${uid}/about/one`))?.value as AboutRow | undefined;
     if (about?.state !== 'active') continue;

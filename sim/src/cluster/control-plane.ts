@@ -2,7 +2,7 @@
 
 import { type ApiClient, createApiClient } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
-import { type ControlApi, createControlApi } from '@skep/control-api';
+import { type ControlApi, createControlApi, MemoryStore } from '@skep/control-api';
 import type { Host, HttpHandler } from '@skep/host';
 import { sleep } from '@skep/host/timing';
 import type { RandomStream, SimHost, SimWorld } from '../host/index.ts';
@@ -158,7 +158,14 @@ export class ControlPlane {
     const store = hooks.rows?.(durable) ?? durable;
     const launcher = createSimLauncher({ fleet, host });
     const api = await createControlApi(
-      { host, store, journal: store, launcher: hooks.launcher?.(launcher) ?? launcher },
+      // The simulated store is slow and has faults. Entries of the audit record would change a run there.
+      {
+        host,
+        store,
+        accessStore: new MemoryStore(),
+        journal: store,
+        launcher: hooks.launcher?.(launcher) ?? launcher,
+      },
       {
         adminToken: ADMIN_TOKEN,
         version: 'simulated',

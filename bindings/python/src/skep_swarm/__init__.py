@@ -1,6 +1,7 @@
 """Run Skep's BitTorrent clusters, studies and nodes from Python. Needs the `skep` command on the PATH."""
 
 from . import models
+from ._access import Tokens
 from ._api import Api
 from ._cluster import Cluster
 from ._errors import SkepError, SkepTimeout
@@ -17,6 +18,7 @@ __all__ = [
     "SkepError",
     "SkepTimeout",
     "Study",
+    "Tokens",
     "Transfer",
     "models",
 ]

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 from . import models
+from ._access import Tokens, read_audit
 from ._api import Api
 from ._command import Daemon, StrPath, options, run
 from ._errors import SkepError, SkepTimeout
@@ -29,6 +30,7 @@ class Cluster:
     def __init__(self, api: Api, name: str, daemon: Daemon | None = None) -> None:
         self.api = api
         self.name = name
+        self.tokens = Tokens(api)
         self._daemon = daemon
         self._returned: set[int] = set()
 
@@ -325,9 +327,19 @@ class Cluster:
             raise SkepTimeout(f"{error} Did you mean {similar[0]}?") if similar else error from None
         raise AssertionError("unreachable")
 
+    def audit(
+        self, *, by: str | None = None, refused: bool | None = None, limit: int = 200
+    ) -> list[models.AuditEntry]:
+        """Returns the latest entries of the control API's audit record, oldest first. `by` is the name of a token."""
+        return read_audit(self.api, by, refused, limit)
+
     def dashboard_url(self) -> str:
         """Returns a link to the dashboard. The link contains the read-only viewer token."""
-        token = self.api.request("GET", "/v1/viewer-token").get("token", "")
+        token = self.api.request("GET", "/v1/viewer-token").get("token")
+        if token is None:
+            raise SkepError(
+                'The token viewer is revoked. Call tokens.create("viewer", role="viewer").', "not-found"
+            )
         return f"{self.api.url}/#token={token}&cluster={self.name}"
 
     def _request(self, method: str, path: str, body: object = None, **keywords: Any) -> Any:

@@ -51,7 +51,12 @@ async function exec(context: Context, slot: string, words: string[], name: strin
   }
   const execLine = await execLines[runner.name]!();
   const { line, env } = execLine(target, runner);
-  await api.recordExec({ params, body: { program: programNameOf(command) } });
+  const program = programNameOf(command);
+  await api.recordExec({ params, body: { program, command: [...command] } }).catch((error) => {
+    // The control API of 0.1.0 has no audit record, and rejects the field.
+    if (error.problem?.code !== 'bad-request') throw error;
+    return api.recordExec({ params, body: { program } });
+  });
   const child = spawn(line[0]!, [...line.slice(1), ...command], { env, stdio: 'inherit' });
   const { signal: interrupt } = context.interrupts;
   interrupt.addEventListener('abort', () => child.kill(interrupt.reason.signalName));

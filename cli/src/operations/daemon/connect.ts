@@ -1,6 +1,6 @@
 /** Selects the control API and the cluster that a command uses. */
 import { readFileSync } from 'node:fs';
-import { type ApiClient, ApiError, type ClusterView, type InspectionClient } from '@skep/contract';
+import type { ApiClient, ClusterView, InspectionClient } from '@skep/contract';
 import { Command, Option } from 'commander';
 import { type Inspection, inspectionOf } from '../../api/inspection.ts';
 import { readLiveRuns } from '../../api/live-runs.ts';
@@ -41,7 +41,7 @@ export function withApiOptions(command: Command): Command {
     .addOption(
       new Option(
         '--token-file <file>',
-        'file with the token for --api (default: the token in $SKEP_TOKEN)',
+        'file with your token (default: the saved one, or with --api $SKEP_TOKEN)',
       ).argParser(absolutePath),
     )
     .option('--json', 'print the result as JSON');
@@ -87,9 +87,6 @@ export async function connectToInspect(context: Context, flags: ApiFlags): Promi
     const token = flags.tokenFile === undefined ? env.SKEP_TOKEN || kept : readToken(flags.tokenFile);
     return connectTo(flags.api, token);
   }
-  if (flags.tokenFile !== undefined) {
-    throw usageError('--token-file requires --api.');
-  }
   const [only] = known;
   if (only === undefined) {
     const message =
@@ -103,7 +100,7 @@ export async function connectToInspect(context: Context, flags: ApiFlags): Promi
       `${known.length} control APIs are running. Choose one with --api ${known.map(({ url }) => url).join(' or --api ')}.`,
     );
   }
-  return connectTo(only.url, only.token);
+  return connectTo(only.url, flags.tokenFile === undefined ? only.token : readToken(flags.tokenFile));
 }
 
 /** Whether the control API is one that this user started on this computer, so that it can read the user's files. */
@@ -114,27 +111,25 @@ export function isOwnApi({ env }: Context, url: string): boolean {
 }
 
 /**
- * Returns the URL of the dashboard, with the read-only viewer token. For an admin, it also has a code that signs
- * in one browser as the admin.
+ * Returns the URL of the dashboard. It has a read-only token, or a code that signs in one browser with the caller's role.
+ * An admin gets both. An operator must not learn the token `viewer`, which would outlast its own.
  */
 export async function pageAddress(
   { api, url, token: own }: { api: InspectionClient; url: string; token?: string | undefined },
   cluster: string | undefined,
 ): Promise<string> {
-  const secrets = await Promise.all([api.getViewerToken({}), api.createSignInCode({})]).then(
-    ([{ token }, { code }]) => ({ token, code }),
-    (error) => {
-      // A 403 means that our own token is the viewer token.
-      if (error instanceof ApiError && error.status === 403) return { token: own };
-      throw error;
-    },
-  );
+  const { role } = await api.getSession({});
+  const [viewer, signIn] = await Promise.all([
+    role === 'admin' ? api.getViewerToken({}) : undefined,
+    role === 'viewer' ? undefined : api.createSignInCode({}),
+  ]);
+  const secrets = { token: role === 'viewer' ? own : viewer?.token, code: signIn?.code };
   const fields = Object.entries({ ...secrets, cluster }).filter(([, value]) => value !== undefined);
   return `${url}/#${new URLSearchParams(fields as [string, string][])}`;
 }
 
 /** Removes the sign-in code from the dashboard's URL. JSON output often ends up in logs, so it has no code. */
-export const readOnlyAddress = (page: string): string => page.replace(/&?code=\w+/, '');
+export const readOnlyAddress = (page: string): string => page.replace(/&code=\w+|code=\w+&?/, '');
 
 /** Returns the named cluster, or the only cluster if `name` is undefined. */
 export async function chooseCluster(

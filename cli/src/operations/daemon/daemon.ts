@@ -32,7 +32,7 @@ import { freePort } from '../../basics/free-port.ts';
 import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/private-files.ts';
 import { awaitRestart } from '../../runners/kubernetes/pod-status.ts';
 import { describeTarget } from '../../runners/kubernetes/target.ts';
-import { endSilentTunnels, openTunnel, responds } from '../../runners/kubernetes/tunnel.ts';
+import { endSilentTunnels, openTunnel, readAdminToken, statusOf } from '../../runners/kubernetes/tunnel.ts';
 import { CONTROL_API, isBuild, ownBuild } from './builds.ts';
 import { format1Refusal, hasFormat1 } from './format-1.ts';
 import { locked } from './lock.ts';
@@ -96,11 +96,14 @@ function savedSetup(directory: string): DaemonSetup {
   return { folder: ownBuild(directory), runner: withImageOf(version, runner) };
 }
 
-/** Like `readDaemonRecord`, but first ends a tunnel that no longer reaches its pod. */
+/** Like `readDaemonRecord`, but first ends a tunnel that no longer reaches its pod. It also follows a change of the release's token. */
 export async function usableDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
   const record = readDaemonRecord(directory);
-  if (record === undefined || !readRunner(directory)?.kubernetes || (await responds(record.url)))
-    return record;
+  const target = record && readRunner(directory)?.kubernetes;
+  if (record === undefined || target === undefined) return record;
+  const status = await statusOf(`${record.url}/v1/session`, { authorization: `Bearer ${record.token}` });
+  if (status === 401) writePrivately(tokenFile(directory), await readAdminToken(target));
+  if (status !== undefined) return readDaemonRecord(directory);
   await stopControlApi(record.process, clock, AbortSignal.abort());
   return undefined;
 }

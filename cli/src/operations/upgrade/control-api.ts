@@ -101,7 +101,12 @@ export function refuseDowngrade(running: SkepVersion, { downgrade, back }: Upgra
 async function withConsequences(step: UpgradeStep, api: ApiClient): Promise<PlannedUpgrade> {
   const clusters = await api.listClusters({});
   for (const cluster of clusters) requireReadable(cluster, step.version);
-  const endedStudies = (await api.getSession({})).hasStudies ? await listUnfinishedStudies(api) : [];
+  const { hasStudies, oldestVersion } = await api.getSession({});
+  if (step.version !== undefined && oldestVersion !== undefined && isEarlier(step.version, oldestVersion)) {
+    const message = `Skep ${step.version} would accept a token that you have revoked, so this store needs Skep ${oldestVersion} or later. Nothing was changed.`;
+    throw new CliError('newer-format', exitCodes.refused, printable(message));
+  }
+  const endedStudies = hasStudies ? await listUnfinishedStudies(api) : [];
   const withPrograms = clusters.filter(
     ({ owner, nodes }) => owner !== 'run' && nodes.some(({ role }) => role === 'program'),
   );

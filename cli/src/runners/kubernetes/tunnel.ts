@@ -40,8 +40,7 @@ export async function openTunnel(
   signal: AbortSignal,
 ): Promise<{ url: string; token: string; process: ProcessIdentity }> {
   const pod = await awaitControlApi(target, clock, signal, note);
-  const secret = ['get', 'secret', RELEASE, '--output=jsonpath={.data.token}'];
-  const token = atob(await call(target, 'kubectl', secret, { signal }));
+  const token = await readAdminToken(target, signal);
   const port = await freePort(earlier ? Number(new URL(earlier).port) : 0).catch(() => freePort());
   const url = `http://127.0.0.1:${port}`;
   const { args, env } = directTo(target, 'kubectl');
@@ -83,9 +82,26 @@ export async function endSilentTunnels(
   }
 }
 
+/** Rejects with `CliError`. */
+export async function readAdminToken(target: KubernetesTarget, signal?: AbortSignal): Promise<string> {
+  const secret = ['get', 'secret', RELEASE, '--output=jsonpath={.data.token}'];
+  return atob(await call(target, 'kubectl', secret, { signal })).trim();
+}
+
 /** kubectl keeps running after its pod has gone or the laptop has slept, so only a request tests a tunnel. */
-export async function responds(url: string): Promise<boolean> {
-  const request = { signal: AbortSignal.timeout(RESPONSE_MS), headers: { connection: 'close' } };
-  const text = fetch(`${url}/healthz`, request).then((response) => response.text());
-  return (await text.catch(() => undefined)) !== undefined;
+const responds = async (url: string) => (await statusOf(`${url}/healthz`)) !== undefined;
+
+/** Returns undefined if there is no response. */
+export async function statusOf(
+  url: string,
+  headers: Record<string, string> = {},
+): Promise<number | undefined> {
+  const request = { signal: AbortSignal.timeout(RESPONSE_MS), headers: { ...headers, connection: 'close' } };
+  try {
+    const response = await fetch(url, request);
+    await response.text();
+    return response.status;
+  } catch {
+    return undefined;
+  }
 }

@@ -12,7 +12,7 @@ import {
 } from '@aws-sdk/client-ec2';
 import { tableKeys, tagKeys } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { readNameRow } from '../../clusters/stored-rows.ts';
+import { listNameRows, readNameRow } from '../../clusters/stored-rows.ts';
 import type { Store } from '../../ports/store.ts';
 
 export interface OldResources {
@@ -61,7 +61,7 @@ export async function adoptVolumes(
   deployment: string,
   volumes: OldResources['volumes'],
 ): Promise<void> {
-  const rows = await store.list(tableKeys.names);
+  const rows = await listNameRows(store);
   const names = new Map(rows.map((row) => [readNameRow(row).uid, row.key.slice(tableKeys.names.length)]));
   for (const { id, uid, slot } of volumes) {
     const cluster = names.get(uid) ?? `earlier-${uid.slice(0, 8)}`;
