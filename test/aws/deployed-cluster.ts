@@ -21,7 +21,11 @@ import {
   GetResourcesCommand,
   ResourceGroupsTaggingAPIClient,
 } from '@aws-sdk/client-resource-groups-tagging-api';
-import { GetSecretValueCommand, SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
+import {
+  GetSecretValueCommand,
+  PutSecretValueCommand,
+  SecretsManagerClient,
+} from '@aws-sdk/client-secrets-manager';
 import {
   type ApiClient,
   ApiError,
@@ -83,6 +87,12 @@ export class DeployedCluster {
     );
     const { token } = JSON.parse(SecretString!) as { token: string };
     return new DeployedCluster(user, host, outputs, token);
+  }
+
+  /** Changes the admin's token in Secrets Manager, as the owner of the stack would. */
+  async setAdminSecret(token: string): Promise<void> {
+    const input = { SecretId: this.outputs.AdminTokenSecret, SecretString: JSON.stringify({ token }) };
+    await new SecretsManagerClient(clientOf(this.#user)).send(new PutSecretValueCommand(input));
   }
 
   view(): Promise<ClusterView> {
