@@ -247,6 +247,10 @@ function runnerTable(): string {
     captures: ['[Packet captures](../how-to/look-inside-a-node.md#capture-packets)'],
     switchesUsers: ['Another user for a program'],
     placesMachines: ['Instance types and zones'],
+    hasIamRoles: ['[An IAM role](../how-to/give-programs-aws-access.md) for a group of a stack'],
+    hasServiceAccounts: [
+      '[A service account](../how-to/give-programs-aws-access.md#on-kubernetes) for a group',
+    ],
   };
   const unlisted = allRules.find(({ ability }) => ability && !rows[ability]);
   if (unlisted) throw new Error(`The table of runners has no row for ${unlisted.ability}. Add one.`);
@@ -275,7 +279,7 @@ const below = (path: string, names: string) => names.split(' ').map((name) => `$
 /** The fields of a scenario that have their own section in scenario.md. The path of a kind of fault ends with that kind. */
 const programFields = [
   ...below('cluster.groups', 'command image build files env user after ready stopGracePeriod scrape metrics'),
-  ...below('cluster.groups', 'minReady disk secrets maxUnavailable'),
+  ...below('cluster.groups', 'minReady disk secrets iamRole serviceAccount maxUnavailable'),
   ...below('cluster', 'powerCuts'),
   'network.topology',
   ...below('timeline.fault', 'stop move reset custom'),

@@ -37,6 +37,7 @@ export * from './cluster/group-files.ts';
 export * from './cluster/group-spec.ts';
 export * from './cluster/groups.ts';
 export * from './cluster/health.ts';
+export * from './cluster/iam-role.ts';
 export * from './cluster/identity.ts';
 export * from './cluster/image-pins.ts';
 export * from './cluster/index-nodes.ts';

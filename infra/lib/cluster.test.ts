@@ -134,7 +134,7 @@ describe('deploying again', () => {
     );
     expect(
       unchecked.filter((id) => /^Cluster(Network|Image|BuiltImage|Fleet|ControlPlane)/.test(id)),
-    ).toEqual([]);
+    ).toEqual([expect.stringMatching(/^ClusterControlPlaneRole\w{8}$/)]);
     expect(unchecked.filter((id) => JSON.stringify(before[id]).includes('SKEP_EXPIRES_AT'))).toEqual([]);
   });
 

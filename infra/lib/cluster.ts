@@ -212,6 +212,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
   readonly #cluster: DeclaredCluster | undefined;
   readonly #access: PublicAccess | undefined;
   readonly #disks: ProgramDisks;
+  readonly #running: CustomResource | undefined;
 
   constructor(scope: Construct, id: string, props: ClusterProps = {}) {
     super(scope, id);
@@ -340,8 +341,8 @@ export class Cluster extends Construct implements ec2.IConnectable {
     addBucketRemoval(bucket, lifecycle, { diskPolicy: this.#disks.policy, after: logsCreation });
     this.#checkDisks(spec);
     this.#checkUpdates(props, spec);
-    const running = this.#run(props, spec);
-    this.#addOutputs(props, spec?.name, running);
+    this.#running = this.#run(props, spec);
+    this.#addOutputs(props, spec?.name, this.#running);
   }
 
   /**
@@ -358,6 +359,32 @@ export class Cluster extends Construct implements ec2.IConnectable {
       throw new Error(`There is no group ${group}. Choose from ${names.join(', ')}.`);
     if (contract.publicAccessOf(publicSpec, group) === undefined) securityGroups.add(group);
     return this.#access!.securityGroupOf(group).connections;
+  }
+
+  /**
+   * The IAM role of one group's programs, as in `bucket.grantWrite(cluster.roleOf('db'))`. The first call creates the role, so adding
+   * or removing that call restarts the programs. Throws if the declared cluster has no such group of programs.
+   */
+  roleOf(group: string): iam.Role {
+    if (this.#cluster === undefined)
+      throw new Error('The stack declares no cluster, so no group can have a role. Set `cluster`.');
+    const names = this.#cluster.programGroups;
+    if (!names.includes(group)) {
+      const advice = names.length > 0 ? `Choose from ${names.join(', ')}.` : 'Add it to cluster.groups.';
+      throw new Error(`There is no group of programs named ${group}. ${advice}`);
+    }
+    const id = `Role-${group}`;
+    const known = this.node.tryFindChild(id);
+    if (known !== undefined) return known as iam.Role;
+    const role = new iam.Role(this, id, {
+      assumedBy: this.controlPlane.role,
+      description: `The programs of the group ${group}`,
+    });
+    role.grantAssumeRole(this.controlPlane.role);
+    this.#cluster.setRole(group, role);
+    // The programs must have their grants when they start, and until they have stopped.
+    this.#running!.node.addDependency(role);
+    return role;
   }
 
   #declared(
@@ -483,8 +510,12 @@ export class Cluster extends Construct implements ec2.IConnectable {
       ? { network: Fn.join(',', [vpc.vpcId, ...subnetIds]) }
       : { network: 'a new VPC', cidr, zones: Fn.join(',', vpc.availabilityZones) };
     const lifecycle = this.functions.get('lifecycle');
-    const parts = [...this.node.children, ...this.functions.all];
-    const others = parts.filter((each) => each !== this.functions && each !== lifecycle);
+    const { controlPlane, functions } = this;
+    // The check names the roles of groups, and those trust the control API's role. So only that role's policy can wait for the check.
+    const ofControlPlane = [...controlPlane.node.children, controlPlane.role.node.findChild('DefaultPolicy')];
+    const parts = [...this.node.children, ...functions.all, ...ofControlPlane];
+    const exempt: Construct[] = [functions, lifecycle, controlPlane, controlPlane.role];
+    const others = parts.filter((each) => !exempt.includes(each));
     const check = lifecycleResource(this, 'UpdateCheck', 'Custom::SkepUpdateCheck', lifecycle, {
       Kind: 'update-check',
       Constructs: Lazy.list({ produce: () => clustersBeside(this).map(pathInStack) }),

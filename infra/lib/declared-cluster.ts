@@ -6,7 +6,7 @@ import { defined } from '@skep/contract/unknown-values';
 import { InstanceType } from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import { DockerImageAsset, Platform } from 'aws-cdk-lib/aws-ecr-assets';
-import type { IGrantable } from 'aws-cdk-lib/aws-iam';
+import type { IGrantable, IRole } from 'aws-cdk-lib/aws-iam';
 import { Annotations, Aws, IgnoreMode, IgnoreStrategy, Lazy, Token } from 'aws-cdk-lib/core';
 import { Construct } from 'constructs';
 import type * as z from 'zod';
@@ -26,7 +26,7 @@ export interface EcrImage {
  * A group of nodes. The CDK builds the folder in `build`, whose path is absolute or starts at the folder of cdk.json. The values
  * of `env` may be tokens. They are not secret, so use `secrets` for keys and passwords.
  */
-export type GroupSpec = Omit<NonNullable<RestSpec['groups']>[string], 'image' | 'secrets'> & {
+export type GroupSpec = Omit<NonNullable<RestSpec['groups']>[string], 'image' | 'secrets' | 'iamRole'> & {
   /** The name of a public image or of one in ECR, or a repository and a tag. The nodes get the right to pull it. */
   image?: string | EcrImage;
   /**
@@ -59,6 +59,8 @@ export class DeclaredCluster extends Construct {
   readonly securityGroups = new Set<string>();
   readonly #architecture: Architecture;
   readonly #groups: Readonly<Record<string, GroupSpec>>;
+  /** The fields of each group that CloudFormation resolves. */
+  readonly #late: NonNullable<contract.DeclaredCluster['Groups']> = {};
 
   constructor(
     scope: Construct,
@@ -69,8 +71,9 @@ export class DeclaredCluster extends Construct {
     this.#architecture = props.architecture;
     this.#groups = props.spec.groups ?? {};
     const groups: NonNullable<RestSpec['groups']> = {};
-    const late: NonNullable<contract.DeclaredCluster['Groups']> = {};
     for (const [name, group] of Object.entries(props.spec.groups ?? {})) {
+      if ('iamRole' in group)
+        throw new Error(`cluster.groups.${name} has iamRole. Remove it, and call \`roleOf\` instead.`);
       const image = this.#imageOf(name, group);
       const tokens = Object.entries(group.env ?? {}).filter(([, value]) => Token.isUnresolved(value));
       const env = group.env && {
@@ -90,7 +93,7 @@ export class DeclaredCluster extends Construct {
         image: Token.isUnresolved(image) ? UNRESOLVED : image,
       });
       const lateEnv = Object.fromEntries(tokens.map(([key, value]) => [key, Token.asString(value)]));
-      late[name] = defined({
+      this.#late[name] = defined({
         image,
         secrets: secretsAs(String),
         env: tokens.length > 0 ? lateEnv : undefined,
@@ -110,7 +113,17 @@ export class DeclaredCluster extends Construct {
       const securityGroups = this.securityGroups.size > 0 ? [...this.securityGroups].sort() : undefined;
       return JSON.stringify({ ...spec, securityGroups });
     };
-    this.properties = { Spec: Lazy.string({ produce }), ...(props.spec.groups && { Groups: late }) };
+    this.properties = { Spec: Lazy.string({ produce }), ...(props.spec.groups && { Groups: this.#late }) };
+  }
+
+  /** The names of the groups that run programs. */
+  get programGroups(): string[] {
+    return Object.keys(this.#groups).filter((name) => contract.isProgram(this.#groups[name]!));
+  }
+
+  /** A caller may do this until the synthesis. */
+  setRole(group: string, role: IRole): void {
+    this.#late[group]!.iamRole = { arn: role.roleArn, region: Aws.REGION };
   }
 
   /** The nodes pull the images, and the control API looks up the digests of their tags. */

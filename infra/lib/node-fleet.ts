@@ -62,7 +62,7 @@ export class NodeFleet extends Construct implements ec2.IConnectable {
   /** The `deploy` function adds the subnet, the market and the user data at launch. */
   readonly launchTemplate: ec2.LaunchTemplate;
   readonly securityGroup: ec2.SecurityGroup;
-  /** The instance role. */
+  /** The instance role. Programs get none of its rights, so grant those to `Cluster.roleOf(group)`. */
   readonly role: iam.Role;
   readonly network: INetwork;
   /** The instance type of nodes whose cluster lists none. */

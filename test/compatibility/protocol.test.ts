@@ -66,10 +66,11 @@ it('each new part of a command is in the table, so an old agent never gets it', 
   tags: ['slow'],
 }, async () => {
   const old = messageParts((await importOld('api/agent-endpoints.ts')).agentEndpoints, 'response');
-  // `volumes` belongs to the launch of a machine.
+  // `volumes` and `serviceAccount` belong to the launch of a machine.
   const commandFieldsOf: Record<string, string[]> = {
     members: ['membership', 'memberRun', 'isLeaving'],
     volumes: [],
+    serviceAccount: [],
   };
   const withheld = Object.keys(current.addedFields)
     .flatMap((name) => commandFieldsOf[name] ?? name)
@@ -77,6 +78,8 @@ it('each new part of a command is in the table, so an old agent never gets it', 
   expect(addedParts(messageParts(agentEndpoints, 'response'), old)).toEqual(
     new Set([
       'health.build',
+      // An old agent never calls this endpoint.
+      ...Object.keys(current.RoleCredentials.shape).map((name) => `getRoleCredentials.${name}`),
       // An old agent ignores this, and keeps the PATH that it has always had.
       'report.commands(run-program).searchPath',
       ...withheld,

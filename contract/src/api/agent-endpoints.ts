@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { JoinAnswer, JoinRequest, Report, ReportAnswer } from '../cluster/agent.ts';
 import { BYTES, CopyId, CopyResult } from '../cluster/copies.ts';
+import { RoleCredentials } from '../cluster/iam-role.ts';
 import { ClusterName, Sha256 } from '../cluster/identity.ts';
 import { NodeListParts, NodeListVersion } from '../cluster/node-list.ts';
 import { RedeploymentView } from '../cluster/redeployment.ts';
@@ -69,6 +70,16 @@ export const agentEndpoints = {
     params: cluster,
     status: 200,
     response: SecretFiles,
+  }),
+  getRoleCredentials: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/role-credentials',
+    access: 'agent',
+    summary:
+      'Returns new credentials of the IAM role of the caller’s own group. Only the current machine of a slot gets them.',
+    params: cluster,
+    status: 200,
+    response: RoleCredentials,
   }),
   sendCopy: endpoint({
     ...ofCopy,

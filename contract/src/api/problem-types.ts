@@ -21,6 +21,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'torrent-exists': [409, 'The torrent exists'],
   'no-index': [409, 'The cluster has no index'],
   'secret-unavailable': [409, 'A node cannot get its secret'],
+  'iam-role-unavailable': [409, 'A node cannot get its IAM role'],
   'copy-failed': [409, 'The copy has failed'],
   'files-not-possible': [409, 'This file operation is not possible here'],
   'clusters-not-possible': [409, 'Clusters are not possible here'],

@@ -20,6 +20,7 @@ export const ProblemCode = z.enum([
   'bad-metainfo',
   'no-index',
   'secret-unavailable',
+  'iam-role-unavailable',
   'copy-failed',
   'scrape-failed',
   'index-unavailable',

@@ -16,6 +16,7 @@ import { MachinePlacement, NodeState, Placement } from '../cluster/cluster.ts';
 import { Disk, DiskOrder, Volume } from '../cluster/disks.ts';
 import { PlacementNames } from '../cluster/group-spec.ts';
 import { type GroupsSpec, groupsWithDisks } from '../cluster/groups.ts';
+import { IamRole } from '../cluster/iam-role.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from '../cluster/identity.ts';
 import { Declaration, RunningCluster } from '../cluster/plan.ts';
 import { UpdateView } from '../cluster/redeployment.ts';
@@ -435,6 +436,7 @@ export const DeclaredCluster = z.object({
           image: z.string(),
           env: z.record(z.string(), z.coerce.string()),
           secrets: z.record(z.string(), z.string()),
+          iamRole: IamRole,
         })
         .partial(),
     )

@@ -59,10 +59,11 @@ function estimatedUpdateMs(running: RunningCluster, { spec, plan }: PlannedChang
 /** Reads the spec from the properties of a custom resource. Throws if it is not valid. */
 export function declaredSpec({ Spec, Groups = {} }: Pick<DeclaredCluster, 'Spec' | 'Groups'>): ClusterSpec {
   const spec = JSON.parse(Spec);
-  for (const [name, { image, env, secrets }] of Object.entries(Groups)) {
+  for (const [name, { image, env, secrets, iamRole }] of Object.entries(Groups)) {
     if (image) spec.groups[name].image = image;
     if (env) Object.assign(spec.groups[name].env, env);
     if (secrets) spec.groups[name].secrets = secrets;
+    if (iamRole) spec.groups[name].iamRole = iamRole;
   }
   return ClusterSpec.parse(spec);
 }

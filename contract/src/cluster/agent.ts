@@ -120,6 +120,8 @@ export const AgentConfig = z
       .optional(),
     /** The user of the node's group. */
     user: z.string().optional(),
+    /** The service account of the node's pod. */
+    serviceAccount: z.string().optional(),
     /** Set if the program keeps its data on a disk whose power a fault can cut. The agent then needs root. */
     powerCuts: z.literal(true).optional(),
     /** The size that the spec asks for that disk. */

@@ -20,6 +20,8 @@ export const addedFields = {
   members: { ability: 'members', format: 3 },
   leader: { ability: 'members', format: 3 },
   volumes: { ability: 'volumes', format: 3 },
+  iamRole: { ability: 'iam-role', format: 3 },
+  serviceAccount: { ability: 'service-account', format: 3 },
 } as const satisfies Record<string, AddedField>;
 
 type FieldName = keyof typeof addedFields;

@@ -23,6 +23,7 @@ const MAX_GROUPS = 20;
 const MAX_IDENTITIES_PER_SUBNET = 250;
 const GROUPS_HINT = 'Give each group a name and fields, as in groups: { redis: { command: redis-server } }.';
 const VOLUMES_HINT = 'Write a list of absolute paths, such as [/var/lib/app].';
+const ACCOUNT_HINT = 'Write the name of a service account in the namespace, such as backup.';
 const COUNT_HINT = 'Write a number of nodes, or a share of the peers such as 30%.';
 
 /** Selectors and metrics, such as `honestDownload`, already use these words. */
@@ -70,6 +71,11 @@ const programMachineFields = {
     .describe(
       'Folders of the image to keep on the node’s disk, in addition to each `VOLUME` that it declares.',
     ),
+  serviceAccount: z
+    .string(ACCOUNT_HINT)
+    .regex(/^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/, ACCOUNT_HINT)
+    .optional()
+    .describe('On Kubernetes, the service account of these pods. On EKS, it gives the program an IAM role.'),
   secrets: SecretSources.optional().describe(
     'Files that the program finds in `SKEP_SECRETS`, each with its source. With `$SKEP_SLOT` in a source, each node gets its own.',
   ),

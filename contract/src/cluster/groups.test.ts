@@ -82,6 +82,8 @@ const values = {
   volumes: [['/a'], ['/b']],
   user: ['a', 'b'],
   secrets: [{ key: 'a' }, { key: 'b' }],
+  iamRole: [undefined, { arn: 'a', region: 'b' }],
+  serviceAccount: ['a', 'b'],
   instanceTypes: [['a'], ['b']],
   nat: ['symmetric', 'full-cone'],
   strategy: ['a', 'b'],

@@ -74,6 +74,8 @@ export interface OwnerRules {
   readonly endsWithControlApi: boolean;
   /** Whether `public` has an effect. The owner then provides the security groups and the Elastic IPs. */
   readonly opensPorts: boolean;
+  /** Whether its groups may have `iamRole`. The owner then provides the roles. */
+  readonly hasIamRoles: boolean;
 }
 
 const ofLastingCluster: OwnerRules = {
@@ -87,9 +89,10 @@ const ofLastingCluster: OwnerRules = {
   acceptsRuns: true,
   endsWithControlApi: false,
   opensPorts: false,
+  hasIamRoles: false,
 };
 
-const ofStack: OwnerRules = { ...ofLastingCluster, opensPorts: true };
+const ofStack: OwnerRules = { ...ofLastingCluster, opensPorts: true, hasIamRoles: true };
 
 const ofRun: OwnerRules = {
   hasDisks: false,
@@ -102,6 +105,7 @@ const ofRun: OwnerRules = {
   acceptsRuns: false,
   endsWithControlApi: true,
   opensPorts: false,
+  hasIamRoles: false,
 };
 
 const ofRehearsal: OwnerRules = { ...ofRun, hasDisks: true, deletesDisks: true, repeatsChecks: true };

@@ -5,6 +5,7 @@ import { CustomFaultSettings } from '../faults/fault.ts';
 import { AppliedFaults, FaultId } from '../faults/fault-id.ts';
 import { BuildPlan, ImageName, plainPath } from './builds.ts';
 import { DiskUsage } from './disks.ts';
+import { IamRole } from './iam-role.ts';
 import { Address, Sha256, SlotName } from './identity.ts';
 import { MemberCommand, MembershipRecord, MembershipStatus } from './membership.ts';
 import { NodeListVersion } from './node-list.ts';
@@ -151,6 +152,9 @@ export const programFields = {
   ),
   preStop: UserCommand.optional().describe(
     'A command that runs before each planned stop, where the program runs. Its time counts towards `stopGracePeriod`.',
+  ),
+  iamRole: IamRole.optional().describe(
+    'The IAM role whose credentials the program gets. Only the construct can fill this in, for `roleOf`.',
   ),
   scrape: HttpTarget.optional().describe(
     "The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.",

@@ -54,6 +54,10 @@ export interface Abilities {
   /** Whether all machines may count against one quota. New slots then wait for replacements. */
   readonly hasQuota?: boolean;
   readonly placesMachines?: boolean;
+  /** Whether a group of a stack can have an IAM role. */
+  readonly hasIamRoles?: boolean;
+  /** Whether a group can name the service account of its pods. */
+  readonly hasServiceAccounts?: boolean;
   /** The default of a cluster's `orphanMs`, for a runner that needs minutes to replace its control API. */
   readonly orphanMs?: number;
   /** Whether the platform can end machines without the control API. Those of a lasting cluster then never end themselves. */
@@ -137,6 +141,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     kernelNeedsRights: true,
     usesImage: true,
     usesChart: true,
+    hasServiceAccounts: true,
     hidesLoad: true,
     // An autoscaler may have to add a Kubernetes node, which must then pull the image.
     startMs: 1_200_000,
@@ -151,6 +156,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     outlivesControlApi: true,
     placesMachines: true,
     usesStack: true,
+    hasIamRoles: true,
     // An instance has five minutes to boot, and one that fails is replaced.
     startMs: 900_000,
     minReadyMs: 30_000,

@@ -11,6 +11,7 @@ import {
   type Endpoints,
   groupsWithDisks,
   hasPrograms,
+  iamRoleRefusal,
   imagesOf,
   instanceTypesOf,
   missingFiles,
@@ -57,6 +58,7 @@ export function createSpecHandlers(
     const refusal =
       clusterRefusal(spec, launcher.abilities) ??
       publicRefusal(spec, rulesOf({ owner, run }), launcher.abilities) ??
+      iamRoleRefusal(spec, rulesOf({ owner, run })) ??
       zoneCountRefusal(spec.placement, launcher.zones) ??
       runSettingsRefusal(run ?? {}, spec, launcher.abilities);
     if (refusal !== undefined) throw badRequest(refusal);
@@ -67,11 +69,19 @@ export function createSpecHandlers(
       if ((await launcher.hasImage?.(image)) === false) throw badRequest(describeMissingImage(image));
     }
     const groups = Object.values(spec.groups ?? {});
+    await checkServiceAccounts(groups.flatMap(({ serviceAccount }) => serviceAccount ?? []));
     const missing = missingFiles(spec, spec.packs) ?? buildsRefusal(groups, spec.builds, launcher.abilities);
     if (missing !== undefined) throw badRequest(missing);
     const hasDisks = rulesOf({ owner, run }).hasDisks && groupsWithDisks(spec).length > 0;
     const noDisks = hasDisks && (await launcher.diskRefusal?.(spec));
     if (noDisks) throw badRequest(noDisks);
+  }
+
+  async function checkServiceAccounts(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      const refusal = await launcher.serviceAccountRefusal?.(name);
+      if (refusal !== undefined) throw badRequest(refusal);
+    }
   }
 
   /** Lists the disks only for a spec with programs, because that may be a call to AWS. The clusters of runs ignore all disks. */

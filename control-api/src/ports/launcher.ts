@@ -26,6 +26,7 @@ import type {
   RestoreSource,
   Revision,
   Role,
+  RoleCredentials,
   Volume,
 } from '@skep/contract';
 import { chooseDisk, ENGINE_PORT } from '@skep/contract';
@@ -295,6 +296,10 @@ export interface Launcher {
   apiHosts?(): readonly string[];
   /** Says why a group of this spec cannot get its disks now. */
   diskRefusal?(spec: ClusterSpec): Promise<string | undefined>;
+  /** Returns temporary credentials, or rejects with sentences that say why not. A launcher with `hasIamRoles` implements it. */
+  assumeRole?(arn: string, sessionName: string): Promise<RoleCredentials>;
+  /** Says why no program may have this service account. A launcher with `hasServiceAccounts` implements it. */
+  serviceAccountRefusal?(name: string): Promise<string | undefined>;
   /** Missing if ended machines leave nothing, or if the runner removes that by itself. */
   readonly remains?: MachineRemains;
   /** The disks of programs. A launcher that runs programs must have this. */

@@ -130,6 +130,11 @@ async function writeSecrets(
   if (user !== undefined && image === undefined) await giveTo(user, secretsDirectory!, '--recursive');
 }
 
+function awsVariables(): Record<string, string> {
+  const entries = Object.entries(process.env).filter(([name]) => name.startsWith('AWS_'));
+  return Object.fromEntries(entries) as Record<string, string>;
+}
+
 /** The parts that run the user's commands and hold their files. An agent outside its node needs `access`. */
 export async function programParts(config: AgentConfig, access?: NodeAccess): Promise<MachineParts> {
   const { image, user, powerCuts, diskGiB = 0, dataDirectory, diskDirectory, hostsFile } = config;
@@ -154,7 +159,8 @@ export async function programParts(config: AgentConfig, access?: NodeAccess): Pr
   // The container of an image already runs as the group's user.
   if (image) return { ...common, programs: localPrograms(), groupPrograms: imagePrograms() };
   const programs = localPrograms(user, access);
-  const parts = { ...common, programs, groupPrograms: programs, disk };
+  const accountVariables = config.serviceAccount === undefined ? undefined : awsVariables();
+  const parts = { ...common, programs, groupPrograms: programs, disk, accountVariables };
   if (user === undefined) return parts;
   // The slot's previous machine may have had another user.
   await giveTo(user, dataDirectory, '--recursive');

@@ -62,6 +62,8 @@ export interface MachineParts {
     | undefined;
   /** Creates these files in `secretsDirectory`, for the program's user. */
   readonly writeSecrets?: (files: ReadonlyMap<string, Uint8Array>) => Promise<void>;
+  /** The variables that EKS has given the agent's container for its service account. An image's container has its own. */
+  readonly accountVariables?: Readonly<Record<string, string>> | undefined;
   /** Moves files to and from the place where the program runs. */
   readonly archives?: Archives;
   readonly runCommand?: RunCommand;

@@ -88,6 +88,21 @@ class ClusterFileGroupsReady(TypedDict):
     """
 
 
+class ClusterFileGroupsIamRole(TypedDict):
+    """
+    The IAM role whose credentials the program gets. Only the construct can fill this in, for `roleOf`.
+    """
+
+    arn: str
+    """
+    The ARN of the role.
+    """
+    region: str
+    """
+    The region of the stack, which becomes `AWS_REGION`.
+    """
+
+
 class ClusterFileGroupsBuild(TypedDict):
     """
     A folder with a Dockerfile, such as `.`, or the fields that Compose has. Skep builds it, and uses the result like an `image`. Processes run `command` with the computer’s own programs instead.
@@ -287,6 +302,21 @@ class ClusterSpecGroupsReady(TypedDict):
     withinMs: int
     """
     Max time to become ready, from the start or from the end of the last fault. A run allows at most 280 s.
+    """
+
+
+class ClusterSpecGroupsIamRole(TypedDict):
+    """
+    The IAM role whose credentials the program gets. Only the construct can fill this in, for `roleOf`.
+    """
+
+    arn: str
+    """
+    The ARN of the role.
+    """
+    region: str
+    """
+    The region of the stack, which becomes `AWS_REGION`.
     """
 
 
@@ -1365,6 +1395,10 @@ class ClusterFileGroups(TypedDict):
     """
     A command that runs before each planned stop, where the program runs. Its time counts towards `stopGracePeriod`.
     """
+    iamRole: NotRequired[ClusterFileGroupsIamRole]
+    """
+    The IAM role whose credentials the program gets. Only the construct can fill this in, for `roleOf`.
+    """
     scrape: NotRequired[str]
     """
     The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
@@ -1392,6 +1426,10 @@ class ClusterFileGroups(TypedDict):
     volumes: NotRequired[list[str]]
     """
     Folders of the image to keep on the node’s disk, in addition to each `VOLUME` that it declares.
+    """
+    serviceAccount: NotRequired[str]
+    """
+    On Kubernetes, the service account of these pods. On EKS, it gives the program an IAM role.
     """
     secrets: NotRequired[dict[str, str]]
     """
@@ -1710,6 +1748,10 @@ class ClusterSpecGroups(TypedDict):
     """
     A command that runs before each planned stop, where the program runs. Its time counts towards `stopGracePeriod`.
     """
+    iamRole: NotRequired[ClusterSpecGroupsIamRole]
+    """
+    The IAM role whose credentials the program gets. Only the construct can fill this in, for `roleOf`.
+    """
     scrape: NotRequired[str]
     """
     The port and path of the program's Prometheus endpoint, such as ':2379/metrics'.
@@ -1737,6 +1779,10 @@ class ClusterSpecGroups(TypedDict):
     volumes: NotRequired[list[ClusterSpecGroupsVolume]]
     """
     Folders of the image to keep on the node’s disk, in addition to each `VOLUME` that it declares.
+    """
+    serviceAccount: NotRequired[str]
+    """
+    On Kubernetes, the service account of these pods. On EKS, it gives the program an IAM role.
     """
     secrets: NotRequired[dict[str, str]]
     """

@@ -65,6 +65,7 @@ import { Batcher } from './batcher.ts';
 import { InstanceEvents } from './events.ts';
 import { askFreezer } from './freezer.ts';
 import { AwsFunctions, type FunctionError } from './functions.ts';
+import { roleAssumer } from './roles.ts';
 
 export interface AwsLauncherComponents {
   readonly clock: Clock;
@@ -124,6 +125,7 @@ export class AwsLauncher implements Launcher {
   readonly maxConcurrency = 100;
   readonly abilities = runnerAbilities.aws;
   readonly recordsRevisions = true;
+  readonly assumeRole = roleAssumer();
   readonly nodeRanges: readonly string[];
   readonly zones: readonly string[];
   readonly disks: LauncherDisks;

@@ -37,7 +37,9 @@ const unschedulable = { conditions: [{ reason: 'Unschedulable', message: '0/2 no
 type Manifest = { metadata: { name: string; labels: Record<string, string> }; spec?: object };
 
 async function createWorld(options: Partial<KubernetesLauncherOptions> = {}) {
-  const objects = new Map<string, Manifest>([['secrets/skep', { metadata: { uid: '1' } } as never]]);
+  const objects = new Map<string, Manifest>([
+    ['secrets/skep', { metadata: { uid: '1', labels: { 'app.kubernetes.io/name': 'skep' } } } as never],
+  ]);
   const watchers: ServerResponse[] = [];
   const publish = (type: string, object: object) => {
     for (const watcher of watchers) watcher.write(`${JSON.stringify({ type, object })}\n`);
@@ -140,6 +142,28 @@ async function createWorld(options: Partial<KubernetesLauncherOptions> = {}) {
   const [request, second] = [await requestFor(world), await requestFor(world, { slot: 'peer-2' })];
   return { fake, launcher, exits, request, second, machine: request.machine };
 }
+
+describe('a service account', () => {
+  it('reaches the pod, without a token for Kubernetes', async () => {
+    const { fake, launcher, request } = await createWorld();
+    await launcher.launch({ ...request, config: { ...request.config, serviceAccount: 'backup' } });
+    expect(fake.pods()).toMatchObject([
+      { spec: { serviceAccountName: 'backup', automountServiceAccountToken: false } },
+    ]);
+  });
+
+  it('is refused if it belongs to any release of Skep', async () => {
+    const { launcher } = await createWorld();
+    await launcher.api.create('secrets', {
+      metadata: { name: 'other', labels: { 'app.kubernetes.io/name': 'skep' } },
+    });
+    await launcher.api.create('secrets', { metadata: { name: 'backup' } });
+    for (const name of ['skep', 'other'])
+      expect(await launcher.serviceAccountRefusal(name)).toContain('belongs to a control API');
+    for (const name of ['backup', 'default'])
+      expect(await launcher.serviceAccountRefusal(name)).toBeUndefined();
+  });
+});
 
 describe('a launch', () => {
   it('waits for an autoscaler, and says why', async () => {

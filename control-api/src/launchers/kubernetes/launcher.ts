@@ -78,7 +78,7 @@ export interface KubernetesLauncherOptions extends KubernetesAccess, PodParts {
 }
 
 interface Secret {
-  readonly metadata: { readonly uid: string };
+  readonly metadata: { readonly uid: string; readonly labels?: Record<string, string> };
   readonly data?: object;
 }
 
@@ -226,6 +226,13 @@ export class KubernetesLauncher implements Launcher {
       config: { ...config, imageVolumes },
       claimName: disk && (await this.#claims.provide(request)),
     };
+  }
+
+  /** The chart gives the service account and the secret of a release one name. Other releases can share the namespace. */
+  async serviceAccountRefusal(name: string): Promise<string | undefined> {
+    const secret = await this.api.get<Secret>(`secrets/${name}`);
+    if (secret?.metadata.labels?.['app.kubernetes.io/name'] !== 'skep') return undefined;
+    return `The service account ${name} belongs to a control API of Skep, so no program may have it. Create another with \`kubectl create serviceaccount\`.`;
   }
 
   async resolveImage(image: string): Promise<string> {
@@ -596,6 +603,8 @@ function withAdvice(reason: string): string {
     const label = 'pod-security.kubernetes.io/enforce=privileged';
     return `${reason}. Kernel shaping needs NET_ADMIN. Use a namespace with the label ${label}.`;
   }
+  if (/serviceaccount ".*" not found/.test(reason))
+    return `${reason}. Create it, or correct the group's \`serviceAccount\`.`;
   if (reason.includes('quota')) return `${reason}. Raise the quota, or use fewer or smaller nodes.`;
   return `${reason}. Check the chart's values and the rights of its service account.`;
 }

@@ -302,6 +302,8 @@ export function podOf(
       hostname: hostName(machine),
       restartPolicy: 'Never',
       terminationGracePeriodSeconds: Math.ceil(shutdownMsOf(request) / 1_000),
+      serviceAccountName: config.serviceAccount,
+      // EKS mounts its own token for AWS, so no program needs the one for Kubernetes' API.
       automountServiceAccountToken: false,
       enableServiceLinks: false,
       securityContext: {
