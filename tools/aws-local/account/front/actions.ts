@@ -219,6 +219,8 @@ export class Actions {
         const context = tagKeys('ResourceTag', group?.Tags ?? []);
         return [{ action, resource: group!.AutoScalingGroupARN!, context }];
       }
+      case 'sts:AssumeRole':
+        return [{ action, resource: input.RoleArn }];
       case 'cloudformation:DescribeStacks':
         return [{ action, resource: input.StackName }];
       case 'iam:CreateServiceLinkedRole': {

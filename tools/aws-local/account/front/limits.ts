@@ -23,6 +23,8 @@ export interface Limits {
   refusesGrowth: boolean;
   /** The speed of Session Manager's tunnel, in each direction. */
   tunnelBytesPerSecond: number;
+  /** The life of the credentials from AssumeRole. AWS allows no less than 15 minutes, which is too long for a test. */
+  sessionMs: number;
 }
 
 export const establishedAccount: Readonly<Limits> = {
@@ -38,6 +40,7 @@ export const establishedAccount: Readonly<Limits> = {
   deniesVolumeKey: false,
   refusesGrowth: false,
   tunnelBytesPerSecond: Number.POSITIVE_INFINITY,
+  sessionMs: 3_600_000,
 };
 
 /** docs/how-to/deploy-on-aws.md#a-new-account has the sources. */

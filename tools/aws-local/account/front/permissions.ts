@@ -17,6 +17,22 @@ import type { Instances } from './instances.ts';
 /** `../cloudformation/` gives each function a session token with this prefix and the name of its role. */
 const ROLE_TOKEN = 'role:';
 
+/** Puts the role and the expiry time into the session token of an answer to AssumeRole, so that later calls can be judged. */
+export function withRoleSession(answer: string, request: string, lifeMs: number): string {
+  const role = new URLSearchParams(request).get('RoleArn')!.split('/').at(-1)!;
+  // The CDK's command assumes the roles of `cdk bootstrap`, and must remain an administrator.
+  if (role.startsWith('cdk-')) return answer;
+  const expiry = new Date(Date.now() + lifeMs).toISOString();
+  return answer
+    .replace(/(?<=<SessionToken>)[^<]+/, `${ROLE_TOKEN}${role}/${expiry}`)
+    .replace(/(?<=<Expiration>)[^<]+/, expiry);
+}
+
+function hasExpired({ headers }: IncomingMessage): boolean {
+  const [, expiry = ''] = String(headers['x-amz-security-token']).split('/');
+  return Date.parse(expiry) < Date.now();
+}
+
 interface Role {
   /** The documents of the inline policies, by name. */
   readonly policies: Map<string, unknown>;
@@ -56,9 +72,11 @@ export class Permissions {
       if (call.body.includes('Action=PutRolePolicy')) this.#roles.clear();
       return undefined;
     }
-    const problem = await this.#problemOf(role, call).catch(
-      (error: Error) => `made a call that cannot be judged: ${error.message}`,
-    );
+    const problem = hasExpired(incoming)
+      ? 'has used expired credentials'
+      : await this.#problemOf(role, call).catch(
+          (error: Error) => `made a call that cannot be judged: ${error.message}`,
+        );
     if (problem === undefined) {
       this.callers.add(role);
       return undefined;
@@ -70,7 +88,7 @@ export class Permissions {
 
   async #callerOf({ headers, socket }: IncomingMessage): Promise<string | undefined> {
     const token = String(headers['x-amz-security-token']);
-    if (token.startsWith(ROLE_TOKEN)) return token.slice(ROLE_TOKEN.length);
+    if (token.startsWith(ROLE_TOKEN)) return token.slice(ROLE_TOKEN.length).split('/')[0];
     const profile = this.#instances.at(socket.remoteAddress ?? '')?.launch.instanceProfile;
     return profile && this.#roleOfProfile(profile);
   }

@@ -9,7 +9,7 @@ import type { Call } from './actions.ts';
 import type { Builds } from './builds.ts';
 import type { Ec2 } from './ec2.ts';
 import { answerByLimits, type Limits } from './limits.ts';
-import type { Permissions } from './permissions.ts';
+import { type Permissions, withRoleSession } from './permissions.ts';
 import { Ec2Error, writeError } from './query-protocol.ts';
 import type { ScalingGroups } from './scaling-groups.ts';
 
@@ -100,6 +100,8 @@ export class MiniStackProxy {
   #correctionOf({ service, operation, body }: Call): ((answer: string) => string) | undefined {
     if (service === 'autoscaling') return (answer) => this.#groups.corrected(answer);
     if (service === 'cloudformation') return withOwnArchitecture;
+    if (service === 'sts' && new URLSearchParams(body).get('Action') === 'AssumeRole')
+      return (answer) => withRoleSession(answer, body, this.#limits.sessionMs);
     // ECR's host name does not exist here, so this computer's Docker engine must push to the proxy.
     if (operation === 'GetAuthorizationToken')
       return (answer) => answer.replace(/(?<="proxyEndpoint": ?")[^"]+/, `http://127.0.0.1:${this.#port}`);
