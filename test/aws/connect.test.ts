@@ -1,12 +1,15 @@
 /** Tests `skep aws connect` with moto and a real control API. fake-tunnel.js replaces Session Manager. */
 
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { CloudFormationClient, DeleteStackCommand } from '@aws-sdk/client-cloudformation';
 import { CreateSecretCommand, SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
+import { createApiClient } from '@skep/contract';
 import { version } from '@skep/host/version';
 import { type Running, runCli, startCli } from 'skep/testing';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clientOf, createOutputsStack } from './outputs-stack.ts';
 import { expectToRunCommands } from './remote-commands.ts';
 import { group, isRunning, STACK, TunnelledDeployment, token, vpc } from './tunnelled-deployment.ts';
@@ -121,6 +124,51 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
     process.kill(deployment.tunnels()[0]!.pid, 'SIGKILL');
     await expect.poll(() => readFileSync(tokenFile, 'utf8').trim(), { timeout: 60_000 }).toBe(newToken);
     expect(deployment.tunnels().at(-1)!.args).not.toContain(instanceId);
+  });
+
+  const adminApi = () => createApiClient({ baseUrl: deployment.url, token, fetch });
+
+  /** Replaces Secrets Manager with a server that denies each request. */
+  async function denySecrets() {
+    const denied = { requests: 0 };
+    const server = createServer((_, response) => {
+      denied.requests += 1;
+      response.writeHead(400).end(JSON.stringify({ __type: 'AccessDeniedException', message: 'No.' }));
+    });
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    onTestFinished(() => void server.close());
+    const { port } = server.address() as AddressInfo;
+    environment = { ...environment, AWS_ENDPOINT_URL_SECRETS_MANAGER: `http://127.0.0.1:${port}` };
+    return denied;
+  }
+
+  it('uses --token-file without asking Secrets Manager, and explains a wrong token', async () => {
+    const denied = await denySecrets();
+    const file = join(directory, 'own.token');
+    writeFileSync(file, 'a-mistyped-token');
+    expect(await connect('--token-file', file).finished).toMatchObject({
+      code: 5,
+      stderr: expect.stringContaining(`rejects the token in ${file}`),
+    });
+    const own = await adminApi().getViewerToken({});
+    writeFileSync(file, `${own.token}\n`);
+    const { tokenFile, page } = JSON.parse(await connect('--json', '--token-file', file).line());
+    expect(readFileSync(tokenFile, 'utf8').trim()).toBe(own.token);
+    expect(page).not.toContain(token);
+    expect((await runCli(['status'], state)).code).toBe(0);
+    expect(denied.requests).toBe(0);
+  });
+
+  it('uses $SKEP_TOKEN if AWS denies the admin secret, and otherwise says what to do', async () => {
+    await denySecrets();
+    expect(await connect().finished).toMatchObject({
+      code: 5,
+      stderr: expect.stringMatching(/denied access to the admin secret.*--token-file/s),
+    });
+    const own = await adminApi().getViewerToken({});
+    environment = { ...environment, SKEP_TOKEN: own.token! };
+    const { tokenFile } = JSON.parse(await connect('--json').line());
+    expect(readFileSync(tokenFile, 'utf8').trim()).toBe(own.token);
   });
 
   it('makes other commands require --api if a local control API also runs', async () => {

@@ -116,6 +116,11 @@ export class TunnelledDeployment {
     return new TunnelledDeployment({ directory, moto, controlApi }, outputs);
   }
 
+  /** The control API's address without a tunnel. */
+  get url(): string {
+    return this.#controlApi.url;
+  }
+
   /** Returns all tunnels started so far. */
   tunnels(): StartedTunnel[] {
     const log = join(this.directory, 'tunnels');

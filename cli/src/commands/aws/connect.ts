@@ -1,10 +1,10 @@
 /**
  * `skep aws connect` keeps a tunnel open to the control API of an AWS deployment. Other commands use the tunnel,
- * and read the admin token from a file that only the user can read.
+ * and read the token from a file that only the user can read.
  */
 import { Command } from 'commander';
 import { shareApi, sharedTokenFile, shareNewToken, unshareApi } from '../../api/shared-apis.ts';
-import { parsePort, timeOption } from '../../basics/arguments.ts';
+import { absolutePath, parsePort, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
@@ -12,10 +12,12 @@ import { resolveDeployment } from '../../runners/aws/deployment.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
 import { RemoteApi } from '../../runners/aws/remote-api.ts';
 import { awsOptionsOf, requireSessionManager } from '../../runners/aws/session-manager.ts';
+import { chooseTokenSource } from '../../runners/aws/token-source.ts';
 import type { StackFlags } from '../../runners/interface/flags.ts';
 
 interface ConnectFlags extends StackFlags {
   readonly port: number;
+  readonly tokenFile?: string;
   /** Milliseconds. */
   readonly timeout: number;
 }
@@ -24,6 +26,11 @@ export function connectCommand(perform: Perform): Command {
   return withStackOptions(new Command('connect'))
     .description('Open a tunnel to an AWS deployment, for other commands and your browser')
     .option('--port <port>', 'local port; 0 picks a free one', parsePort, 0)
+    .option(
+      '--token-file <file>',
+      'file with your own token (default: the admin secret, or $SKEP_TOKEN if AWS denies that)',
+      absolutePath,
+    )
     .addOption(timeOption('--timeout', 'maximum time to wait for the control API', { byDefault: '2m' }))
     .addHelpText(
       'after',
@@ -39,9 +46,11 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
   const { account, stack, region } = deployment;
   const outputs = await account.controlAccess(stack);
   const directory = stateDirectory(env);
+  const own = { file: flags.tokenFile, variable: env.SKEP_TOKEN };
+  const tokenSource = await chooseTokenSource(deployment, outputs, own);
   const remote = await RemoteApi.prepare(
     { context, deployment },
-    { port: flags.port, outputs, note: (text) => output.note(text), onNewToken },
+    { port: flags.port, outputs, tokenSource, note: (text) => output.note(text), onNewToken },
   );
   async function dashboard(): Promise<string> {
     const [first] = await remote.api.listClusters({});
@@ -49,11 +58,12 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
   }
   async function onNewToken(): Promise<void> {
     shareNewToken(directory, 'connect', remote.token);
-    output.note(`The stack ${stack} has new tokens. Other skep commands now use them.`);
+    output.note(`The token for ${stack} has changed. Other skep commands now use the new one.`);
     output.line(`dashboard    ${await dashboard()}`);
   }
   try {
     const instanceId = await remote.open(flags.timeout);
+    await remote.requireValidToken();
     const { url, token } = remote;
     shareApi(directory, 'connect', { url, token }, awsOptionsOf(deployment));
     const page = await dashboard();
@@ -70,7 +80,12 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
     output.line(
       'Other skep commands can now use this API. Press Ctrl-C to disconnect; the cluster keeps running.',
     );
-    await remote.hold(interrupts.signal);
+    const rejected = new AbortController();
+    const held = remote.hold(AbortSignal.any([interrupts.signal, rejected.signal]));
+    await remote.followToken(interrupts.signal).finally(() => {
+      rejected.abort();
+      return held;
+    });
   } finally {
     unshareApi(directory, 'connect', remote.url);
     await remote.close();

@@ -24,6 +24,7 @@ import { RemoteApi } from './remote-api.ts';
 import { requireSessionManager } from './session-manager.ts';
 import { deployStack, destroyStack } from './stack-lifecycle.ts';
 import type { StackOutputs } from './stack-outputs.ts';
+import { adminSecret } from './token-source.ts';
 
 export interface AwsSessionOptions {
   /** Name of the cluster. */
@@ -99,7 +100,7 @@ export class AwsSession {
     this.#outputs = outputs;
     const remote = await RemoteApi.prepare(
       { context: this.#cleanupContext, deployment },
-      { port: 0, outputs, note },
+      { port: 0, outputs, tokenSource: adminSecret(deployment), note },
     );
     this.#remote = remote;
     await this.#open(remote);

@@ -1,11 +1,10 @@
 /**
  * A connection to a deployment's control API. It keeps a tunnel open to the current instance, and provides a
- * client that uses the admin token from Secrets Manager.
+ * client that uses the current token.
  */
 import { type ApiClient, ApiError } from '@skep/contract';
-import { jsonOf, messageOf } from '@skep/contract/unknown-values';
+import { messageOf } from '@skep/contract/unknown-values';
 import { sleep } from '@skep/host/timing';
-import * as z from 'zod';
 import { apiClient } from '../../api/client.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -17,6 +16,7 @@ import { startTunnel, type Tunnel } from '../../basics/tunnel.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { awsOptionsOf, requireSessionManager, sessionCommand } from './session-manager.ts';
 import type { ControlAccess } from './stack-outputs.ts';
+import { rejectedToken, type TokenSource } from './token-source.ts';
 
 /** The control API's loopback port on its instance. */
 const CONTROL_API_PORT = 7701;
@@ -24,15 +24,16 @@ const POLL_MS = 300;
 /** Delay before reopening a tunnel. The instance may be restarting or being replaced. */
 const REOPEN_MS = 3_000;
 const REOPEN_TIMEOUT_MS = 60_000;
+/** Interval between checks that the control API still accepts the token. */
+const TOKEN_CHECK_MS = 5_000;
 /** Session Manager's error for an instance that has not registered yet. */
 const notRegistered = /TargetNotConnected/;
-
-const AdminSecret = z.object({ token: z.string().regex(/^[\x21-\x7e]{16,1000}$/) });
 
 export interface RemoteApiOptions {
   /** Local port. 0 picks a free one. */
   readonly port: number;
   readonly outputs: ControlAccess;
+  readonly tokenSource: TokenSource;
   /** With this, the connection follows a new stack of the same name. It is called when the tunnel is open with a new token. */
   readonly onNewToken?: () => Promise<void>;
   /** Prints status messages about the tunnel. */
@@ -43,7 +44,7 @@ export interface RemoteApiOptions {
 export class RemoteApi {
   readonly url: string;
   api: ApiClient;
-  /** The admin token. Never print it. */
+  /** Never print it. */
   token: string;
   readonly #context: Context;
   readonly #deployment: TargetDeployment;
@@ -76,7 +77,7 @@ export class RemoteApi {
     options: RemoteApiOptions,
   ): Promise<RemoteApi> {
     requireSessionManager(components.context.env.PATH ?? '');
-    const token = await adminToken(components.deployment, options.outputs);
+    const token = await options.tokenSource.read(options.outputs);
     const port = options.port === 0 ? await freePort() : options.port;
     return new RemoteApi(components, { ...options, port }, token);
   }
@@ -149,15 +150,52 @@ export class RemoteApi {
     }
   }
 
+  /** Rejects with `CliError` if the control API does not accept the token. */
+  async requireValidToken(): Promise<void> {
+    if (await this.#isRejected()) throw rejectedToken(this.#deployment, this.#options.tokenSource);
+  }
+
+  /**
+   * Reads the token again whenever the control API rejects it, until the signal is aborted. Rejects with
+   * `CliError` if the user's own token stays invalid. A rejected admin secret may be in the middle of a change.
+   */
+  async followToken(signal: AbortSignal): Promise<void> {
+    const { note, tokenSource } = this.#options;
+    while (!signal.aborted) {
+      await sleep(this.#context.host.clock, TOKEN_CHECK_MS, signal).catch(() => undefined);
+      if (!(await this.#isRejected())) continue;
+      try {
+        await this.#readAccess();
+        await this.#announceToken();
+      } catch (error) {
+        if (!signal.aborted) note(messageOf(error));
+      }
+      if (tokenSource.ownPlace !== undefined) await this.requireValidToken();
+    }
+  }
+
   async close(): Promise<void> {
     await this.#tunnel?.close();
+  }
+
+  /** Other errors say nothing about the token. For example, the tunnel may be closed. */
+  #isRejected(): Promise<boolean> {
+    return this.api.getSession({}).then(
+      () => false,
+      (error) => error instanceof ApiError && error.status === 401,
+    );
+  }
+
+  async #announceToken(): Promise<void> {
+    if (this.token !== this.#announcedToken) await this.#options.onNewToken?.();
+    this.#announcedToken = this.token;
   }
 
   async #readAccess(): Promise<void> {
     const { account, stack } = this.#deployment;
     const { host, interrupts } = this.#context;
     this.#outputs = await account.controlAccess(stack);
-    this.token = await adminToken(this.#deployment, this.#outputs);
+    this.token = await this.#options.tokenSource.read(this.#outputs);
     this.api = apiClient(host, this.url, this.token, interrupts.signal);
   }
 
@@ -166,8 +204,7 @@ export class RemoteApi {
     try {
       if (this.#options.onNewToken) await this.#readAccess();
       await this.open(REOPEN_TIMEOUT_MS);
-      if (this.token !== this.#announcedToken) await this.#options.onNewToken?.();
-      this.#announcedToken = this.token;
+      await this.#announceToken();
       this.#options.note('The tunnel is open again.');
       return true;
     } catch (error) {
@@ -181,14 +218,4 @@ export class RemoteApi {
 function isTransient(error: unknown): boolean {
   if (error instanceof CliError) return error.code === 'unreachable';
   return error instanceof ApiError && (error.status === 503 || error.problem === undefined);
-}
-
-async function adminToken({ account, stack }: TargetDeployment, outputs: ControlAccess): Promise<string> {
-  const secret = AdminSecret.safeParse(jsonOf(await account.secret(outputs.AdminTokenSecret)));
-  if (secret.success) return secret.data.token;
-  throw new CliError(
-    'not-a-deployment',
-    exitCodes.failed,
-    `The admin secret of ${stack} contains no valid token. It may have been edited. Deploy the stack again to create a new one.`,
-  );
 }
