@@ -33,6 +33,8 @@ interface SecretUse {
 
 const READS_AT_ONCE = 16;
 
+const keyOf = ({ directory, source }: SecretUse) => `${directory}\n${source}`;
+
 function usesOf(template: NodeTemplate | undefined, slot: string): SecretUse[] {
   const { sources = {}, directory } = template?.machine.secrets ?? {};
   return Object.entries(sources).map(([file, source]) => ({
@@ -76,11 +78,30 @@ export class Secrets {
   readonly #queue = new KeyedQueue();
 
   readonly #fingerprintOf: FingerprintOf;
+  readonly #readKeys = new Set<string>();
+  #onRead: ((file: string, content: Uint8Array) => void) | undefined;
 
   constructor(store: SecretStore | undefined, clusters: Clusters, fingerprintOf: FingerprintOf) {
     this.#store = store;
     this.#fingerprintOf = fingerprintOf;
     this.#clusters = clusters;
+  }
+
+  /** Sets the function that gets each value that is read. */
+  onRead(listener: (file: string, content: Uint8Array) => void): void {
+    this.#onRead = listener;
+  }
+
+  /** Reads the secrets of all clusters that this control API has not read yet. Never rejects. */
+  async readUnread(): Promise<void> {
+    const uses = new Map(
+      this.#clusters
+        .all()
+        .flatMap(usesInCluster)
+        .map((use) => [keyOf(use), use]),
+    );
+    const unread = [...uses.values()].filter((use) => !this.#readKeys.has(keyOf(use)));
+    await mapLimit(unread, READS_AT_ONCE, (use) => this.#read(use).catch(() => undefined));
   }
 
   /** The values in base64, by the names of their files. */
@@ -103,7 +124,7 @@ export class Secrets {
   ): Promise<void> {
     const reads = new Map<string, Promise<Uint8Array>>();
     const readOnce = (use: SecretUse) => {
-      const key = `${use.directory}\n${use.source}`;
+      const key = keyOf(use);
       if (!reads.has(key)) reads.set(key, this.#read(use));
       return reads.get(key)!;
     };
@@ -170,6 +191,8 @@ export class Secrets {
       throw unavailable(use, messageOf(error));
     });
     if (value.length > secretLimits.bytes) throw unavailable(use, `${use.source} is larger than 1 MiB.`);
+    this.#readKeys.add(keyOf(use));
+    this.#onRead?.(use.file, value);
     return value;
   }
 }

@@ -1,4 +1,4 @@
-/** The place in which a runner finds the secrets of programs. The control API only reads it, and keeps no value. */
+/** The place in which a runner finds the secrets of programs. The control API only reads it, and saves no value. */
 export interface SecretStore {
   /**
    * `directory` is that of the cluster's spec. Rejects if the secret is missing, unreadable or one of Skep's own. The message then

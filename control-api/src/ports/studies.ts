@@ -24,6 +24,8 @@ export interface Studies {
   createRun(request: NewRun): Promise<RunView>;
   /** Oldest first. */
   studies(): StudyView[];
+  /** The requests that have created the studies. Each call returns the same objects. */
+  requests(): NewStudy[];
   /** The runs of one study or of all, oldest first. */
   runs(study?: string): RunView[];
   study(id: string): StudyView;

@@ -10,9 +10,10 @@ import {
   scriptFields,
   type TimelineEntry,
 } from '@skep/contract';
+import { placeholderOf } from '@skep/contract/cluster/hidden-values';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { countOf } from '@skep/contract/words';
-import { ENV_NOTE, EnvValues, hasEnv, jsonWithoutEnv, placeholderOf } from '../plan/env-values.ts';
+import { ENV_NOTE, EnvValues, hasEnv, jsonWithoutEnv } from '../plan/env-values.ts';
 import {
   faultsIn,
   type HuntPlan,

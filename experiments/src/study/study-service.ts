@@ -106,6 +106,10 @@ export class StudyService {
     return [...this.#queue.jobs.values()].map((job) => this.#viewOf(job));
   }
 
+  requests(): NewStudy[] {
+    return [...this.#queue.jobs.values()].map(({ request }) => request);
+  }
+
   runs(study?: string): RunView[] {
     const jobs = study === undefined ? [...this.#queue.jobs.values()] : [this.#job(study)];
     return jobs.flatMap(({ runs }) => runs).map((run) => ({ ...run, progress: this.#queue.progressOf(run) }));

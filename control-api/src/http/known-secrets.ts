@@ -1,0 +1,77 @@
+/** Collects the values of `env` and `secrets` that the control API has seen since its start. They stay in memory. */
+import type { NewStudy } from '@skep/contract';
+import { HiddenValues, isSecretName, placeholderOf } from '@skep/contract/cluster/hidden-values';
+import { readYaml, YamlError } from '@skep/contract/yaml/read-yaml';
+import { storedSpecs } from '../decisions/decision.ts';
+import type { HandlerComponents } from './handler-types.ts';
+
+type Components = Pick<HandlerComponents, 'host' | 'clusters' | 'secrets' | 'studies'>;
+
+/** Interval between attempts to read the secrets that no node has fetched since the start. */
+const READ_MS = 60_000;
+
+/** Finds the entries of each `env`. The keys of `vary` are paths, such as `cluster.groups.db.env.MODE`. */
+function envIn(data: unknown, path = ''): [name: string, value: string][] {
+  if (Array.isArray(data)) return data.flatMap((each) => envIn(each, path));
+  if (typeof data === 'object' && data !== null)
+    return Object.entries(data).flatMap(([key, each]) => envIn(each, `${path}.${key}`));
+  const name = /\.env\.(\w+)$/.exec(path)?.[1];
+  return name === undefined || data === null ? [] : [[name, String(data)]];
+}
+
+function fieldsOf({ scenario, vary }: NewStudy): unknown[] {
+  try {
+    return [readYaml(scenario).value, vary];
+  } catch (error) {
+    // An earlier release may have accepted this text. Its study cannot be planned any more, so it has no answers.
+    if (error instanceof YamlError) return [vary];
+    throw error;
+  }
+}
+
+export class KnownSecrets {
+  readonly all = new HiddenValues();
+  /** Only `secrets`, and the variables whose names say that they are secret. */
+  readonly passwords = new HiddenValues();
+  readonly #components: Components;
+  readonly #seen = new WeakSet<object>();
+  /** Numbers the values of each variable, so that the variants of a study keep distinct names. */
+  readonly #numbers = new Map<string, Map<string, number>>();
+  #reading: { done: Promise<void>; atMs: number } | undefined;
+
+  constructor(components: Components) {
+    this.#components = components;
+    components.secrets.onRead((file, content) => {
+      this.all.addSecret(file, content);
+      this.passwords.addSecret(file, content);
+    });
+  }
+
+  /** Adds the `env` of new specs and studies. It is cheap if there are none. */
+  learnEnv(): void {
+    const { clusters, studies } = this.#components;
+    for (const spec of clusters.all().flatMap(storedSpecs)) this.#learn(spec, () => spec);
+    for (const request of studies?.requests() ?? []) this.#learn(request, () => fieldsOf(request));
+  }
+
+  /** Running nodes have their secrets already, so a restarted control API must read them itself. */
+  learnSecrets(): Promise<void> {
+    const { host, secrets } = this.#components;
+    const atMs = host.clock.now();
+    if (this.#reading === undefined || atMs - this.#reading.atMs > READ_MS)
+      this.#reading = { done: secrets.readUnread(), atMs };
+    return this.#reading.done;
+  }
+
+  #learn(source: object, fields: () => unknown): void {
+    if (this.#seen.has(source)) return;
+    for (const [name, value] of envIn(fields())) {
+      const numbers = this.#numbers.get(name) ?? new Map<string, number>();
+      if (numbers.has(value)) continue;
+      this.#numbers.set(name, numbers.set(value, numbers.size + 1));
+      this.all.addEnv(name, value, placeholderOf(numbers.size > 1 ? `${name} ${numbers.size}` : name));
+      if (isSecretName(name)) this.passwords.addEnv(name, value);
+    }
+    this.#seen.add(source);
+  }
+}
