@@ -46,6 +46,17 @@ it('gives a colleague a role, records the requests, and lets the owner back in',
   expectSuccess(await skep('tokens', 'revoke', 'bob'));
   expect((await events.finished).stderr).toContain('The token bob was revoked');
 
+  // From another computer, a command passes through the control API.
+  const { api } = JSON.parse((await skep('status', '--json')).stdout);
+  const remote = ['exec', '--api', api, ...(await create('carol', 'admin')), 'db-1'];
+  const terminal = startCli([...remote, 'echo $$; exec sleep 1d'], join(folder, 'elsewhere'));
+  const pid = await terminal.line();
+  expectSuccess(await skep('tokens', 'revoke', 'carol'));
+  expect((await terminal.finished).stderr).toContain('The token carol was revoked');
+  await expect
+    .poll(async () => (await skep('exec', 'db-1', `kill -0 ${pid}`)).code, { timeout: 20_000 })
+    .toBe(1);
+
   const adminFile = join(state, 'admin-token');
   expect((await skep('tokens', 'rotate', 'admin')).stdout).toBe(`${readFileSync(adminFile, 'utf8')}\n`);
   expectSuccess(await skep('tokens', 'revoke', 'admin', ...(await create('alice', 'admin'))));

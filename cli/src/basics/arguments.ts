@@ -42,7 +42,7 @@ export function parseTime(text: string): number {
   return times.parse(text);
 }
 
-function parseTimeBetween(text: string, min: string, max: string): number {
+export function parseTimeBetween(text: string, min: string, max: string): number {
   const ms = parseTime(text);
   if (ms < parseTime(min) || ms > parseTime(max))
     throw new InvalidArgumentError(`Use a time from ${min} to ${max}.`);

@@ -6,6 +6,7 @@ import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
+import { type ClusterFlags, withConnectionOptions } from '../../operations/daemon/connect.ts';
 import { hasRunEnded, inspectCluster } from '../../operations/daemon/find-cluster.ts';
 import { execLines } from '../../runners/exec-lines.ts';
 import { programTarget, refuseGroup } from './program-node.ts';
@@ -13,28 +14,26 @@ import { programTarget, refuseGroup } from './program-node.ts';
 const HELP = `
 The command gets the network, the variables and the files of the node's program. Faults of processes do not reach it.
 It also reaches a local run that is in progress, whose result then says so.
-Exits with the exit code of the command.
+Exits with the exit code of the command. Write Skep's options before the node, because all later words belong to the command.
 On AWS, keep \`skep aws connect\` running. The command passes through the control API, and its background processes end with it.
 
   skep exec redis-1 redis-cli role
   skep exec redis-1 'ls $SKEP_DATA | wc -l'`;
 
 export function execCommand(perform: Perform): Command {
-  return new Command('exec')
+  return withConnectionOptions(new Command('exec'))
     .argument('<node>', 'node name, such as redis-1')
     .argument('[command...]', 'a program and its arguments, or one shell command (default: a shell)')
     .option('-c, --cluster <name>', 'cluster or run; optional if there is only one')
     .passThroughOptions()
     .addHelpText('after', HELP)
-    .action((slot: string, words: string[], flags: { cluster?: string }) =>
-      perform({}, (context) =>
-        exec(context, slot, words[0] === '--' ? words.slice(1) : words, flags.cluster),
-      ),
+    .action((slot: string, words: string[], flags: ClusterFlags) =>
+      perform({}, (context) => exec(context, slot, words[0] === '--' ? words.slice(1) : words, flags)),
     );
 }
 
-async function exec(context: Context, slot: string, words: string[], name: string | undefined) {
-  const found = await inspectCluster(context, { cluster: name });
+async function exec(context: Context, slot: string, words: string[], flags: ClusterFlags) {
+  const found = await inspectCluster(context, flags);
   const { api, cluster, runner } = found;
   refuseGroup(cluster, slot);
   const target = programTarget(cluster, slot);

@@ -14,6 +14,7 @@ import { CliError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { NodeTunnel } from '../../operations/cluster/node-tunnel.ts';
+import { type ClusterFlags, withConnectionOptions } from '../../operations/daemon/connect.ts';
 import { type FoundCluster, findCluster, stillExists } from '../../operations/daemon/find-cluster.ts';
 import { requireSessionManager, sessionCommand } from '../../runners/aws/session-manager.ts';
 import type { ForwardedPorts, WayToPort } from '../../runners/interface/runner.ts';
@@ -58,13 +59,13 @@ function tryNextHost() {
 tryNextHost();`;
 
 export function portForwardCommand(perform: Perform): Command {
-  return new Command('port-forward')
+  return withConnectionOptions(new Command('port-forward'))
     .argument('<node>', 'node name, such as web-1')
     .argument('<[local:]port>', "the port on this computer, and the node's port", parsePorts)
     .option('-c, --cluster <name>', 'cluster or run; optional if there is only one')
     .option('--json', 'print the local address as JSON')
     .addHelpText('after', HELP)
-    .action((slot: string, ports: ForwardedPorts, flags: { cluster?: string; json?: boolean }) =>
+    .action((slot: string, ports: ForwardedPorts, flags: ClusterFlags) =>
       perform(flags, async (context) => forward(context, await findCluster(context, flags), slot, ports)),
     );
 }

@@ -10,7 +10,7 @@ import {
 } from '@skep/contract';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { replaceSavedToken } from '../../api/shared-apis.ts';
-import { timeOption } from '../../basics/arguments.ts';
+import { parseTimeBetween } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { formatTable, printable } from '../../basics/terminal/format.ts';
@@ -39,11 +39,11 @@ const subcommand = (name: string, description: string) =>
   withApiOptions(new Command(name).description(description));
 const nameArgument = () =>
   new Argument('<name>', 'name of the token, such as alice or ci').argParser(parseName);
+/** It needs a unit, because 30 could mean days. */
 const lifetime = (byDefault: string) =>
-  timeOption('--expires-in', `lifetime, such as 12h or 30d (default: ${byDefault})`, {
-    min: '1s',
-    max: '3650d',
-  });
+  new Option('--expires-in <time>', `lifetime, such as 12h or 30d (default: ${byDefault})`).argParser(
+    (text) => parseTimeBetween(text, '1s', '3650d'),
+  );
 
 export function tokensCommand(perform: Perform): Command {
   const listing = subcommand('list', 'List the tokens, without their secrets').action((flags: ApiFlags) =>

@@ -61,7 +61,10 @@ export async function runThroughApi(
   }
   if (exitCode !== undefined) return exitCode;
   interrupts.signal.throwIfAborted();
-  const result = await api.getCopy({ params: copy, timeoutMs: REASON_MS }).catch(() => undefined);
+  const result = await api.getCopy({ params: copy, timeoutMs: REASON_MS }).catch((error) => {
+    // A revocation or an expiry of the token ends the command too.
+    return error.status === 401 ? { problem: messageOf(error) } : undefined;
+  });
   throw new CliError(
     'unreachable',
     exitCodes.unreachable,

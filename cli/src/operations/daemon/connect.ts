@@ -30,7 +30,11 @@ export interface Connection {
 }
 
 /** Adds --api, --token-file and --json. */
-export function withApiOptions(command: Command): Command {
+export const withApiOptions = (command: Command): Command =>
+  withConnectionOptions(command).option('--json', 'print the result as JSON');
+
+/** Adds --api and --token-file. */
+export function withConnectionOptions(command: Command): Command {
   return command
     .addOption(
       new Option(
@@ -43,8 +47,7 @@ export function withApiOptions(command: Command): Command {
         '--token-file <file>',
         'file with your token (default: the saved one, or with --api $SKEP_TOKEN)',
       ).argParser(absolutePath),
-    )
-    .option('--json', 'print the result as JSON');
+    );
 }
 
 /** Creates a command with --cluster and the API options. `help` follows the list of options. */
