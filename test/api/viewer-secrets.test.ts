@@ -154,19 +154,45 @@ async function textOf(response: Response): Promise<string> {
   return text;
 }
 
-/** Returns the answers by endpoint. Fails for an endpoint that has not succeeded, because its answer proves nothing. */
-async function readAll(tokenOf: (api: ControlApiProcess) => Promise<string>, except: string[] = []) {
+type Role = 'viewer' | 'operator' | 'admin';
+const tokens = new Map<string, string>();
+
+async function tokenOf(api: ControlApiProcess, role: Role): Promise<string> {
+  if (role === 'admin') return ADMIN;
+  const key = `${api === seedbox} ${role}`;
+  if (!tokens.has(key))
+    tokens.set(key, (await clientOf(api).createToken({ body: { name: `a-${role}`, role } })).token);
+  return tokens.get(key)!;
+}
+
+/** Calls the endpoints that `isWanted` selects, in the order of the table. Returns the status and the text of each answer. */
+async function callAll(
+  role: Role,
+  isWanted: (endpoint: Endpoint) => boolean,
+): Promise<Record<string, string>> {
   const answers: Record<string, string> = {};
-  for (const [name, { method, access, path }] of Object.entries<Endpoint>(endpoints)) {
-    if (method !== 'GET' || access !== 'viewer') continue;
+  for (const [name, endpoint] of Object.entries<Endpoint>(endpoints)) {
+    if (!isWanted(endpoint)) continue;
+    const { method, path } = endpoint;
     const api = /^\/v1\/(downloads|seedbox)/.test(path) ? seedbox : server;
     const known = /torrents|search|reputation/.test(path) ? { ...values, ...swarm, slot: 'peer-1' } : values;
     const address = path.replace(/\{(\w+)\}/g, (_, key) => Object(known)[key]);
-    const headers = { authorization: `Bearer ${await tokenOf(api)}` };
-    const response = await fetch(`${api.url}${address}${queries[name] ?? ''}`, { headers });
-    answers[name] = await textOf(response);
-    if (!except.includes(name)) expect.soft(response.status, `${name}: ${answers[name]}`).toBe(200);
+    const headers = { authorization: `Bearer ${await tokenOf(api, role)}` };
+    const body = method !== 'GET' && endpoint.body ? '{}' : undefined;
+    const response = await fetch(`${api.url}${address}${queries[name] ?? ''}`, { method, headers, body });
+    answers[name] = `${response.status} ${await textOf(response)}`;
   }
+  return answers;
+}
+
+/** Fails for an endpoint that has not succeeded, because its answer proves nothing. */
+async function readAll(role: Role, except: string[] = []): Promise<Record<string, string>> {
+  const roles = role === 'viewer' ? ['viewer'] : ['viewer', 'operator'];
+  const answers = await callAll(role, ({ method, access }) => method === 'GET' && roles.includes(access));
+  const failed = Object.entries(answers).filter(
+    ([name, text]) => !text.startsWith('200') && !except.includes(name),
+  );
+  expect(failed).toEqual([]);
   return answers;
 }
 
@@ -177,8 +203,6 @@ const leaksIn = (answers: Record<string, string>) =>
       .filter((at) => at >= 0)
       .map((at) => `${name}: ${text.slice(Math.max(0, at - 60), at + 30)}`),
   );
-
-const viewerToken = async (api: ControlApiProcess) => (await clientOf(api).getViewerToken({})).token!;
 
 beforeAll(async () => {
   const network = {
@@ -203,29 +227,40 @@ afterAll(async () => {
 });
 
 it('shows the markers to the admin', async () => {
-  const leaks = leaksIn(await readAll(async () => ADMIN, ['getUpdate']));
+  const leaks = leaksIn(await readAll('admin', ['getUpdate']));
   expect(leaks.map((leak) => leak.split(':')[0])).toEqual(
     expect.arrayContaining([
       ...['getCluster', 'listNodes', 'nodeLogs', 'scrapeNode', 'streamEvents', 'getTests', 'listTorrents'],
-      ...['listDownloads', 'listRuns', 'getRunLog', 'getStudyAnswer', 'getStudyTable', 'getStudyReport'],
+      ...[
+        'listAudit',
+        'listDownloads',
+        'listRuns',
+        'getRunLog',
+        'getStudyAnswer',
+        'getStudyTable',
+        'getStudyReport',
+      ],
     ]),
   );
 });
 
-it('hides them from a viewer, and keeps the answers usable', async () => {
-  const answers = await readAll(viewerToken, ['getUpdate']);
-  expect(leaksIn(answers)).toEqual([]);
-  expect(answers.nodeLogs).toContain('[secret key] db://***@db/shop');
-  expect(answers.scrapeNode).toBe('calls_total{key="[secret key]",db="production"} 1\n');
-  expect(answers.listRuns).toMatch(/"MODE=\[env MODE\]".*"MODE=\[env MODE 2\]"/);
-  expect(answers.listTorrents).toContain(`magnet:?xt=urn:btih:${INFO_HASH}`);
-});
+it.each(['viewer', 'operator'] as const)(
+  'hides them from the role %s, and keeps the answers usable',
+  async (role) => {
+    const answers = await readAll(role, ['getUpdate']);
+    expect(leaksIn(answers)).toEqual([]);
+    expect(answers.nodeLogs).toContain('[secret key] db://***@db/shop');
+    expect(answers.scrapeNode).toBe('200 calls_total{key="[secret key]",db="production"} 1\n');
+    expect(answers.listRuns).toMatch(/"MODE=\[env MODE\]".*"MODE=\[env MODE 2\]"/);
+    expect(answers.listTorrents).toContain(`magnet:?xt=urn:btih:${INFO_HASH}`);
+  },
+);
 
 it('does not begin the tail of a log inside a value', async () => {
   const node = { ...params, slot: 'app-1' };
   const log = await (await clientOf(server).nodeLogs({ params: node })).text();
   const tailBytes = Buffer.byteLength(log.slice(log.lastIndexOf(planted('secret')) + 1));
-  const viewer = clientOf(server, await viewerToken(server));
+  const viewer = clientOf(server, await tokenOf(server, 'viewer'));
   const tail = await (await viewer.nodeLogs({ params: node, query: { tailBytes } })).text();
   expect(tail).not.toContain(planted('secret').slice(-18));
 });
@@ -237,19 +272,30 @@ it('hides the old and the new values during updates, and after one has failed', 
   ] as const;
   for (const [env, end] of changes) {
     await apply(env);
-    expect(leaksIn(await readAll(viewerToken, ['scrapeNode']))).toEqual([]);
+    expect(leaksIn(await readAll('operator', ['scrapeNode']))).toEqual([]);
     await eventually(async () => (await clientOf(server).getUpdate({ params })).state === end);
-    expect(leaksIn(await readAll(viewerToken, ['scrapeNode']))).toEqual([]);
+    expect(leaksIn(await readAll('operator', ['scrapeNode']))).toEqual([]);
   }
   expect(JSON.stringify(await clientOf(server).getUpdate({ params }))).toContain(planted('crash'));
+});
+
+it('hides them in the answers to the actions of an operator, and in all refusals', async () => {
+  const answers = await callAll(
+    'operator',
+    ({ method, access }) => access === 'admin' || (access === 'operator' && method !== 'GET'),
+  );
+  expect(answers.stopNode).toMatch(/^20\d .*\[env LOGIN/);
+  expect(leaksIn(answers)).toEqual([]);
 });
 
 it('hides secrets that the nodes have fetched before the control API has restarted', async () => {
   server.child.kill('SIGKILL');
   await once(server.child, 'exit');
   server = await start('server');
-  const viewer = clientOf(server, await viewerToken(server));
-  const log = await (await viewer.nodeLogs({ params: { ...params, slot: 'app-1' } })).text();
+  const viewer = clientOf(server, await tokenOf(server, 'viewer'));
+  const log = await (
+    await viewer.nodeLogs({ params: { ...params, slot: 'app-1' }, query: { generation: 1 } })
+  ).text();
   expect(log).toContain('[secret key]');
   expect(log).not.toContain(planted('secret'));
 });

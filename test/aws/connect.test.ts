@@ -5,7 +5,11 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { CloudFormationClient, DeleteStackCommand } from '@aws-sdk/client-cloudformation';
-import { CreateSecretCommand, SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
+import {
+  CreateSecretCommand,
+  PutSecretValueCommand,
+  SecretsManagerClient,
+} from '@aws-sdk/client-secrets-manager';
 import { createApiClient } from '@skep/contract';
 import { version } from '@skep/host/version';
 import { type Running, runCli, startCli } from 'skep/testing';
@@ -142,7 +146,7 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
     return denied;
   }
 
-  it('uses --token-file without asking Secrets Manager, and explains a wrong token', async () => {
+  it('uses --token-file without asking Secrets Manager, and explains a wrong or revoked token', async () => {
     const denied = await denySecrets();
     const file = join(directory, 'own.token');
     writeFileSync(file, 'a-mistyped-token');
@@ -150,13 +154,35 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
       code: 5,
       stderr: expect.stringContaining(`rejects the token in ${file}`),
     });
-    const own = await adminApi().getViewerToken({});
+    const own = await adminApi().createToken({ body: { name: 'ada', role: 'operator' } });
     writeFileSync(file, `${own.token}\n`);
-    const { tokenFile, page } = JSON.parse(await connect('--json', '--token-file', file).line());
+    const connected = connect('--json', '--token-file', file);
+    const { tokenFile, page } = JSON.parse(await connected.line());
     expect(readFileSync(tokenFile, 'utf8').trim()).toBe(own.token);
     expect(page).not.toContain(token);
     expect((await runCli(['status'], state)).code).toBe(0);
+    await adminApi().revokeToken({ params: { tokenName: 'ada' } });
+    expect(await connected.finished).toMatchObject({
+      code: 5,
+      stderr: expect.stringContaining('or revoked'),
+    });
+    await expect.poll(() => deployment.tunnels().filter(({ pid }) => isRunning(pid))).toEqual([]);
     expect(denied.requests).toBe(0);
+  });
+
+  it('follows a changed admin secret while the tunnel stays open', async () => {
+    const { tokenFile } = JSON.parse(await connect('--json').line());
+    const rotated = await adminApi().rotateToken({ params: { tokenName: 'admin' }, body: {} });
+    // This control API keeps its secret in a file. On AWS, it writes to Secrets Manager itself.
+    await new SecretsManagerClient(clientOf(deployment.moto)).send(
+      new PutSecretValueCommand({
+        SecretId: 'admin',
+        SecretString: JSON.stringify({ token: rotated.token }),
+      }),
+    );
+    await expect.poll(() => readFileSync(tokenFile, 'utf8').trim()).toBe(rotated.token);
+    expect((await runCli(['status'], state)).code).toBe(0);
+    expect(deployment.tunnels()).toHaveLength(1);
   });
 
   it('uses $SKEP_TOKEN if AWS denies the admin secret, and otherwise says what to do', async () => {

@@ -1,5 +1,5 @@
 /** Hides secrets in all answers to viewers and operators, so that no handler has to remember it. */
-import { type EndpointName, endpoints, StudyRefusal } from '@skep/contract';
+import { type EndpointName, endpoints, isTokenRole, StudyRefusal } from '@skep/contract';
 import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
 import { mapTexts } from '@skep/contract/cluster/hidden-values';
 import { ProblemError } from '../decisions/problem-error.ts';
@@ -10,9 +10,11 @@ import { hideUrlSecrets } from './url-secrets.ts';
 
 type Handler = (call: Call) => Promise<unknown>;
 
-const notForPeople: readonly string[] = ['anyone', 'joiner', 'agent'];
-/** These answers quote no program and no URL, and must not wait for a store of secrets. */
-const withoutQuotes: readonly EndpointName[] = ['getMetrics', 'getSession'];
+/**
+ * These answers quote no program and no URL. The first two must not wait for a store of secrets. The audit record repeats what an
+ * operator has sent, so hiding a value there would confirm a guess.
+ */
+const withoutQuotes: readonly EndpointName[] = ['getMetrics', 'getSession', 'listAudit'];
 /** Clients rely on states, ids and names. Those must stay, even if a group has the same name as its database's user. */
 const namePattern = /^[\w.@:/-]*$/;
 /** The parts of Prometheus's format that can change without breaking it: help texts and the values of labels. */
@@ -80,7 +82,7 @@ export function hideSecrets(handlers: Handlers, known: KnownSecrets): Handlers {
   };
   const entries = Object.entries(handlers) as [EndpointName, Handler][];
   const isGuarded = (name: EndpointName) =>
-    !notForPeople.includes(endpoints[name].access) && !withoutQuotes.includes(name);
+    isTokenRole(endpoints[name].access) && !withoutQuotes.includes(name);
   const guarded = entries.map(([name, handler]) => [name, isGuarded(name) ? guard(handler) : handler]);
   return Object.fromEntries(guarded);
 }

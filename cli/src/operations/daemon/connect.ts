@@ -1,11 +1,11 @@
 /** Selects the control API and the cluster that a command uses. */
-import { readFileSync } from 'node:fs';
 import type { ApiClient, ClusterView, InspectionClient } from '@skep/contract';
 import { Command, Option } from 'commander';
 import { type Inspection, inspectionOf } from '../../api/inspection.ts';
 import { readLiveRuns } from '../../api/live-runs.ts';
 import { readDaemonRecord } from '../../api/records.ts';
 import { readSharedApis } from '../../api/shared-apis.ts';
+import { readToken } from '../../api/token-file.ts';
 import { absolutePath, parseHttpUrl } from '../../basics/arguments.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
@@ -162,18 +162,4 @@ export async function connectToCluster(context: Context, flags: ClusterFlags) {
   const connection = await connect(context, flags);
   const { name, uid } = await chooseCluster(connection, flags.cluster);
   return { ...connection, cluster: name, uid };
-}
-
-function readToken(path: string): string {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch {
-    throw notFoundError(`The token file ${path} cannot be read.`);
-  }
-  const token = text.trim();
-  if (!/^[\x21-\x7e]{1,1000}$/.test(token)) {
-    throw usageError(`The file ${path} must contain a token and nothing else.`);
-  }
-  return token;
 }
