@@ -117,7 +117,8 @@ describe('a cluster', () => {
     expect(await world.launcher.list()).toEqual([]);
     expect(world.launcher.forgotten).toHaveLength(1);
     await world.advance(12_000);
-    expect(await world.store.list('')).toEqual([]);
+    const kept = (await world.store.list('')).map(({ value }) => Object(value).action);
+    expect(kept).toEqual(['createCluster', 'deleteCluster']);
     await world.client(ADMIN_TOKEN).createCluster({ body: spec });
   });
 
