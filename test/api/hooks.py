@@ -1,6 +1,16 @@
-"""Tells Schemathesis that packs and archives are plain bytes."""
+"""Tells Schemathesis that packs and archives are plain bytes, and keeps its URLs within HTTP's limits."""
+
+from urllib.parse import urlencode
 
 import schemathesis
 
 schemathesis.serializer.alias("application/gzip", "application/octet-stream")
 schemathesis.serializer.alias("application/x-tar", "application/octet-stream")
+
+MAX_QUERY_BYTES = 8_000
+
+
+@schemathesis.hook
+def filter_query(_context, query):
+    """Node answers a longer request with 431, before the control API sees it."""
+    return len(urlencode(query or {}, errors="replace")) <= MAX_QUERY_BYTES

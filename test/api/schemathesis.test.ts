@@ -21,7 +21,8 @@ describe('Schemathesis', { timeout: 240_000 }, () => {
     const args = ['--phases', 'examples,fuzzing', '--max-examples', '5', '--seed', '1'];
     const { findings, unreached } = await fuzz([{ args, pinsPaths: true }]);
     expect(findings.join('\n')).toBe('');
-    expect(unreached.toSorted()).toEqual(copies);
+    // Only the launcher of AWS has IAM roles. See iam-role-handler.test.ts.
+    expect(unreached.toSorted()).toEqual([...copies, 'getRoleCredentials'].toSorted());
   });
 
   it('reaches the operations of an operator with that role, and none of an admin or an agent', async () => {

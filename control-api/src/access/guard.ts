@@ -92,6 +92,7 @@ function requireRole({ name, role }: Grant, needed: TokenRole, what: string): vo
 
 /** Few handlers use the signal or the body, so these are made on demand. */
 function revocable(request: CallRequest, ended: AbortSignal): CallRequest {
+  let body: CallRequest['body'] | undefined;
   return {
     url: request.url,
     headers: request.headers,
@@ -99,7 +100,8 @@ function revocable(request: CallRequest, ended: AbortSignal): CallRequest {
       return AbortSignal.any([request.signal, ended]);
     },
     get body() {
-      return request.body && untilAborted(request.body, ended);
+      body ??= request.body && untilAborted(request.body, ended);
+      return body;
     },
   };
 }

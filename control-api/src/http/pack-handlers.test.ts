@@ -32,3 +32,13 @@ it('gives a node the packs of its own cluster only, and refuses a cluster whose 
   await expect(get('bees', other)).rejects.toMatchObject({ status: 404 });
   await expect(get('wasps', other)).rejects.toMatchObject({ status: 401 });
 });
+
+it('passes the whole upload to the store of packs', async () => {
+  const add = async (body: ReadableStream) => {
+    const sha256 = await new Response(body).text();
+    return { 'app.py': { id: sha256, sha256 } };
+  };
+  const world = await createWorld(1, {}, { packs: { add, prune: async () => undefined } as never });
+  const response = await world.request('POST', '/v1/packs', { token: ADMIN_TOKEN, body: 'the bytes' });
+  expect(await response.json()).toMatchObject({ 'app.py': { sha256: 'the bytes' } });
+});

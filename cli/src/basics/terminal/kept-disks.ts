@@ -1,5 +1,5 @@
-/** Tells the user about the disks that a command has left. */
-import { type Disk, describeDisks } from '@skep/contract';
+/** Tells the user about disks, such as those that a command has left. */
+import { type Disk, describeDisks, type RestoreSource } from '@skep/contract';
 import { prices } from '@skep/contract/aws/prices';
 
 /** `deletion` is the command that deletes them. Returns no lines without disks. */
@@ -19,4 +19,9 @@ export function describeCost(disks: readonly Disk[]): string {
   const price = regions[disks[0]!.zone?.slice(0, -1) ?? '']?.gp3PerGiBMonth;
   if (price === undefined) return `They hold ${totalGiB} GiB of storage, for which your provider may charge.`;
   return `Their ${totalGiB} GiB cost about $${(totalGiB * price).toFixed(2)} a month.`;
+}
+
+/** The volume of a snapshot, such as `vol-0123 (replaced)`. */
+export function describeVolume({ volume, volumeRole }: Pick<RestoreSource, 'volume' | 'volumeRole'>) {
+  return volumeRole ? `${volume} (${volumeRole})` : volume;
 }

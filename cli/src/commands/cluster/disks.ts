@@ -7,14 +7,13 @@ import {
   describeTime,
   GIB,
   inNodeOrder,
-  type RestoreSource,
 } from '@skep/contract';
 import { Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { notFoundError, usageError } from '../../basics/failure.ts';
 import { confirmDataLoss } from '../../basics/terminal/confirm.ts';
 import { formatBytes, formatFilledColumns, printable } from '../../basics/terminal/format.ts';
-import { describeCost } from '../../basics/terminal/kept-disks.ts';
+import { describeCost, describeVolume } from '../../basics/terminal/kept-disks.ts';
 import { type DiskFlags, type DiskSource, findDisks } from '../../operations/cluster/disks.ts';
 import { describeUnknownMachines } from '../../operations/cluster/live-state.ts';
 import { type ClusterFlags, connect, withApiOptions } from '../../operations/daemon/connect.ts';
@@ -106,11 +105,6 @@ async function list(context: Context, flags: DiskFlags): Promise<void> {
   for (const line of describeUnknownMachines(disks)) output.note(line);
   const unused = disks.filter(({ state, sizeGiB }) => state === 'unused' && sizeGiB);
   if (unused.length > 0) output.note(`Some disks are unused. ${describeCost(unused)}`);
-}
-
-/** The volume of a snapshot, such as `vol-0123 (replaced)`. */
-export function describeVolume({ volume, volumeRole }: Pick<RestoreSource, 'volume' | 'volumeRole'>) {
-  return volumeRole ? `${volume} (${volumeRole})` : volume;
 }
 
 async function listSnapshots(context: Context, flags: ClusterFlags): Promise<void> {

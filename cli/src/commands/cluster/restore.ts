@@ -14,11 +14,11 @@ import type { Context, Perform } from '../../basics/context.ts';
 import { notFoundError, usageError } from '../../basics/failure.ts';
 import { confirm } from '../../basics/terminal/confirm.ts';
 import { formatFilledColumns, printable } from '../../basics/terminal/format.ts';
+import { describeVolume } from '../../basics/terminal/kept-disks.ts';
 import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { awaitStart } from '../../operations/cluster/await-node.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
-import { describeVolume } from './disks.ts';
 import { namesOf, nodeOf } from './nodes-stop.ts';
 
 interface RestoreFlags extends ClusterFlags {
