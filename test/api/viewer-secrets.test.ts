@@ -289,13 +289,23 @@ it('hides them in the answers to the actions of an operator, and in all refusals
 });
 
 it('hides secrets that the nodes have fetched before the control API has restarted', async () => {
+  const node = { ...params, slot: 'app-1' };
+  const admin = clientOf(server, await tokenOf(server, 'admin'));
+  const { generation } = await admin
+    .redeployNode({ params: node })
+    .then(() => admin.listNodes({ params }))
+    .then((nodes) => nodes.find(({ slot }) => slot === node.slot)!);
+  await expect
+    .poll(() => admin.nodeLogs({ params: node }).then((log) => log.text()), { timeout: 30_000 })
+    .toContain(planted('secret'));
   server.child.kill('SIGKILL');
   await once(server.child, 'exit');
   server = await start('server');
   const viewer = clientOf(server, await tokenOf(server, 'viewer'));
-  const log = await (
-    await viewer.nodeLogs({ params: { ...params, slot: 'app-1' }, query: { generation: 1 } })
-  ).text();
+  await expect(viewer.nodeLogs({ params: node, query: { generation: generation - 1 } })).rejects.toThrow(
+    'only an admin',
+  );
+  const log = await (await viewer.nodeLogs({ params: node })).text();
   expect(log).toContain('[secret key]');
   expect(log).not.toContain(planted('secret'));
 });

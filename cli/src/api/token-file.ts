@@ -8,6 +8,9 @@ export function readToken(path: string): string {
   try {
     text = readFileSync(path, 'utf8');
   } catch {
+    // The message must not repeat a token that the user has given in place of its file.
+    if (/[0-9a-f]{64}$/.test(path))
+      throw usageError('--token-file needs the name of a file, and not the token itself.');
     throw notFoundError(`The token file ${path} cannot be read.`);
   }
   const token = text.trim();

@@ -125,7 +125,7 @@ function apiFailure(error: ApiError): Failure {
   const field = issue === undefined ? '' : `${issue.path}: ${issue.message}`;
   const message = error.message.includes(field) ? error.message : `${error.message} (${field})`;
   if (error.status === 404) return failureOf(code, exitCodes.notFound, message);
-  if (code === 'unauthorized') {
+  if (code === 'unauthorized' && message === 'unknown token') {
     const advice = 'Check the token. After a new deployment on AWS, start `skep aws connect` again.';
     return failureOf(
       code,
@@ -133,6 +133,7 @@ function apiFailure(error: ApiError): Failure {
       `The control API has refused the request (${message}). ${advice}`,
     );
   }
+  if (code === 'unauthorized') return failureOf(code, exitCodes.refused, message);
   if (code === 'bad-request') return failureOf(code, exitCodes.usage, message);
   if (code === 'bad-metainfo') return failureOf(code, exitCodes.badTorrent, message);
   if (code === 'bad-answer' || error.status === 503) return failureOf(code, exitCodes.unreachable, message);

@@ -5,6 +5,7 @@ import type { AuditEntry } from './access-endpoints.ts';
 const actionWords: Readonly<Record<string, string>> = {
   recordExec: 'exec',
   runCommand: 'exec',
+  startUpdate: 'redeploy in turn',
   recordTunnel: 'port-forward',
   copyFromNode: 'cp from',
   copyToNode: 'cp to',

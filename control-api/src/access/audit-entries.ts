@@ -7,13 +7,14 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The fields of queries and bodies that say what kind of request it is. None of them can hold a secret. */
 const optionNames = ['kind', 'role', 'port', 'emptyDisk', 'deleteDisks', 'force', 'replace', 'isRollback'];
 const MAX_WORD = 200;
+const MAX_PATH = 4_096;
 const MAX_COMMAND = 16_384;
 
 export const auditLimits = { accepted: 10_000, refused: 1_000 } as const;
 /** A caller's flood of one request displaces the caller's other entries only down to this many repeats. */
 const KEPT_REPEATS = 10;
 
-/** `params` need not be valid. The query and the body are missing if the request was refused before that. */
+/** The parts of a refused request need not be valid, and it may lack its body. */
 export function describeCall(
   action: EndpointName,
   { cluster, ...params }: Readonly<Record<string, string>>,
@@ -39,8 +40,8 @@ export function describeCall(
     cluster: cluster?.slice(0, MAX_WORD),
     target: target === undefined ? undefined : textOf(target).slice(0, MAX_WORD),
     options: options.join(', ').slice(0, MAX_WORD) || undefined,
-    command: isExec ? shortened(fields.command as string[] | undefined) : undefined,
-    path: isCopy ? (fields.path as string | undefined) : undefined,
+    command: isExec ? shortened(Object(parsed.body).command) : undefined,
+    path: isCopy ? (fields.path as string | undefined)?.slice(0, MAX_PATH) : undefined,
   });
 }
 

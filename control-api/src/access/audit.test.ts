@@ -29,6 +29,7 @@ it('records who has changed something, entered a node or was refused, and no rea
   await bob.stopNode({ params });
   await bob.startNode({ params: { ...params, slot: 'db-9' } }).catch(() => undefined);
   await bob.redeployNode({ params, query: { emptyDisk: 'true' } }).catch(() => undefined);
+  await bob.deleteCluster({ params, query: { deleteDisks: 'true' } }).catch(() => undefined);
   await admin.recordExec({ params, body: { program: 'login', command } });
   await admin.recordTunnel({ params, body: { port: 80 } });
   void admin.copyFromNode({ params, query: { path: 'keys/node.key' } }).catch(() => undefined);
@@ -43,6 +44,7 @@ it('records who has changed something, entered a node or was refused, and no rea
     'bob | stop node db-1',
     'bob | start node db-9 | node-not-found',
     'bob | redeploy node db-1 (emptyDisk) | forbidden',
+    'bob | delete cluster (deleteDisks) | forbidden',
     'admin | exec db-1: sh -c "login hunter2"',
     'admin | port-forward db-1 (port=80)',
     'admin | cp from db-1: keys/node.key',
@@ -51,7 +53,7 @@ it('records who has changed something, entered a node or was refused, and no rea
     'list clusters | unauthorized',
   ]);
   const query = { by: 'bob', cluster: 'bees', refused: 'true', limit: 1 } as const;
-  expect((await admin.listAudit({ query })).map(({ action }) => action)).toEqual(['redeployNode']);
+  expect((await admin.listAudit({ query })).map(({ action }) => action)).toEqual(['deleteCluster']);
 });
 
 it('shows commands and paths only to an admin, and never to the log or the events', async () => {

@@ -28,11 +28,14 @@ export interface GuardedRequest {
 }
 
 export const noToken = () =>
-  new ProblemError({ code: 'unauthorized', detail: 'send a token as `authorization: Bearer …`' });
+  new ProblemError({
+    code: 'unauthorized',
+    detail: 'This needs a token. Send it as `authorization: Bearer …`, or give the command --token-file.',
+  });
 
 /** Returns a function that resolves with the answer of `act`. The endpoint's access must be a role. */
 export function createGuard({ compute, tokens, signIns, audit }: AccessComponents & { compute: Compute }) {
-  async function admit({ name, token, params, parse }: GuardedRequest) {
+  async function admit({ name, token, params, request, parse }: GuardedRequest) {
     const endpoint: Endpoint = endpoints[name];
     const hash = hashText(compute, token ?? '');
     const caller = tokens.grantOf(hash) ?? signIns.grantOf(hash);
@@ -49,9 +52,10 @@ export function createGuard({ compute, tokens, signIns, audit }: AccessComponent
       return { caller, parsed };
     } catch (error) {
       const { code } = refusalOf(error as Error);
+      const unchecked = { query: Object.fromEntries(new URL(request.url).searchParams) };
       const by = caller?.name ?? tokens.refusalOf(hash).name;
       if (code === 'unauthorized' || code === 'forbidden' || isAudited(endpoint, caller))
-        await audit.addRefusal({ ...describeCall(name, params, parsed), by, refusal: code });
+        await audit.addRefusal({ ...describeCall(name, params, parsed ?? unchecked), by, refusal: code });
       throw error;
     }
   }

@@ -157,6 +157,8 @@ describe('the tokens admin and viewer', () => {
     secret.admin = 'a-secret-that-the-owner-has-chosen';
     await world.advance(60_000);
     expect([await nameOf(secret.admin), await nameOf(ADMIN_TOKEN)]).toEqual(['admin', 'unknown token']);
+    const entries = await world.client(secret.admin).listAudit({ query: { by: 'the owner' } });
+    expect(entries).toMatchObject([{ action: 'replaceToken', target: 'admin' }]);
     expect(stream.hasEnded).toBe(true);
   });
 

@@ -63,6 +63,8 @@ export interface TokensOptions {
   readonly viewerToken?: string;
   readonly masterSecret: Uint8Array;
   readonly sharesStore?: boolean;
+  /** Called when the owner has given the secret of this token a new value. */
+  readonly onNewSecret: (name: string) => void;
   readonly onError: (message: string) => void;
 }
 
@@ -280,8 +282,8 @@ export class Tokens {
     this.#isChecking = true;
     void this.#queue.run(KEY, async () => {
       const results = await Promise.allSettled([
-        this.#readSecrets(),
         this.#options.sharesStore && this.load(),
+        this.#readSecrets(),
       ]);
       const failure = results.find((result) => result.status === 'rejected');
       const problem = failure && `The tokens stay as they are: ${messageOf(failure.reason)}`;
@@ -300,6 +302,8 @@ export class Tokens {
     if (Object.values(values).some((value) => value.length < MIN_SECRET_BYTES))
       throw new Error(`a token needs at least ${MIN_SECRET_BYTES} characters`);
     this.#secrets = { ...this.#secrets, ...values };
+    for (const { name, hash } of withSecrets(this.#stored.list, this.#secretHashes()).tokens)
+      if (!this.#list.tokens.some((known) => known.hash === hash)) this.#options.onNewSecret(name);
   }
 
   #view(token: StoredToken): TokenView {

@@ -2,7 +2,9 @@
 import type { NewStudy } from '@skep/contract';
 import { HiddenValues, isSecretName, placeholderOf } from '@skep/contract/cluster/hidden-values';
 import { readYaml, YamlError } from '@skep/contract/yaml/read-yaml';
-import { storedSpecs } from '../decisions/decision.ts';
+import { type ClusterState, storedSpecs } from '../decisions/decision.ts';
+import { templateOf } from '../decisions/groups.ts';
+import type { MachineRow, SlotRow } from '../decisions/rows.ts';
 import type { HandlerComponents } from './handler-types.ts';
 
 type Components = Pick<HandlerComponents, 'host' | 'clusters' | 'secrets' | 'studies'>;
@@ -27,6 +29,19 @@ function fieldsOf({ scenario, vary }: NewStudy): unknown[] {
     if (error instanceof YamlError) return [vary];
     throw error;
   }
+}
+
+/** A control API that has started at `startedMs` knows only the values that the secrets have had since then. */
+export function mayQuoteUnknownSecrets(
+  state: ClusterState,
+  slot: SlotRow,
+  machine: MachineRow,
+  startedMs: number,
+): boolean {
+  const isReplaced = machine.generation < slot.generation;
+  const mayBeOld =
+    machine.hasOldSecrets || (isReplaced && templateOf(state, slot).machine.secrets !== undefined);
+  return mayBeOld && machine.sinceMs < startedMs;
 }
 
 export class KnownSecrets {

@@ -58,7 +58,7 @@ class Cluster:
         if url is None:
             url = run("status", "--json")["api"]
             token_file = token_file or _find_token_file(url)
-        api = Api(url, Path(token_file).read_text() if token_file else os.environ.get("SKEP_TOKEN", ""))
+        api = Api(url, _read_token(token_file) if token_file else os.environ.get("SKEP_TOKEN", ""))
         names = [cluster["name"] for cluster in api.request("GET", "/v1/clusters")]
         if name is None and len(names) == 1:
             name = names[0]
@@ -335,7 +335,8 @@ class Cluster:
 
     def dashboard_url(self) -> str:
         """Returns a link to the dashboard. The link contains the read-only viewer token."""
-        token = self.api.request("GET", "/v1/viewer-token").get("token")
+        is_viewer = self.api.request("GET", "/v1/session")["role"] == "viewer"
+        token = self.api.token if is_viewer else self.api.request("GET", "/v1/viewer-token").get("token")
         if token is None:
             raise SkepError(
                 'The token viewer is revoked. Call tokens.create("viewer", role="viewer").', "not-found"
@@ -350,6 +351,16 @@ def _node_path(slot: str) -> str:
     if not re.fullmatch(r"[\w-]+", slot):
         raise SkepError(f'{slot!r} is not the name of a slot. Use one such as "peer-1".', "usage")
     return f"/nodes/{slot}"
+
+
+def _read_token(path: StrPath) -> str:
+    try:
+        return Path(path).read_text()
+    except OSError as error:
+        # The message omits the path, because that may be the token itself.
+        raise SkepError(
+            f"token_file must name a file with the token ({error.strerror}).", "not-found"
+        ) from None
 
 
 def _find_token_file(url: str) -> Path | None:

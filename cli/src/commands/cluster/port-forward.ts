@@ -10,7 +10,7 @@ import { connectedAwsOptions } from '../../api/shared-apis.ts';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError } from '../../basics/failure.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { NodeTunnel } from '../../operations/cluster/node-tunnel.ts';
@@ -19,7 +19,7 @@ import { type FoundCluster, findCluster, stillExists } from '../../operations/da
 import { requireSessionManager, sessionCommand } from '../../runners/aws/session-manager.ts';
 import type { ForwardedPorts, WayToPort } from '../../runners/interface/runner.ts';
 import { chosenRunner } from '../../runners/registry.ts';
-import { instanceOf, notAProgram, programTarget } from './program-node.ts';
+import { instanceOf, programTarget } from './program-node.ts';
 
 const HELP = `
 It listens only on 127.0.0.1, and runs until Ctrl-C or until the cluster ends. The connections come from the node's
@@ -168,7 +168,10 @@ async function wayTo(
     };
     return { machine, way: { tunnel: (localPort) => sessionCommand({ ...session, localPort }) } };
   }
-  if (runner === undefined) throw notAProgram(slot);
+  if (runner === undefined)
+    throw usageError(
+      `This computer has no way to the ports of ${slot}. Run this command where \`skep up\` has started the cluster, or use \`skep exec\`.`,
+    );
   return {
     machine,
     way: await chosenRunner('up', { runner: runner.name }).clusters.forward(target, runner, ports),

@@ -124,7 +124,7 @@ async function revoke(context: Context, name: string, flags: ApiFlags): Promise<
   const { output } = context;
   const { api } = await connect(context, flags);
   const before = await api.getSession({});
-  const role = (await api.listTokens({})).find((token) => token.name === name)?.role;
+  const tokens = await api.listTokens({});
   await api.revokeToken({ params: { tokenName: name } });
   output.result({ name });
   output.line(`Revoked the token ${name}.`);
@@ -132,9 +132,16 @@ async function revoke(context: Context, name: string, flags: ApiFlags): Promise<
     output.note(
       'Links to the dashboard now work only once. For shared links, run `skep tokens create viewer --role viewer`.',
     );
-  if (role === 'admin')
+  const created = tokens.filter(
+    (token) => token.createdBy === name && token.name !== name && !token.isExpired,
+  );
+  if (created.length > 0)
     output.note(
-      'An admin may have created other tokens, and may know the token viewer. See `skep tokens list`.',
+      `${name} has created or rotated these tokens, which still work: ${created.map((token) => token.name).join(', ')}.`,
+    );
+  if (tokens.find((token) => token.name === name)?.role === 'admin')
+    output.note(
+      'An admin could read the token viewer and all secrets of your programs. Rotate those that matter.',
     );
   if (before.name === name)
     output.note('This command has used that token. From now on, add --token-file with another one.');

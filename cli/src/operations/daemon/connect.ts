@@ -103,7 +103,12 @@ export async function connectToInspect(context: Context, flags: ApiFlags): Promi
       `${known.length} control APIs are running. Choose one with --api ${known.map(({ url }) => url).join(' or --api ')}.`,
     );
   }
-  return connectTo(only.url, flags.tokenFile === undefined ? only.token : readToken(flags.tokenFile));
+  if (flags.tokenFile !== undefined) return connectTo(only.url, readToken(flags.tokenFile));
+  if (env.SKEP_TOKEN && env.SKEP_TOKEN !== only.token)
+    output.note(
+      'skep: SKEP_TOKEN applies only with --api, so this command uses the saved token. For another one, add --token-file.',
+    );
+  return connectTo(only.url, only.token);
 }
 
 /** Whether the control API is one that this user started on this computer, so that it can read the user's files. */
