@@ -7,9 +7,7 @@ import { formatRate, formatReading, formatShare } from '../model/format.ts';
 import { type NodeMoment, RATE_WINDOW_MS, states } from '../model/moment.ts';
 import { Action, Problem } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
-import { askFault, faultActions, reachesPrograms, refusalOf } from './faults.tsx';
-import { showLog, showReputation } from './inspect.tsx';
-import { redeployNode, removeNode, startNode, stopNode } from './operations.tsx';
+import { NodeActions } from './node-actions.tsx';
 import type { Player } from './player.ts';
 
 const stopWords = {
@@ -20,7 +18,7 @@ const stopWords = {
 export function NodeCard({ player, node }: { player: Player; node: NodeMoment }) {
   const { recording, live } = player;
   const { slot, state, generation, share } = node;
-  const { hasEngine, sharesFiles } = traitsOf(slot);
+  const { hasEngine } = traitsOf(slot);
   const { torrent, timeMs, rateMs, term } = player.moment.value;
   const series = recording.series.get(torrent?.infoHash ?? '')?.get(slot);
   const rateOf = (name: 'downloadedBytes' | 'uploadedBytes') =>
@@ -29,7 +27,6 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
   const pieces = detail?.pieces.find((each) => each.slot === slot);
   const sources = detail?.links.filter(({ to }) => to === slot).slice(0, 3) ?? [];
   const current = player.isFollowing.value ? recording.nodes.get(slot) : undefined;
-  const mayStop = player.allowsActions && current?.role === 'program' && recording.isLasting;
   const facts = {
     State: node.leads && state === 'serving' ? `leads, term ${term}` : states[state].word,
     Machine: `no. ${generation}`,
@@ -92,35 +89,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
       {current?.outdated && <p>Outdated (changed: {describeParts(current.outdated)}).</p>}
       {current?.suspectedBy && <p>Suspected by {current.suspectedBy.join(', ')}.</p>}
       <Problem text={current?.reason ?? holding?.message} />
-      {live && (
-        <div class="row">
-          {player.allowsActions &&
-            faultActions
-              .filter(([kind]) => hasEngine || reachesPrograms(player, kind))
-              .map(([kind, label]) => (
-                <Action
-                  key={kind}
-                  kind={kind === 'crash' ? 'harm' : undefined}
-                  refusal={refusalOf(player, kind)}
-                  onClick={() => askFault(player, kind, [slot])}
-                >
-                  {label}
-                </Action>
-              ))}
-          {mayStop && !current.stop && <Action onClick={() => stopNode(player, slot)}>Stop</Action>}
-          {mayStop && (current.stop || state === 'stopped') && (
-            <Action onClick={() => startNode(player, slot)}>Start</Action>
-          )}
-          {player.allowsActions && (recording.kind.electsLeader || current?.state !== 'serving') && (
-            <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>
-          )}
-          {player.allowsActions && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
-          {recording.kind.hasEngine && (
-            <Action onClick={() => showLog(recording.name, slot, generation)}>Log</Action>
-          )}
-          {sharesFiles && <Action onClick={() => showReputation(recording.name, slot)}>Reputation</Action>}
-        </div>
-      )}
+      {live && <NodeActions player={player} node={node} />}
     </section>
   );
 }

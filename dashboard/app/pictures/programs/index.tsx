@@ -1,6 +1,5 @@
 /** The view of a cluster of programs: their traffic, a timeline with one row per node, and a node's log. */
 
-import { agentLinesOf, bundleLinesOf } from '@skep/contract/cluster/log-lines';
 import { LEADER_METRIC } from '@skep/contract/cluster/node-figures';
 import { runsProgram } from '@skep/contract/cluster/roles';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
@@ -15,17 +14,14 @@ import {
   outageColours,
   ROW_HEIGHT,
 } from '@skep/contract/events/node-rows';
-import { countWhile } from '@skep/contract/study/readings';
 import { type ComponentChild, h } from 'preact';
-import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { buttonProps, selected } from '../../cluster/node-button.ts';
 import type { Player } from '../../cluster/player.ts';
 import type { View } from '../../cluster/view.ts';
-import { formatClock, formatRate } from '../../model/format.ts';
-import { Problem } from '../../shell/dialog.tsx';
-import { usePoll, useSize } from '../../shell/hooks.ts';
+import { formatRate } from '../../model/format.ts';
+import { useSize } from '../../shell/hooks.ts';
 import { amend } from '../../shell/route.ts';
-import { api } from '../../shell/session.ts';
 import { Icon } from '../parts.tsx';
 import { MAX_LINKS } from '../swarm/draw.ts';
 import { lookOf } from '../swarm/layout.ts';
@@ -37,7 +33,6 @@ const MAX_NAMED_NODES = 24;
 const MAX_NAMED_OUTAGES = 6;
 /** With more links than this, each gets thinner and paler. Otherwise they would merge into one area. */
 const MAX_BOLD_LINKS = 20;
-const [LOG_TAIL_BYTES, SHOWN_LINES] = [262_144, 200];
 
 const groupsOf = ({ recording }: Player) => [...new Set(recording.slots.filter(runsProgram).map(prefixOf))];
 const cornersOf = (look: number, radius: number) =>
@@ -210,34 +205,4 @@ export const legendOf: View['legendOf'] = (player) => {
   return entries.filter((entry) => typeof entry === 'object');
 };
 
-export const Card: View['Card'] = ({ player }) => {
-  const node = player.moment.value.nodes.find(({ slot }) => slot === selected.value);
-  return node ? <Log player={player} slot={node.slot} generation={node.generation} /> : null;
-};
-
-/** The lines up to the playhead. A live cluster offers only the end of a log. */
-function Log({ player, slot, generation }: { player: Player; slot: string; generation: number }) {
-  const { run, name: cluster, startMs } = player.recording;
-  async function load() {
-    if (run !== undefined)
-      return bundleLinesOf(await (await api.getRunLog({ params: { run, slot } })).text());
-    const query = { generation, tailBytes: LOG_TAIL_BYTES };
-    const log = await (await api.nodeLogs({ params: { cluster, slot }, query })).text();
-    return agentLinesOf(log.slice(log.indexOf('{"time"')), startMs);
-  }
-  const { value, error } = usePoll(`${slot}@${generation}`, load, 1_000, () => run !== undefined);
-  const end = countWhile(value ?? [], ({ atMs }) => atMs <= player.timeMs.value);
-  const lines = value?.slice(Math.max(0, end - SHOWN_LINES), end);
-  const ref = useRef<HTMLPreElement>(null);
-  useLayoutEffect(() => ref.current!.scrollTo(0, ref.current!.scrollHeight), [slot, lines?.at(-1)?.atMs]);
-  return (
-    <section class="card" aria-label="Log">
-      <h2>Log of {slot}</h2>
-      <pre ref={ref} class="log at-playhead" tabIndex={0}>
-        {lines?.map(({ atMs, text }) => `${formatClock(atMs - startMs)} ${text}\n`).join('') ?? 'Loading…'}
-        {lines?.length === 0 && 'The page has no lines for this time.'}
-      </pre>
-      <Problem text={error} />
-    </section>
-  );
-}
+export { Card } from './log.tsx';
