@@ -17,3 +17,10 @@ export function shortList(names: readonly string[]): string {
   const listed = names.slice(0, MAX_LISTED_NAMES).join(', ');
   return names.length > MAX_LISTED_NAMES ? `${listed} and ${names.length - MAX_LISTED_NAMES} more` : listed;
 }
+
+/** Agents write their reasons as clauses. */
+export function sentenceOf(clause: string | undefined): string | undefined {
+  return clause
+    ?.replace(/^(it|the) /, (word) => word[0]!.toUpperCase() + word.slice(1))
+    .replace(/(?<![.\s])$/, '.');
+}

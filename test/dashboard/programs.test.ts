@@ -60,7 +60,7 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   expect(await skep('events')).not.toMatch(RING_WORDS);
   await tab.click('Stop');
   await tab.click('Stop it');
-  await tab.sees('h1', 'app-2 is down.');
+  await tab.sees('h1', 'app-2 is down by a fault.');
   await tab.click('app-2');
   await tab.sees('.card', 'An operator has stopped it.');
   await tab.click('Start');
@@ -68,7 +68,7 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   await tab.click('Kill');
   await tab.sees('dialog', 'It stays down until you restart it.');
   await tab.click('Kill it');
-  await tab.sees('h1', 'app-2 is down.');
+  await tab.sees('h1', 'app-2 is down by a fault.');
   await skep('fault', '{kind: restart, nodes: app-2, disk: keep}');
   await tab.sees('h1', 'All 2 programs run.');
   await tab.sees('.link title', /[1-9].*\/s/);

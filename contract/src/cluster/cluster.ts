@@ -11,6 +11,7 @@ import { IndexStatus } from './index-nodes.ts';
 import { InstanceCounters } from './instance.ts';
 import { OTHERS } from './layout.ts';
 import { MembersView } from './membership.ts';
+import { statusNames } from './node-status.ts';
 import { Owner, RunSettings } from './owner.ts';
 import { MaxUnavailable, Packs, ProgramStatus } from './programs.ts';
 import { AgentVersion } from './protocol.ts';
@@ -272,6 +273,10 @@ export const NodeView = z
     reportIntervalMs: z.int().optional(),
     state: NodeState,
     health: NodeHealth,
+    status: z
+      .object({ state: z.enum(statusNames), reason: z.string().optional() })
+      .meta({ id: 'NodeStatus', description: 'What the commands and the dashboard say about a node.' })
+      .optional(),
     /** Missing if each machine gets its own address, and this one has not joined yet or has exited. */
     address: Address.optional(),
     publicAddress: z

@@ -9,6 +9,7 @@ import { IamRole } from './iam-role.ts';
 import { Address, Sha256, SlotName } from './identity.ts';
 import { MemberCommand, MembershipRecord, MembershipStatus } from './membership.ts';
 import { NodeListVersion } from './node-list.ts';
+import { crashLoop } from './node-status.ts';
 import { parseSelector } from './series.ts';
 import { DesiredState } from './stops.ts';
 import { OwnMetricName, OwnMetrics, strategyLimits } from './strategy.ts';
@@ -356,7 +357,7 @@ export function incarnationOf(generation: number, start: number): number {
   return (generation - 1) * INCARNATIONS_PER_MACHINE + start;
 }
 
-export const MAX_REPORTED_CRASHES = 3;
+export const MAX_REPORTED_CRASHES = crashLoop.crashes;
 
 export const ProgramStatus = z
   .object({

@@ -3,93 +3,74 @@
  * It imports no schemas, which keeps zod out of the dashboard.
  */
 
+import { type StatusName, statuses } from '../cluster/node-status.ts';
 import { runsProgram } from '../cluster/roles.ts';
-import { faultWords, isProcessFault, stateDuring } from '../faults/kinds.ts';
+import { faultWords, stateDuring } from '../faults/kinds.ts';
 import type { ExpectationOutcome } from '../study/bundle.ts';
 import { unitOf } from '../study/metric-format.ts';
 import { type Readings, roundStep } from '../study/readings.ts';
+import { type Statuses, statusesOf } from './node-statuses.ts';
 import { type FaultSpan, type StoryEvent, storyOf } from './story.ts';
-
-/** Each has a colour of the page's palette. */
-export const outageColours = {
-  down: 'dead',
-  starting: 'new',
-  paused: 'doubt',
-  'cut off': 'v2',
-  'not ready': 'v5',
-  'slowed down': 'v5',
-  finished: 'soft',
-  gone: 'soft',
-} as const;
-export type Outage = keyof typeof outageColours;
 
 interface Span<Label = string> {
   readonly label: Label;
   /** Shown in place of the label. */
-  readonly words?: string;
+  readonly words?: string | undefined;
   readonly fromMs: number;
-  untilMs: number;
+  readonly untilMs: number;
 }
 
 export interface NodeRow {
   readonly slot: string;
-  /** Those of the program come before those of faults. */
-  readonly outages: Span<Outage>[];
+  /** The times in which it did not serve, and then those in which it served despite a slow network. */
+  readonly outages: Span<StatusName>[];
   readonly events: { readonly atMs: number; readonly text: string }[];
 }
 
-const outageAfter: Partial<Record<StoryEvent['kind'], Outage | 'none'>> = {
-  'program-stopped': 'down',
-  'program-exited-by-fault': 'down',
-  'program-failed': 'down',
-  'node-dead': 'down',
-  'node-removed': 'gone',
-  'program-started': 'starting',
-  'program-ready': 'none',
-  'program-unready': 'not ready',
-  'program-exited': 'finished',
-} as const;
-const endsPause = ['program-resumed', 'program-stopped', 'program-failed', 'node-dead', 'node-removed'];
-
-/** `events` must be in order of time. */
-export function nodeRowsOf(events: readonly StoryEvent[]): NodeRow[] {
-  const { lives, faults } = storyOf(events);
-  const slots = [...lives.keys()]
+/** `events` must be in order of time. A caller that has their story and statuses passes them on. */
+export function nodeRowsOf(
+  events: readonly StoryEvent[],
+  story = storyOf(events),
+  all: Statuses = statusesOf(events, story),
+): NodeRow[] {
+  const slots = [...all.keys()]
     .filter(runsProgram)
     .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
-  const startOf = (slot: string): Span<Outage>[] => [
-    { label: 'gone', fromMs: -Infinity, untilMs: lives.get(slot)![0]!.atMs },
-    { label: 'starting', fromMs: lives.get(slot)![0]!.atMs, untilMs: Infinity },
-  ];
-  const rows = new Map(
-    slots.map((slot): [string, NodeRow] => [slot, { slot, outages: startOf(slot), events: [] }]),
-  );
+  const rows = new Map<string, NodeRow>();
+  for (const slot of slots) {
+    const changes = [{ state: 'removed', atMs: -Infinity } as const, ...all.get(slot)!].filter(
+      ({ state }, at, list) => state !== list[at - 1]?.state,
+    );
+    const outages = changes
+      .map(({ state, atMs }, at) => ({
+        label: state,
+        words: state === 'cut' ? cutWords(story.faults, slot, atMs) : undefined,
+        fromMs: atMs,
+        untilMs: changes[at + 1]?.atMs ?? Infinity,
+      }))
+      .filter(({ label }) => label !== 'serving');
+    rows.set(slot, { slot, outages, events: [] });
+  }
   for (const event of events) {
-    const { slot = '', kind, atMs } = event;
-    const [row, label] = [rows.get(slot), outageAfter[kind]];
-    const text = markOf(event, faults);
-    if (text !== undefined) row?.events.push({ atMs, text });
-    if (row === undefined || label === undefined) continue;
-    const last = row.outages.at(-1)!;
-    if (last.untilMs === Infinity && [label, 'gone'].includes(last.label)) continue;
-    last.untilMs = Math.min(last.untilMs, atMs);
-    if (label !== 'none') row.outages.push({ label, fromMs: atMs, untilMs: Infinity });
+    const text = markOf(event, story.faults);
+    if (text !== undefined) rows.get(event.slot ?? '')?.events.push({ atMs: event.atMs, text });
   }
-  for (const { slot = '', kind, atMs } of events) {
-    const outages = rows.get(slot)?.outages ?? [];
-    const last = outages.at(-1);
-    if (kind === 'program-paused') outages.push({ label: 'paused', fromMs: atMs, untilMs: Infinity });
-    if (last?.label === 'paused' && endsPause.includes(kind)) last.untilMs = Math.min(last.untilMs, atMs);
-  }
-  for (const fault of faults) {
-    const { kind, slots, fromMs, untilMs } = fault;
-    const label = stateDuring(fault);
-    // The events of a program have the exact times at which it was down or paused.
-    if (label === undefined || isProcessFault({ kind })) continue;
-    for (const slot of slots)
-      rows.get(slot)?.outages.push({ label, words: faultWords(fault), fromMs, untilMs });
-  }
+  for (const fault of story.faults.filter((each) => stateDuring(each) === 'slowed down'))
+    for (const slot of fault.slots)
+      rows.get(slot)?.outages.push({
+        label: 'serving',
+        words: faultWords(fault),
+        fromMs: fault.fromMs,
+        untilMs: fault.untilMs,
+      });
   return [...rows.values()];
+}
+
+function cutWords(faults: readonly FaultSpan[], slot: string, atMs: number): string | undefined {
+  const cut = faults.findLast(
+    (fault) => fault.fromMs <= atMs && stateDuring(fault) === 'cut off' && fault.slots.includes(slot),
+  );
+  return cut && faultWords(cut);
 }
 
 /** The text of an event that gets a mark in its node's row. A reset or a custom fault gives its node no state. */
@@ -101,9 +82,6 @@ function markOf({ kind, data }: StoryEvent, faults: readonly FaultSpan[]): strin
   const fault = faults.find(({ id }) => id === data.fault);
   return fault && faultWords(fault);
 }
-
-export const outageAt = ({ outages }: NodeRow, timeMs: number): Outage | undefined =>
-  outages.find(({ fromMs, untilMs }) => fromMs <= timeMs && timeMs < untilMs)?.label;
 
 /** The metrics that have been 1, and never anything but 0 or 1. A quantity with a unit, such as a share, is no flag. */
 export function flagsOf({ lines }: Readings): string[] {
@@ -146,33 +124,26 @@ export interface RowsPicture {
   readonly width: number;
   /** Free pixels below each row, for the caller's own marks. */
   readonly gap?: number;
-  readonly colours?: Readonly<Record<Outage, string>>;
+  /** Takes the place of red in the rows. */
+  readonly red?: string;
   /** The address to which the name of a node links, by slot. */
   readonly links?: ReadonlyMap<string, string>;
 }
 
 export const ROW_HEIGHT = 22;
-/** The names of the nodes stand left of the SVG element, so it needs a margin of this many pixels. */
-export const NAME_WIDTH = 78;
+const MIN_NAME_WIDTH = 78;
 export const AXIS_HEIGHT = 16;
 const CHARACTER_WIDTH = 6;
 const MAX_EVENTS_PER_ROW = 100;
 
+/** The names of the nodes stand left of the SVG element, so it needs a margin of this many pixels. */
+export const nameWidthOf = (rows: readonly Pick<NodeRow, 'slot'>[]): number =>
+  rows.reduce((most, { slot }) => Math.max(most, 7 * slot.length + 8), MIN_NAME_WIDTH);
+
 /** Draws the rows into an SVG element of any width. `h` is the function of Preact that creates an element. */
 export function drawRows<T>(
   h: (tag: string, attributes: object | null, ...children: (T | string)[]) => T,
-  {
-    rows,
-    readings,
-    failure,
-    zeroMs,
-    fromMs,
-    toMs,
-    width,
-    gap = 0,
-    colours = outageColours,
-    links,
-  }: RowsPicture,
+  { rows, readings, failure, zeroMs, fromMs, toMs, width, gap = 0, red = 'dead', links }: RowsPicture,
 ): T {
   const share = (ms: number) => Math.max(0, Math.min(1, (ms - fromMs) / (toMs - fromMs)));
   const percent = (part: number) => `${(100 * part).toFixed(2)}%`;
@@ -198,7 +169,8 @@ export function drawRows<T>(
     return before.length >= Math.min(word.length, after.length) ? before : after;
   }
 
-  function drawRow({ slot, outages, events }: NodeRow, place: number): T[] {
+  function drawRow({ slot, outages: spans, events }: NodeRow, place: number): T[] {
+    const outages = spans.map((span) => ({ ...span, words: span.words ?? statuses[span.label].word }));
     const top = topOfRow(place, gap);
     const own = flags.filter((name) => readings.lines.get(name)!.has(slot));
     const box = (
@@ -231,14 +203,14 @@ export function drawRows<T>(
       ])
       .filter(
         ({ fromMs }) =>
-          !shown.some(({ atMs }) => atMs <= fromMs && (share(fromMs) - share(atMs)) * width < NAME_WIDTH),
+          !shown.some(({ atMs }) => atMs <= fromMs && (share(fromMs) - share(atMs)) * width < MIN_NAME_WIDTH),
       );
     const words = [
       ...bandWords,
-      ...outages.map((span) => ({ ...span, label: span.words ?? span.label })),
+      ...outages.flatMap((span) => (span.label === 'removed' ? [] : { ...span, label: span.words })),
       ...shown.map(({ atMs, text }) => ({ label: text, fromMs: atMs, untilMs: toMs })),
     ]
-      .filter(({ label, fromMs, untilMs }) => label !== 'gone' && share(untilMs) > share(fromMs))
+      .filter(({ fromMs, untilMs }) => share(untilMs) > share(fromMs))
       .sort((one, other) => one.fromMs - other.fromMs);
     const laneHeight = (ROW_HEIGHT - 8) / (own.length || 1);
     const name = text('0', top + 15, slot, 'text-anchor:end', -6);
@@ -255,9 +227,9 @@ export function drawRows<T>(
         ),
       ),
       outages.map((span) => {
-        const colour = `var(--${colours[span.label]})`;
+        const colour = `var(--${statuses[span.label].colour.replace('dead', red)})`;
         const style =
-          span.label === 'gone' ? 'fill:var(--paper)' : `fill:${colour};fill-opacity:.2;stroke:${colour}`;
+          span.label === 'removed' ? 'fill:var(--paper)' : `fill:${colour};fill-opacity:.2;stroke:${colour}`;
         return box(span, top + 1.5, ROW_HEIGHT - 3, style);
       }),
       shown.map(({ atMs, text }) =>

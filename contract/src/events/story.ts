@@ -11,17 +11,20 @@ import type { JournalEvent, RunAction } from './events.ts';
 
 export type StoryEvent = (JournalEvent | RunAction) & { readonly atMs: number };
 
-/** A `killed` node is dead, but no other node has noticed. An `ending` node's machine is being replaced. */
+/**
+ * The stage of a slot's machine, from which `statusOf` and the program's facts make a status. A `killed` one is dead, but no other node
+ * has noticed. An `ending` one is being replaced. A `held` slot stays empty, because its replacement was cancelled.
+ */
 export type Life =
   | 'starting'
   | 'joining'
   | 'serving'
-  | 'unready'
   | 'suspected'
   | 'killed'
   | 'dead'
   | 'ending'
   | 'failed'
+  | 'held'
   | 'stopped'
   | 'removed';
 
@@ -43,6 +46,8 @@ export interface FaultSpan extends FaultFields {
   readonly id?: string;
   readonly slots: readonly string[];
   readonly hitLeader: boolean;
+  /** Those of `slots` on which it had no program to end or to freeze. `statusesOf` fills this in. */
+  idle?: string[];
   readonly fromMs: number;
   untilMs: number;
 }
@@ -157,6 +162,8 @@ export function machineOf(name: string): { slot: string; generation: number } {
 /** The nodes that a fault event names. Commas or spaces separate them. */
 const faultNodesOf = (nodes: string): string[] => nodes.match(/[^, ]+/g) ?? [];
 
+const isBeforeJoin = (life: Life) => life === 'starting' || life === 'ending' || life === 'failed';
+
 class Teller {
   readonly story: Story = {
     lives: new Map(),
@@ -187,7 +194,8 @@ class Teller {
     else if (kind === 'node-launch-failed') this.#advance(slot, generation, 'failed');
     else if (kind === 'node-joined') this.#advance(slot, generation, 'joining', 'joined');
     else if (kind === 'node-serving') this.#advance(slot, generation, 'serving', 'serving');
-    else if (kind === 'node-stopped' || kind === 'redeployment-cancelled') this.#leave(slot, 'stopped');
+    else if (kind === 'node-stopped') this.#leave(slot, 'stopped');
+    else if (kind === 'redeployment-cancelled') this.#leave(slot, 'held');
     else if (kind === 'node-removed') this.#leave(slot, 'removed');
     else if (kind === 'node-killed') this.#fault({ kind: 'crash', slots: [slot] }, 0);
     else if (kind === 'node-dead') this.#died({ slot, generation });
@@ -236,8 +244,11 @@ class Teller {
   }
 
   #advance(slot: string, generation: number, life: Life, step?: Step): void {
+    const known = this.story.lives.get(slot)?.at(-1);
     if (generation < this.#current(slot).generation) return;
-    this.#set(slot, life, generation);
+    // A launch can return after its machine has joined, or has even died again.
+    const isLate = step === 'launched' && known?.generation === generation && !isBeforeJoin(known.life);
+    if (!isLate) this.#set(slot, life, generation);
     const healing = this.#open.get(slot);
     if (healing === undefined || step === undefined || generation <= healing.generation) return;
     healing.steps[step] ??= this.#nowMs;
@@ -262,7 +273,7 @@ class Teller {
     this.story.faults.push(span);
     if (!faultKinds[fault.kind].kills) return;
     for (const slot of nodesHitIn('machine', fault.slots)) {
-      if (['dead', 'ending', 'stopped'].includes(this.#current(slot).life)) continue;
+      if (['dead', 'ending', 'held', 'stopped'].includes(this.#current(slot).life)) continue;
       this.#healing(slot, span);
       this.#set(slot, 'killed');
       this.#depose(slot);
@@ -308,7 +319,8 @@ class Teller {
   #isCurrent({ slot, generation }: { slot: string; generation: number }): boolean {
     const known = this.story.lives.get(slot)?.at(-1);
     return (
-      known === undefined || (known.generation === generation && !['stopped', 'removed'].includes(known.life))
+      known === undefined ||
+      (known.generation === generation && !['held', 'stopped', 'removed'].includes(known.life))
     );
   }
 

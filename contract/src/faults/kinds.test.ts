@@ -74,7 +74,7 @@ it('the row of a node shows a loss of 100 % as a cut', () => {
     { ...faultEventOf({ kind: 'degrade', nodes, with: nodes, lossRate: 1, forMs }), atMs: 1 },
     injected('degrade', 2),
   ]);
-  expect(row!.outages.at(-1)).toMatchObject({ label: 'cut off', words: 'cut off from each other' });
+  expect(row!.outages.at(-2)).toMatchObject({ label: 'cut', words: 'cut off from each other' });
 });
 
 it('marks a custom fault in the rows of the nodes on which it has happened', () => {

@@ -68,6 +68,7 @@ export const node: NodeView = {
   attempt: 1,
   state: 'serving',
   health: 'healthy',
+  status: { state: 'serving' },
   address: { host: '127.0.0.1', port: 6881 },
   heardAgoMs: 240,
   torrents: [holding],

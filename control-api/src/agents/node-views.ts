@@ -9,6 +9,7 @@ import {
   partsOf,
   rulesOf,
   runsProgram,
+  statusOfView,
   traitsOf,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
@@ -20,6 +21,7 @@ import { openHostOf } from '../decisions/public-addresses.ts';
 import type { MachineRow, SlotRow } from '../decisions/rows.ts';
 import { slotChanges } from '../decisions/updates/update-row.ts';
 import type { Liveness } from './liveness.ts';
+import { faultContextOf } from './node-faults.ts';
 import { healthOverTime } from './program-health.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
 
@@ -38,7 +40,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     shouldReport && silentMs > maxReportGapMs(state, slot.role) + liveness.delayOf(state, slot);
   const program = report?.program;
   const health = healthOf({ ...machine, heardAgoMs, silent: isSilent || undefined, program });
-  return {
+  const view: NodeView = {
     slot: slot.slot,
     role: slot.role,
     group: slot.group,
@@ -77,6 +79,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report?.tally && { tally: report.tally }),
     torrents: report?.torrents ?? [],
   };
+  view.status = defined(statusOfView(view, faultContextOf(state, { slot, machine, program }, now)));
+  return view;
 }
 
 function stopOf({ desired }: SlotRow, program: NodeView['program']): Pick<NodeView, 'stop'> {

@@ -1,11 +1,8 @@
 /** The part of a lasting program's health that needs its past. Without it, a node could hide in `starting`, or between its crashes. */
-import { MAX_REPORTED_CRASHES, type NodeView, type ProgramStatus, rulesOf } from '@skep/contract';
+import { crashLoop, endOfCrashLoop, type NodeView, type ProgramStatus, rulesOf } from '@skep/contract';
 import type { ClusterState } from '../decisions/decision.ts';
 import { policyOf, startTimeOf, stopGraceOf } from '../decisions/groups.ts';
 import { type MachineRow, machineKey, type SlotRow } from '../decisions/rows.ts';
-
-/** A crash loop is this many crashes within this time. Kubernetes also forgets a crash after ten minutes. */
-const crashLoop = { crashes: MAX_REPORTED_CRASHES, withinMs: 600_000 };
 
 interface Observed {
   readonly slot: SlotRow;
@@ -20,17 +17,9 @@ export function healthOverTime(state: ClusterState, node: Observed, now: number)
   if (slot.role !== 'program' || !rulesOf(state.about).raisesAlarms) return health;
   const isOnItsWay = health === 'starting' || health === 'restarting';
   if (slot.desired?.isStopped || !(isOnItsWay || health === 'healthy')) return health;
-  if (isCrashLoop([...(program?.crashesAgoMs ?? []), ...deathsAgoMs(state, slot, now)])) return 'crashing';
+  const agesMs = [...(program?.crashesAgoMs ?? []), ...deathsAgoMs(state, slot, now)];
+  if (endOfCrashLoop(agesMs.map((ageMs) => now - ageMs)) > now) return 'crashing';
   return isOnItsWay && isOverdue(state, node, now) ? 'unready' : health;
-}
-
-/** The loop is over when the node has run for twice as long as its last crashes have taken. */
-function isCrashLoop(agesMs: readonly number[]): boolean {
-  const sorted = agesMs.toSorted((one, other) => one - other);
-  if (sorted.length < crashLoop.crashes) return false;
-  const latestMs = sorted[0]!;
-  const spanMs = sorted[crashLoop.crashes - 1]! - latestMs;
-  return spanMs <= crashLoop.withinMs && latestMs < Math.min(2 * spanMs, crashLoop.withinMs);
 }
 
 /** The ages of the slot's latest healings, without evictions. A replacement on request may have been the cure, so it ends the list. */

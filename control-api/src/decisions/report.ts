@@ -164,6 +164,10 @@ export function decideReport(
     ...(takesRequest && { desired: report.program!.desired }),
   };
   if (takesTags || takesRequest) changes.unshift(put.slot({ ...state.slots.get(slot)!, ...taken }));
+  const isStopped = state.slots.get(slot)?.desired?.isStopped ?? false;
+  // The request is older than this cluster or its store, so the events lack it.
+  if (takesRequest && report.program!.desired!.isStopped !== isStopped)
+    events.push({ kind: isStopped ? 'start-requested' : 'stop-requested', slot, generation, data: {} });
   if (becomes === 'serving' && machine.state !== 'serving') {
     events.push({ kind: 'node-serving', slot, generation, data: {} });
     const progress = reached(state, slot, generation, { servingMs: now }, now);

@@ -1,9 +1,10 @@
 /** The honeycomb of peers. Each cell fills up with the peer's part of the torrent. */
 
 import type { Link } from '@skep/contract';
+import { statuses } from '@skep/contract/cluster/node-status';
 import { numberOf } from '@skep/contract/cluster/slot-names';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { type NodeMoment, states } from '../model/moment.ts';
+import type { NodeMoment } from '../model/moment.ts';
 import { hexagon } from '../shell/sign.tsx';
 import { freshContext, palette, prefersStillness } from '../shell/theme.ts';
 import { along, bendOf, type Layout, type Point, pair } from './comb.ts';
@@ -59,7 +60,7 @@ export function Cells({ peers, layout: { cells, cellRadius } }: CellsProps) {
         return (
           <g
             key={node.slot}
-            class={`cell is-${states[node.state].colour}`}
+            class={`cell is-${statuses[node.state].colour}`}
             transform={`translate(${pair(cells[place]!)})`}
           >
             <path d={shape} {...buttonProps(node)} />
@@ -140,7 +141,7 @@ export function CanvasCells({
     fill('cell', ({ share }) => Number(share !== 1));
     fill('honey', ({ share = 0 }) => share);
     for (const name of ['dead', 'doubt', 'new'])
-      fill(name, ({ state }) => Number(states[state].colour === name));
+      fill(name, ({ state }) => Number(statuses[state].colour === name));
     const place = peers.findIndex(({ slot }) => slot === chosen);
     if (place < 0) return;
     context.beginPath();

@@ -1,10 +1,11 @@
 /** What the picture and the list have in common for a node. */
 
 import { computed } from '@preact/signals';
+import { statuses } from '@skep/contract/cluster/node-status';
 import { isTorrentPeer } from '@skep/contract/cluster/roles';
 import { formatShare } from '../model/format.ts';
 import type { SignName } from '../model/lines.ts';
-import { type NodeMoment, states } from '../model/moment.ts';
+import type { NodeMoment } from '../model/moment.ts';
 import { amend, route } from '../shell/route.ts';
 
 export const selected = computed(() => route.value.node);
@@ -12,14 +13,14 @@ export const toggleSelected = (slot: string) => amend({ node: selected.peek() ==
 
 /** One or two words on the node's state. Empty for a node that only serves. */
 export function wordOf({ state, leads, share, isSeed, reading }: NodeMoment): string {
-  if (state !== 'serving') return states[state].word;
+  if (state !== 'serving') return statuses[state].word;
   if (leads) return 'leads';
   if (reading !== undefined) return reading;
   return share === undefined ? '' : share < 1 ? formatShare(share) : isSeed ? 'seed' : 'done';
 }
 
 export function signOf({ state, leads, slot, share, reading }: NodeMoment): SignName {
-  if (state !== 'serving') return states[state].sign;
+  if (state !== 'serving') return statuses[state].sign;
   return leads
     ? 'lead'
     : !isTorrentPeer(slot) || (reading && share === undefined)

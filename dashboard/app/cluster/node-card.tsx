@@ -1,19 +1,15 @@
 /** The card of the selected node: its pieces, rates, transfers and actions. */
 
+import { statuses } from '@skep/contract/cluster/node-status';
 import { describeParts, shortRevision } from '@skep/contract/cluster/revision-words';
 import { traitsOf } from '@skep/contract/cluster/roles';
 import { PieceBar } from '../files/piece-bar.tsx';
 import { formatRate, formatReading, formatShare } from '../model/format.ts';
-import { type NodeMoment, RATE_WINDOW_MS, states } from '../model/moment.ts';
+import { type NodeMoment, RATE_WINDOW_MS } from '../model/moment.ts';
 import { Action, Problem } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
 import { NodeActions } from './node-actions.tsx';
 import type { Player } from './player.ts';
-
-const stopWords = {
-  pending: 'An operator has asked to stop it. The node has not confirmed that yet.',
-  complete: 'An operator has stopped it. It stays down until someone starts it.',
-};
 
 export function NodeCard({ player, node }: { player: Player; node: NodeMoment }) {
   const { recording, live } = player;
@@ -27,8 +23,10 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
   const pieces = detail?.pieces.find((each) => each.slot === slot);
   const sources = detail?.links.filter(({ to }) => to === slot).slice(0, 3) ?? [];
   const current = player.isFollowing.value ? recording.nodes.get(slot) : undefined;
+  // A reason can change while the state stays.
+  const { reason } = current?.status?.state === state ? current.status : node;
   const facts = {
-    State: node.leads && state === 'serving' ? `leads, term ${term}` : states[state].word,
+    State: node.leads && state === 'serving' ? `leads, term ${term}` : statuses[state].word,
     Machine: `no. ${generation}`,
     Revision: current?.revision && shortRevision(current.revision),
     Agent: current?.agent?.version,
@@ -85,11 +83,14 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
           .
         </p>
       )}
-      {current?.stop && <p>{stopWords[current.stop]}</p>}
+      {reason && <p class={`in-${statuses[state].colour}`}>{reason}</p>}
+      {current?.stop === 'pending' && (
+        <p>An operator has asked to stop it. The node has not confirmed that yet.</p>
+      )}
       {current?.outdated && <p>Outdated (changed: {describeParts(current.outdated)}).</p>}
       {current?.suspectedBy && <p>Suspected by {current.suspectedBy.join(', ')}.</p>}
-      <Problem text={current?.reason ?? holding?.message} />
-      {live && <NodeActions player={player} node={node} />}
+      <Problem text={holding?.message} />
+      {live && state !== 'missing' && <NodeActions player={player} node={node} />}
     </section>
   );
 }

@@ -1,6 +1,7 @@
 /** The list of all nodes. It renders only the rows in view, because a cluster can have thousands. */
+import { statuses } from '@skep/contract/cluster/node-status';
 import { useMemo, useState } from 'preact/hooks';
-import { type Moment, type NodeMoment, states } from '../model/moment.ts';
+import type { Moment, NodeMoment } from '../model/moment.ts';
 import type { Recording } from '../model/recording.ts';
 import { useSize } from '../shell/hooks.ts';
 import { Sign } from '../shell/sign.tsx';
@@ -65,7 +66,7 @@ function Row({ node }: { node: NodeMoment }) {
           {slot}
           {generation > 1 && <span class="generation">@{generation}</span>}
         </span>
-        <small class={hasMeter ? 'meter-text' : `in-${states[state].colour}`} style={{ '--share': share }}>
+        <small class={hasMeter ? 'meter-text' : `in-${statuses[state].colour}`} style={{ '--share': share }}>
           {word}
         </small>
       </button>

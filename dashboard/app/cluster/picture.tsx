@@ -1,10 +1,11 @@
 /** The picture of the cluster at the playhead. */
 
+import { statuses } from '@skep/contract/cluster/node-status';
 import { isPeerOrProgram } from '@skep/contract/cluster/roles';
 import { numberOf } from '@skep/contract/cluster/slot-names';
 import { countWhile } from '@skep/contract/study/readings';
 import { useMemo } from 'preact/hooks';
-import { isOpen, type Moment, type NodeMoment, states } from '../model/moment.ts';
+import { isOpen, type Moment, type NodeMoment } from '../model/moment.ts';
 import type { Recording } from '../model/recording.ts';
 import { useSize } from '../shell/hooks.ts';
 import { SignPath } from '../shell/sign.tsx';
@@ -151,7 +152,7 @@ function IndexNodes({
       {nodes.map((node, place) => (
         <g
           key={node.slot}
-          class={`member is-${states[node.state].colour}`}
+          class={`member is-${statuses[node.state].colour}`}
           transform={`translate(${left + 42 * (place % 2)} ${top + 42 * (place >> 1)})`}
         >
           <circle r="20" {...buttonProps(node)} />
@@ -162,7 +163,7 @@ function IndexNodes({
                 {numberOf(node.slot)}
               </text>
             ) : (
-              <SignPath name={states[node.state].sign} transform="scale(1.3)" />
+              <SignPath name={statuses[node.state].sign} transform="scale(1.3)" />
             )}
           </g>
         </g>

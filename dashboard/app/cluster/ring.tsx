@@ -1,7 +1,8 @@
 /** The bootstrap nodes and the rope between them. */
+import { statuses } from '@skep/contract/cluster/node-status';
 import { numberOf } from '@skep/contract/cluster/slot-names';
 import { formatDuration } from '../model/format.ts';
-import { type Moment, type NodeMoment, states } from '../model/moment.ts';
+import type { Moment, NodeMoment } from '../model/moment.ts';
 import { prefersStillness } from '../shell/theme.ts';
 import { arc, type Layout, pair, polar } from './comb.ts';
 import { buttonProps, wordOf } from './node-button.ts';
@@ -11,7 +12,7 @@ const origin = { x: 0, y: 0 };
 /** A larger ring names only the nodes that do not simply serve. */
 const MAX_NAMED = 9;
 /** The arcs around a new machine stand for stop, start, join and serve. */
-const replacementSteps: Partial<Record<NodeMoment['state'], number>> = { ending: 0, starting: 1, joining: 2 };
+const replacementSteps: Partial<Record<string, number>> = { ending: 0, starting: 1, joining: 2 };
 
 export const angleOf = (place: number, count: number) => TOP + (2 * Math.PI * place) / count;
 
@@ -52,13 +53,13 @@ export function Ring({ members, layout, moment, leaseLeft }: RingProps) {
   const { centre, ringRadius, nodeRadius: r, isSmall } = layout;
   const nodes = members.map((node, place) => {
     const angle = angleOf(place, members.length);
-    const isDead = node.state === 'dead' || node.state === 'killed';
+    const isDead = node.state === 'dead' || node.state === 'down';
     const side = isSmall || Math.abs(Math.cos(angle)) < 0.2 ? 0 : Math.sign(Math.cos(angle));
     const isAbove = Math.sin(angle) < 0;
     const nameY = side !== 0 ? -2 : isAbove ? -r - (isSmall ? 21 : 27) : r + (isSmall ? 17 : 20);
     const label = { x: side * (r + 16), 'text-anchor': ['end', 'middle', 'start'][side + 1] };
-    const step = replacementSteps[node.state];
-    const look = node.leads && node.state === 'serving' ? 'leads' : states[node.state].colour;
+    const step = replacementSteps[node.life ?? ''];
+    const look = node.leads && node.state === 'serving' ? 'leads' : statuses[node.state].colour;
     return (
       <g
         key={node.slot}
@@ -108,5 +109,5 @@ function captionOf(node: NodeMoment, { term, timeMs }: Moment, isSmall: boolean)
   if (node.state === 'serving') return node.generation > 1 ? 'new machine' : '';
   if (isSmall) return wordOf(node);
   if (node.state === 'suspected') return `suspected for ${formatDuration(timeMs - node.sinceMs)}`;
-  return node.generation > 1 && node.state in replacementSteps ? 'replacement starting' : wordOf(node);
+  return node.generation > 1 && node.state === 'starting' ? 'replacement starting' : wordOf(node);
 }

@@ -177,12 +177,12 @@ export class LiveSource implements Source {
     this.#lastSampleMs = samples.at(-1)?.atMs ?? this.#lastSampleMs;
   }
 
-  #onNodes({ nowMs, lease, update, missing = [], changed, removed }: NodeChanges, isFirst: boolean): void {
+  #onNodes(changes: NodeChanges, isFirst: boolean): void {
+    const { nowMs, lease, update, changed, removed } = changes;
     const { recording } = this;
     if (isFirst) recording.nodes.clear();
-    recording.setNodes(changed, removed);
+    recording.setNodes(changes);
     recording.update = update;
-    recording.missing = missing;
     for (const slot of removed) recording.readings.add(slot, nowMs);
     const sendersOf = sendersAmong(recording.nodes.values());
     for (const node of changed) {

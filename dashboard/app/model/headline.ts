@@ -1,10 +1,11 @@
 /** The sentence that says what matters now, and a second one with the background. */
 
+import { type StatusName, statuses } from '@skep/contract/cluster/node-status';
 import { traitsOf } from '@skep/contract/cluster/roles';
 import type { Healing } from '@skep/contract/events/story';
 import { faultWords, stateDuring } from '@skep/contract/faults/kinds';
 import { countOf, formatDuration, formatShare } from './format.ts';
-import { isOpen, type Moment, type NodeMoment, type State, states } from './moment.ts';
+import { isOpen, type Moment, type NodeMoment } from './moment.ts';
 
 /** How long a finished healing stays in the headline. */
 const NEWS_MS = 8_000;
@@ -27,7 +28,7 @@ function mainWords(moment: Moment): Words {
   const { nodes, healings, timeMs } = moment;
   if (moment.isDeleting) return ['The cluster is shutting down.'];
   const open = healings.filter((healing) => isOpen(healing, timeMs));
-  const troubled = nodes.filter(({ state }) => state !== 'serving');
+  const troubled = nodes.filter(({ state }) => state !== 'serving' && state !== 'finished');
   const healing = open.findLast(({ wasLeader }) => wasLeader) ?? open.at(-1);
   const subject = nodes.find(({ slot }) => slot === healing?.slot);
   if (healing && subject && !['paused', 'cut', 'suspected'].includes(subject.state)) {
@@ -36,7 +37,9 @@ function mainWords(moment: Moment): Words {
       open.length > 1 ? ` ${countOf(open.length - 1, 'other node is', 'other nodes are')} down too.` : '';
     return [headline, background + others];
   }
-  const odd = troubled.find(({ state }) => state !== 'starting' && state !== 'joining');
+  const odd =
+    troubled.find(({ state }) => statuses[state].outlook === 'trouble') ??
+    troubled.find(({ state }) => state !== 'starting');
   if (troubled.length > 1 && troubled.every(({ state }) => state === 'cut'))
     return [`${troubled.length} nodes are cut off.`, leaderWords(moment)];
   if (odd) return troubleWords(odd, troubled.length);
@@ -55,10 +58,13 @@ function mainWords(moment: Moment): Words {
   return calmWords(moment);
 }
 
-function healingWords(healing: Healing, { slot, state }: NodeMoment, moment: Moment): Words {
+function healingWords(healing: Healing, { slot, state, life }: NodeMoment, moment: Moment): Words {
   const event = `${healing.wasLeader ? 'The leader' : slot} ${fateOf(healing)}`;
-  const progress = progressWords(healing, state, moment);
-  if (state === 'killed') return [`${event}, and no other node knows it yet.`, ''];
+  const progress =
+    life === 'failed'
+      ? `The replacement for ${slot} could not start.`
+      : progressWords(healing, state, moment);
+  if (life === 'killed') return [`${event}, and no other node knows it yet.`, ''];
   if (!healing.wasLeader) return [`${event}.`, progress];
   if (moment.leader !== undefined)
     return [`${event}. ${leaderWords(moment).replace('.', ' now.')}`, progress];
@@ -70,11 +76,10 @@ function healingWords(healing: Healing, { slot, state }: NodeMoment, moment: Mom
 
 function progressWords(
   { slot, refusedMs = Infinity }: Healing,
-  state: State,
+  state: StatusName,
   { timeMs, faults }: Moment,
 ): string {
-  if (state === 'failed') return `The replacement for ${slot} could not start.`;
-  if (state === 'killed' || state === 'dead')
+  if (state === 'dead')
     return refusedMs <= timeMs
       ? 'Its replacement must wait, because there were too many in the last minute.'
       : `No replacement for ${slot} has been ordered yet.`;
@@ -82,12 +87,25 @@ function progressWords(
   return `A replacement for ${slot} is starting${isCut ? ', but it is cut off too' : ''}.`;
 }
 
-function troubleWords({ slot, state, leads }: NodeMoment, count: number): Words {
+/** What the reader can do about the first node that is stopped or missing. */
+export function adviceOn(nodes: readonly NodeMoment[]): string {
+  const slotOf = (wanted: StatusName) => nodes.find(({ state }) => state === wanted)?.slot;
+  const [stopped, missing] = [slotOf('stopped'), slotOf('missing')];
+  return [
+    stopped && `“skep nodes start ${stopped}” starts it again.`,
+    missing && `“skep nodes add ${missing}” brings it back with its disk.`,
+  ]
+    .filter(Boolean)
+    .join(' ');
+}
+
+function troubleWords(node: NodeMoment, count: number): Words {
+  const { slot, state, leads } = node;
   const name = leads ? `${slot}, the leader,` : slot;
   const others =
     count > 1 ? ` ${countOf(count - 1, 'other node does', 'other nodes do')} not serve either.` : '';
   if (traitsOf(slot).isOnlyWatched)
-    return [`${name} ${state === 'failed' ? 'has' : 'is'} ${states[state].word}.`, others];
+    return [`${name} is ${statuses[state].word}.`, `${adviceOn([node])}${others}`];
   if (state === 'suspected' || state === 'silent')
     return [
       `${name} is silent. The others wait.`,
@@ -95,7 +113,7 @@ function troubleWords({ slot, state, leads }: NodeMoment, count: number): Words 
     ];
   const outlook =
     state === 'paused' || state === 'cut' ? 'A silence that outlasts the grace period counts as death.' : '';
-  return [`${name} is ${states[state].word}.`, outlook + others];
+  return [`${name} is ${statuses[state].word}.`, outlook + others];
 }
 
 function calmWords(moment: Moment): Words {

@@ -1,8 +1,11 @@
 /** Puts events into words. */
 
+import { runsProgram } from '@skep/contract/cluster/roles';
+import { type Statuses, statusAt } from '@skep/contract/events/node-statuses';
 import { type FaultSpan, machineOf, type Story, type StoryEvent } from '@skep/contract/events/story';
 import { faultWords, isProcessFault } from '@skep/contract/faults/kinds';
 import { verdictWords } from '@skep/contract/study/command-state';
+import { firstLineOf } from '@skep/contract/words';
 import { countOf, formatDuration } from './format.ts';
 
 /** A symbol. Each has its own shape, so that colour never has to carry a meaning alone. */
@@ -33,11 +36,13 @@ type Words = readonly [SignName, string];
 export function linesOf(
   events: readonly StoryEvent[],
   story: Story,
+  statuses: Statuses,
   nameOf: (infoHash: string) => string,
 ): Line[] {
   const told = new Set<string>();
   const context: Context = {
     nameOf,
+    stateAt: (slot, atMs) => statusAt(statuses.get(slot), atMs)?.state,
     healed: new Map(
       story.healings.map((healing) => [`${healing.slot} ${healing.steps.serving}`, healing.fromMs]),
     ),
@@ -59,6 +64,7 @@ export function linesOf(
 
 interface Context {
   nameOf(infoHash: string): string;
+  stateAt(slot: string, atMs: number): string | undefined;
   /** Maps "SLOT TIME" of each finished healing to its start. */
   readonly healed: ReadonlyMap<string, number>;
   /** The faults by their ids. A kill without an id has the key "SLOT TIME". */
@@ -115,6 +121,7 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
     case 'start-requested':
       return ['new', `An operator starts ${slot}.`];
     case 'node-killed':
+      if (runsProgram(slot)) return ['dead', `The machine of ${slot} was killed.`];
       return faultLine(context.faults.get(`${slot} ${atMs}`)!, 0);
     case 'fault-injected':
       return faultLine(context.faults.get(data.fault)!, data.forMs);
@@ -150,11 +157,23 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return ['done', `${slot} has a verified copy of ${context.nameOf(data.infoHash)}.`];
     case 'peer-banned':
       return ['cut', `${slot} banned a peer. ${data.reason}`];
+    case 'events-lost':
+      return ['doubt', `${countOf(data.count, 'event')} of ${slot} did not arrive.`];
+    default:
+      return programWordsOf(event, context) ?? replacementWordsOf(event, context);
+  }
+}
+
+function programWordsOf(event: StoryEvent, context: Context): Words | undefined {
+  const { kind, slot, data } = event;
+  switch (kind) {
     case 'program-event':
       return ['ok', `${slot} reports: ${data.message}`];
     case 'program-ready':
-      return isFirstStart(event, data.start) ? undefined : ['ok', `The program of ${slot} is ready again.`];
+      if (!context.forget(`unready ${slot}`) && isFirstStart(event, data.start)) return undefined;
+      return ['ok', `The program of ${slot} is ready again.`];
     case 'program-unready':
+      context.isFirst(`unready ${slot}`);
       return ['doubt', `The program of ${slot} is not ready: ${data.reason}`];
     case 'program-killed':
       return ['dead', `The program of ${slot} did not end in time, so Skep killed it.`];
@@ -170,11 +189,9 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return fault && isProcessFault(fault) ? ['ok', text] : undefined;
     }
     case 'program-failed':
-      return ['dead', `The program of ${slot} failed: ${data.message}`];
-    case 'events-lost':
-      return ['doubt', `${countOf(data.count, 'event')} of ${slot} did not arrive.`];
+      return ['dead', [firstLineOf(data.message), data.crash].filter(Boolean).join(' ')];
     default:
-      return replacementWordsOf(event, context);
+      return undefined;
   }
 }
 
@@ -205,9 +222,10 @@ function replacementWordsOf(event: StoryEvent, context: Context): Words | undefi
       return ['dead', `${slot} could not start${data.reason ? `: ${data.reason}` : ''}.`];
     case 'node-serving': {
       const fromMs = context.healed.get(`${slot} ${atMs}`);
-      return fromMs === undefined
-        ? undefined
-        : ['ok', `${slot} serves again after ${formatDuration(atMs - fromMs)}.`];
+      if (fromMs === undefined) return undefined;
+      if (context.stateAt(slot, atMs) === 'stopped')
+        return ['gone', `${slot} has a new machine, and stays stopped.`];
+      return ['ok', `${slot} serves again after ${formatDuration(atMs - fromMs)}.`];
     }
     default:
       return undefined;
@@ -224,16 +242,25 @@ function requesterOf(name: string): string {
 const MAX_LISTED_NODES = 16;
 
 function faultLine(fault: FaultSpan, forMs: number): Words {
-  const { slots, hitLeader } = fault;
-  const names = slots.length > MAX_LISTED_NODES ? countOf(slots.length, 'node') : slots.join(', ');
-  const subject = slots.length > 1 ? `${names} were` : `${slots[0]}${hitLeader ? ', the leader,' : ''} was`;
+  const { hitLeader, idle = [] } = fault;
+  const slots = fault.slots.filter((slot) => !idle.includes(slot));
+  const namesOf = (all: readonly string[]) =>
+    all.length > MAX_LISTED_NODES ? countOf(all.length, 'node') : all.join(', ');
+  const subject =
+    slots.length > 1 ? `${namesOf(slots)} were` : `${slots[0]}${hitLeader ? ', the leader,' : ''} was`;
   const duration = forMs > 0 ? ` for ${formatDuration(forMs)}` : '';
-  return [forMs > 0 ? 'cut' : 'dead', `${subject} ${faultWords(fault)}${duration}.`];
+  const sentences = [
+    slots.length > 0 && `${subject} ${faultWords(fault)}${duration}.`,
+    idle.length > 0 && `A ${fault.kind} fault found no running program on ${namesOf(idle)}.`,
+  ];
+  return [slots.length === 0 ? 'doubt' : forMs > 0 ? 'cut' : 'dead', sentences.filter(Boolean).join(' ')];
 }
 
 /** A short label for the timeline, such as "Leader killed". */
 export function faultLabel(fault: FaultSpan): string {
-  const { slots, hitLeader } = fault;
+  const { hitLeader, idle = [] } = fault;
+  const slots = fault.slots.filter((slot) => !idle.includes(slot));
+  if (slots.length === 0) return `A ${fault.kind} without effect`;
   const subject = slots.length > 1 ? countOf(slots.length, 'node') : hitLeader ? 'Leader' : slots[0];
   return `${subject} ${faultWords(fault)}`;
 }

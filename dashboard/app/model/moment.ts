@@ -1,23 +1,20 @@
 /** The state of a cluster at one time. Everything on the page is drawn from a moment. */
 
-import type { NodeView } from '@skep/contract';
 import type { Role } from '@skep/contract/cluster/identity';
 import { isTrafficMetric } from '@skep/contract/cluster/node-figures';
+import type { NodeStatus, StatusName } from '@skep/contract/cluster/node-status';
 import { roleOf } from '@skep/contract/cluster/slot-names';
-import type { Change, FaultSpan, Healing, Life } from '@skep/contract/events/story';
-import { stateDuring } from '@skep/contract/faults/kinds';
+import { statusAt } from '@skep/contract/events/node-statuses';
+import type { FaultSpan, Healing, Life } from '@skep/contract/events/story';
 import { formatReading } from './format.ts';
-import type { SignName } from './lines.ts';
 import type { RecordedTorrent, Recording } from './recording.ts';
 import type { Series } from './series.ts';
 
-/** `paused` and `cut` come from faults. A `silent` node's reports are overdue. */
-export type State = Exclude<Life, 'removed'> | 'paused' | 'cut' | 'silent' | 'crashing';
-
-export interface NodeMoment {
+export interface NodeMoment extends NodeStatus {
   readonly slot: string;
   readonly role: Role;
-  readonly state: State;
+  /** The stage of its machine. It tells how far a replacement has come. */
+  readonly life: Life | undefined;
   readonly sinceMs: number;
   readonly generation: number;
   readonly leads: boolean;
@@ -48,7 +45,7 @@ export interface Moment {
   /** Rates end at this time. Near the present it lags, because the newest reports have not arrived yet. */
   readonly rateMs: number;
   readonly nodes: readonly NodeMoment[];
-  /** The programs that the spec declares, but the cluster lacks. Only the present of a live cluster has them. */
+  /** The programs that the spec declares, but the cluster lacks. */
   readonly missing: readonly string[];
   readonly leader: string | undefined;
   readonly term: number;
@@ -67,50 +64,11 @@ export interface Moment {
 export const RATE_WINDOW_MS = 2_000;
 const MIN_STALLED_MS = 20_000;
 
-export const states: Readonly<Record<State, { word: string; sign: SignName; colour: string }>> = {
-  serving: { word: 'serves', sign: 'ok', colour: 'soft' },
-  starting: { word: 'starting', sign: 'new', colour: 'new' },
-  joining: { word: 'joining', sign: 'new', colour: 'new' },
-  ending: { word: 'replaced', sign: 'new', colour: 'new' },
-  unready: { word: 'not ready', sign: 'doubt', colour: 'doubt' },
-  crashing: { word: 'crashing', sign: 'dead', colour: 'dead' },
-  suspected: { word: 'suspected', sign: 'doubt', colour: 'doubt' },
-  silent: { word: 'silent', sign: 'doubt', colour: 'doubt' },
-  paused: { word: 'paused', sign: 'cut', colour: 'doubt' },
-  cut: { word: 'cut off', sign: 'cut', colour: 'dead' },
-  killed: { word: 'killed', sign: 'dead', colour: 'dead' },
-  dead: { word: 'dead', sign: 'dead', colour: 'dead' },
-  failed: { word: 'failed', sign: 'dead', colour: 'dead' },
-  stopped: { word: 'stopped', sign: 'gone', colour: 'soft' },
-};
-
-const lifeByNodeState: Readonly<Record<NodeView['state'], Life>> = {
-  launching: 'starting',
-  joined: 'joining',
-  serving: 'serving',
-  stopping: 'stopped',
-  dead: 'dead',
-  failed: 'failed',
-  stopped: 'stopped',
-} as const;
-
-const stateByHealth: Readonly<Record<NodeView['health'], State>> = {
-  healthy: 'serving',
-  starting: 'starting',
-  restarting: 'stopped',
-  unready: 'unready',
-  crashing: 'crashing',
-  paused: 'paused',
-  silent: 'silent',
-  stopping: 'stopped',
-  stopped: 'stopped',
-  failed: 'failed',
-  dead: 'dead',
-};
+const withoutMachine: readonly StatusName[] = ['dead', 'missing', 'removed'];
 
 /** Whether the node has a machine that has started and is not known to be dead. */
-export const isRunning = ({ state }: NodeMoment) =>
-  ['serving', 'unready', 'crashing', 'suspected', 'silent', 'paused', 'cut'].includes(state);
+export const isRunning = ({ state, life = 'serving' }: NodeMoment) =>
+  (life === 'serving' || life === 'suspected') && !withoutMachine.includes(state);
 
 export const isOpen = (healing: Healing, timeMs: number) => timeMs < (healing.endMs ?? Infinity);
 
@@ -136,36 +94,11 @@ export function momentOf(
   );
   const metric =
     metrics.find((name) => name === wantedMetric) ?? (recording.torrents.size > 0 ? undefined : metrics[0]);
-  const isPresent = recording.isLive && timeMs >= nowMs;
-  const stateOf = (slot: string, change: NonNullable<ReturnType<typeof changeAt>>) => {
-    const program = recording.programs.get(slot)?.findLast(({ atMs }) => atMs <= timeMs);
-    const shown = change.life === 'serving' && program?.generation === change.generation ? program : change;
-    let state = shown.life as State;
-    let sinceMs = shown.atMs;
-    const live = isPresent ? recording.nodes.get(slot) : undefined;
-    // The events tell the past. For the present of a program, the control API knows best.
-    if (live?.generation === change.generation && live.program && live.program.state !== 'exited')
-      state = stateByHealth[live.health];
-    if (state === 'serving' && (live || faults.length > 0)) {
-      // A pause affects only the machine of its time. A cut also affects a replacement.
-      const fault = faults.find(
-        (each) =>
-          each.slots.includes(slot) &&
-          (stateDuring(each) === 'cut off' ||
-            (stateDuring(each) === 'paused' &&
-              changeAt(recording, slot, each.fromMs)?.generation === change.generation)),
-      );
-      if (fault) [state, sinceMs] = [stateDuring(fault) === 'paused' ? 'paused' : 'cut', fault.fromMs];
-      else if (live?.suspectedSinceMs) [state, sinceMs] = ['suspected', live.suspectedSinceMs];
-      else if (live?.silent) state = 'silent';
-    }
-    return { state, sinceMs };
-  };
   const nodes: NodeMoment[] = [];
   for (const slot of recording.slots) {
-    const change = changeAt(recording, slot, timeMs);
-    if (change === undefined || change.life === 'removed') continue;
-    const { generation } = change;
+    const status = statusAt(recording.statuses.get(slot), timeMs);
+    if (status === undefined || status.state === 'removed') continue;
+    const { state, reason, generation, atMs: sinceMs } = status;
     const series = bySlot?.get(slot);
     const share = shareAt(series, torrent, timeMs);
     const isSeed = isSeedAt(series, share, timeMs);
@@ -173,7 +106,10 @@ export function momentOf(
     nodes.push({
       slot,
       role: roleOf(slot),
-      ...stateOf(slot, change),
+      state,
+      reason,
+      sinceMs,
+      life: story.lives.get(slot)?.findLast(({ atMs }) => atMs <= timeMs)?.life,
       generation,
       leads: slot === leader,
       share,
@@ -193,7 +129,7 @@ export function momentOf(
     rateMs,
     isDeleting,
     nodes,
-    missing: isPresent ? recording.missing : [],
+    missing: nodes.filter(({ state }) => state === 'missing').map(({ slot }) => slot),
     leader,
     term,
     faults,
@@ -203,16 +139,6 @@ export function momentOf(
     spread,
     metric,
   };
-}
-
-function changeAt({ story, nodes, gapsMs }: Recording, slot: string, timeMs: number): Change | undefined {
-  const changes = story.lives.get(slot) ?? [];
-  const change = changes.findLast(({ atMs }) => atMs <= timeMs);
-  if (change !== undefined || (changes.length > 0 && gapsMs.length === 0)) return change;
-  // The events that tell how this node started are missing.
-  if (changes.length > 0) return { atMs: -Infinity, life: 'serving', generation: changes[0]!.generation };
-  const node = nodes.get(slot);
-  return node && { atMs: -Infinity, life: lifeByNodeState[node.state], generation: node.generation };
 }
 
 function shareAt(series: Series | undefined, torrent: RecordedTorrent | undefined, timeMs: number) {
@@ -231,8 +157,8 @@ export function spreadOf(
   const spread = { leeches: 0, complete: 0, share: 0, downloadRate: 0, uploadRate: 0, uploadedBytes: 0 };
   const bySlot = recording.series.get(torrent?.infoHash ?? '');
   const unfinished: Series[] = [];
-  for (const { slot, state } of nodes) {
-    const series = bySlot?.get(slot);
+  for (const node of nodes) {
+    const series = bySlot?.get(node.slot);
     const share = shareAt(series, torrent, timeMs);
     if (series === undefined || share === undefined) continue;
     spread.uploadRate += series.rate('uploadedBytes', rateMs - RATE_WINDOW_MS, rateMs);
@@ -242,8 +168,7 @@ export function spreadOf(
     spread.leeches += 1;
     spread.share += share;
     if (share < 1) unfinished.push(series);
-    else if (states[state].sign !== 'dead' && state !== 'stopped' && states[state].sign !== 'new')
-      spread.complete += 1;
+    else if (isRunning(node)) spread.complete += 1;
   }
   const isQuiet = spread.downloadRate === 0 && unfinished.length > 0;
   const quietMs = isQuiet

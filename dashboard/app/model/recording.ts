@@ -4,6 +4,7 @@ import type {
   ClusterSpec,
   ExpectationOutcome,
   Link,
+  NodeChanges,
   NodePieces,
   NodeView,
   RunSample,
@@ -11,11 +12,14 @@ import type {
   TorrentView,
   UpdateView,
 } from '@skep/contract';
+import type { NodeStatus } from '@skep/contract/cluster/node-status';
 import { orphanMsOf, peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
-import { type ClusterKind, clusterKinds } from '@skep/contract/cluster/roles';
+import { type ClusterKind, clusterKinds, runsProgram } from '@skep/contract/cluster/roles';
 import { numberOf, prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
+import { statusOfView } from '@skep/contract/cluster/view-status';
+import { type StatusChange, type Statuses, statusAt, statusesOf } from '@skep/contract/events/node-statuses';
 import { isForPeople } from '@skep/contract/events/raw-data';
-import { type Change, type Life, type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
+import { type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import { countWhile, Readings } from '@skep/contract/study/readings';
 import { isAboutLeader, type Line, linesOf } from './lines.ts';
 import { Series } from './series.ts';
@@ -37,15 +41,8 @@ const MAX_DETAIL_ENTRIES = 100_000;
 const DETAIL_LIFE_MS = 6_000;
 const roleOrder = ['bootstrap', 'index', 'peer', 'program'];
 
-const programLives: Partial<Record<StoryEvent['kind'], Life>> = {
-  'program-started': 'starting',
-  'program-ready': 'serving',
-  'program-unready': 'unready',
-  'program-failed': 'failed',
-  'program-stopped': 'stopped',
-  'program-exited': 'stopped',
-  'program-exited-by-fault': 'stopped',
-} as const;
+/** The page keeps this many of the statuses that the control API has sent for one node. */
+const MAX_REPORTED = 1_000;
 
 export class Recording {
   readonly name: string;
@@ -59,7 +56,6 @@ export class Recording {
   spec: ClusterSpec | undefined;
   /** The rolling update of a live cluster, while it runs or if it has failed. */
   update: UpdateView | undefined;
-  missing: readonly string[] = [];
   /** Whether the cluster is live, and no run owns it. */
   isLasting = false;
   /** The newest state of a live cluster's nodes. */
@@ -77,8 +73,6 @@ export class Recording {
   readonly outcomes: ExpectationOutcome[] = [];
   /** The group of each peer, if the cluster has groups. */
   readonly groups = new Map<string, string>();
-  /** The changes of each node's program, oldest first. Its machine outlives them. */
-  readonly programs = new Map<string, Change[]>();
   /** The lease's expiry times, as they were seen. */
   readonly leases: { readonly atMs: number; readonly untilMs: number }[] = [];
   /** Events are missing before these times. */
@@ -92,7 +86,10 @@ export class Recording {
   #events: StoryEvent[] = [];
   #details: Detail[] = [];
   #pointCount = 0;
-  #derived: { story: Story; lines: Line[]; slots: string[] } | undefined;
+  /** The statuses from the control API that differed from those of the events. See `setNodes`. */
+  readonly #reported = new Map<string, StatusChange[]>();
+  #missing: readonly string[] = [];
+  #derived: { story: Story; statuses: Statuses; lines: Line[]; slots: string[] } | undefined;
 
   constructor(about: { name: string; startMs: number; endMs?: number; spec?: ClusterSpec; run?: string }) {
     this.run = about.run;
@@ -133,6 +130,10 @@ export class Recording {
     return this.#derive().story;
   }
 
+  get statuses(): Statuses {
+    return this.#derive().statuses;
+  }
+
   /** Oldest first. */
   get lines(): readonly Line[] {
     return this.#derive().lines;
@@ -152,10 +153,6 @@ export class Recording {
       0,
       event,
     );
-    const { slot = '', generation = 0, atMs, kind } = event;
-    const life = programLives[kind];
-    if (life)
-      this.programs.set(slot, [...(this.programs.get(slot) ?? []).slice(-999), { atMs, life, generation }]);
     if (event.kind === 'timeline-started' && this.isLive) this.#startRun(event.data);
     if (event.kind === 'run-judged') this.judged = event;
     if (event.kind === 'events-lost') this.gapsMs.push(event.atMs);
@@ -184,10 +181,35 @@ export class Recording {
     if (name !== known?.name) this.#derived = undefined;
   }
 
-  setNodes(changed: readonly NodeView[], removed: readonly string[]): void {
+  /**
+   * Takes the control API's view of the nodes. No event tells that a node is silent, overdue or missing, and old events may be
+   * gone. So the control API's word counts from now on, until a later event changes the status.
+   */
+  setNodes({
+    nowMs,
+    changed,
+    removed,
+    missing = [],
+  }: Pick<NodeChanges, 'nowMs' | 'changed' | 'removed' | 'missing'>): void {
+    const { statuses } = this;
+    const report = (slot: string, status: NodeStatus, generation?: number) => {
+      const known = statusAt(statuses.get(slot), nowMs);
+      // The ring's events are ahead of the control API, so they decide about Skep's own nodes.
+      const isNews =
+        known === undefined || runsProgram(slot) || [known.state, status.state].includes('silent');
+      if (status.state === known?.state || !isNews) return;
+      const change = { ...status, generation: generation ?? known?.generation ?? 1, atMs: nowMs };
+      this.#reported.set(slot, [...(this.#reported.get(slot) ?? []), change].slice(-MAX_REPORTED));
+      this.#derived = undefined;
+    };
     for (const slot of removed) this.nodes.delete(slot);
+    for (const slot of [...removed, ...this.#missing])
+      if (!missing.includes(slot) && !changed.some((node) => node.slot === slot))
+        report(slot, { state: 'removed' });
+    for (const slot of missing) report(slot, { state: 'missing', reason: 'The spec declares it.' });
+    this.#missing = missing;
     for (const node of changed) {
-      if (!this.nodes.has(node.slot)) this.#derived = undefined;
+      if (!missing.includes(node.slot)) report(node.slot, statusOfView(node), node.generation);
       this.nodes.set(node.slot, node);
       for (const { infoHash, name, lengthBytes } of node.torrents)
         if (name && lengthBytes > 0 && !this.torrents.get(infoHash)?.lengthBytes)
@@ -245,7 +267,19 @@ export class Recording {
     if (this.#derived !== undefined) return this.#derived;
     const story = storyOf(this.#events);
     const nameOf = (infoHash: string) => this.torrents.get(infoHash)?.name ?? 'a torrent';
-    const slots = [...new Set([...story.lives.keys(), ...this.nodes.keys()])].sort(
+    const statuses = new Map(statusesOf(this.#events, story, this));
+    for (const [slot, reported] of this.#reported) {
+      const all = [...(statuses.get(slot) ?? []), ...reported].sort((one, other) => one.atMs - other.atMs);
+      statuses.set(slot, all);
+    }
+    // The events that tell how these nodes started are missing.
+    if (this.gapsMs.length > 0)
+      for (const [slot, changes] of statuses)
+        statuses.set(slot, [
+          { state: 'serving', generation: changes[0]?.generation ?? 1, atMs: -Infinity },
+          ...changes,
+        ]);
+    const slots = [...statuses.keys()].sort(
       (a, b) =>
         roleOrder.indexOf(roleOf(a)) - roleOrder.indexOf(roleOf(b)) ||
         prefixOf(a).localeCompare(prefixOf(b)) ||
@@ -255,8 +289,8 @@ export class Recording {
     const shown = this.#events.filter(
       (event) => event.kind !== 'fault' && (this.showsRing || !isAboutLeader(event)),
     );
-    const lines = linesOf(shown, story, nameOf).filter(({ atMs }) => atMs >= this.#firstLineMs);
-    this.#derived = { story, slots, lines };
+    const lines = linesOf(shown, story, statuses, nameOf).filter(({ atMs }) => atMs >= this.#firstLineMs);
+    this.#derived = { story, statuses, slots, lines };
     return this.#derived;
   }
 }

@@ -6,10 +6,9 @@ import {
   failuresOf,
   flagsOf,
   heightOfRows,
-  NAME_WIDTH,
   type NodeRow,
+  nameWidthOf,
   nodeRowsOf,
-  outageColours,
   ROW_HEIGHT,
   topOfRow,
 } from '@skep/contract/events/node-rows';
@@ -25,8 +24,6 @@ export const MAX_ROWS = 30;
 const FEW_NODES = 12;
 /** A narrower page scrolls, because the words in the rows are cut for this width. */
 export const WIDTH = 960;
-/** In a report, red is only for the failure. */
-const colours = { ...outageColours, down: 'ink', 'cut off': 'v0' };
 
 /** One run of each of the first variants. Failed runs come first. `which` names the run at the end of a heading. */
 export function examplesOf({ variants, repeats }: StudyResults) {
@@ -42,11 +39,13 @@ export function examplesOf({ variants, repeats }: StudyResults) {
 
 /** The SVG element for `drawRows`. */
 export function RowsCanvas({
-  height,
+  rows,
+  gap,
   label,
   children,
-}: RenderableProps<{ height: number; label: string }>): ComponentChild {
-  const style = `width:calc(100% - ${NAME_WIDTH + 8}px);min-width:${WIDTH}px;margin:8px 0 0 ${NAME_WIDTH}px`;
+}: RenderableProps<{ rows: readonly NodeRow[]; gap?: number; label: string }>): ComponentChild {
+  const [height, margin] = [heightOfRows(rows, gap), nameWidthOf(rows)];
+  const style = `width:calc(100% - ${margin + 8}px);min-width:${WIDTH}px;margin:8px 0 0 ${margin}px`;
   const svg = h('svg', { height, style, role: 'group', 'aria-label': label }, children);
   return h('div', { class: 'scroll', tabindex: 0 }, svg);
 }
@@ -91,7 +90,8 @@ export function NodeTimelines(results: StudyResults): ComponentChild {
       toMs,
       width: WIDTH,
       gap,
-      colours,
+      // In a report, red is only for the failure.
+      red: 'ink',
       links,
     });
     const notes = [
@@ -115,12 +115,7 @@ export function NodeTimelines(results: StudyResults): ComponentChild {
         legend.length > 0 && [' A band shows that a metric is 1:', legend],
       ),
       operationsLegend(operations, failed),
-      h(
-        RowsCanvas,
-        { height: heightOfRows(rows, gap), label: 'A row for each node' },
-        gap > 0 && lanes,
-        picture,
-      ),
+      h(RowsCanvas, { rows, gap, label: 'A row for each node' }, gap > 0 && lanes, picture),
     );
   });
 }

@@ -3,7 +3,6 @@ import { prefixOf, type RunRecord, type StageRecord } from '@skep/contract';
 import {
   drawRows,
   failuresOf,
-  heightOfRows,
   type NodeRow,
   nodeRowsOf,
   ROW_HEIGHT,
@@ -104,7 +103,7 @@ function versionBlocks({ versionChanges = [] }: RunRecord, { slot, outages }: No
   }));
   // An update can add or remove a node. These blocks cover the versions while it does not exist.
   const absences = outages
-    .filter(({ label }) => label === 'gone')
+    .filter(({ label }) => label === 'removed')
     .map((span) => ({
       ...span,
       title: `${slot}: not in the cluster`,
@@ -139,7 +138,7 @@ function drawVersions(run: RunRecord, nodes: readonly NodeRow[]): ComponentChild
   const blocks = [stageBlocks(run), ...nodes.map((node) => versionBlocks(run, node))];
   return h(
     RowsCanvas,
-    { height: heightOfRows(rows), label: 'The version of each node' },
+    { rows, label: 'The version of each node' },
     drawRows<ComponentChild>(h, frame),
     blocks.map((row, place) => row.map((block) => draw(block, topOfRow(place, 0)))),
   );

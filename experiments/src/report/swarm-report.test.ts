@@ -42,6 +42,11 @@ describe('the report of 250 nodes under churn', () => {
   const events = [
     { atMs: -900, kind: 'cluster-created', data: { bootstrap: 0, peers: 0, programs: 'app=250' } },
     ...upTo(250).map((node) => event('program-ready', `app-${node}`, -1)),
+    ...faults.map(({ atMs, kind, nodes, forMs }) => ({
+      atMs,
+      kind: 'fault-injected',
+      data: { fault: String(atMs), kind, nodes: nodes[0], forMs },
+    })),
     ...faults.map(({ atMs, nodes }) => event('program-stopped', nodes[0]!, atMs)),
     ...faults.map(({ atMs, nodes, forMs }) => event('program-ready', nodes[0]!, atMs + forMs)),
   ] as RunEvent[];

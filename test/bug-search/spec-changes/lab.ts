@@ -46,6 +46,8 @@ export class Lab {
   pullMs = 3_000;
   /** Whether new machines have the agent of 0cddb55c. */
   hasOldAgents = false;
+  /** Whether new machines report all events of their programs. */
+  tellsAllEvents = false;
   readonly etcd = new Etcd(() => [...this.living().values()]);
   /** The content of each volume that a machine has had, by the volume's id. */
   readonly disks = new Map<string, ModelDisk>();
@@ -138,6 +140,7 @@ export class Lab {
     return new Machine(agent, {
       disk: volume && this.disks.get(volume.id),
       etcd: this.etcd,
+      tellsAllEvents: this.tellsAllEvents,
       group: () => this.membersOf(prefixOf(slot)),
       quorumSize: () => this.quorumSize,
       usageOf: (machine) => this.usageOf(machine),

@@ -1,5 +1,13 @@
 /** A machine without processes. It has the agent's real state machine, and plays the program that its settings name. */
-import type { AgentEvent, DiskUsage, Download, ProgramStatus, Report, RunProgram } from '@skep/contract';
+import type {
+  AgentEvent,
+  DiskUsage,
+  Download,
+  NodeEvent,
+  ProgramStatus,
+  Report,
+  RunProgram,
+} from '@skep/contract';
 import type { FakeAgent } from '@skep/control-api/testing';
 import { ProgramLife } from '../../../node-agent/src/programs/life.ts';
 import type { LifeInput, LifeOutput } from '../../../node-agent/src/programs/life-step.ts';
@@ -17,6 +25,8 @@ export const badCommands = ['crash', 'crash late', 'hang', 'exit', 'break quorum
 export interface Surroundings {
   readonly disk: ModelDisk | undefined;
   readonly etcd: Etcd;
+  /** Otherwise it reports only its failures, which makes long tests quicker. */
+  readonly tellsAllEvents: boolean;
   digestOf(machine: Machine): string | undefined;
   /** The machines of this one's group, with itself. */
   group(): Machine[];
@@ -195,20 +205,20 @@ export class Machine {
     return own === 'quorum' && size > 0 && working.length * 2 <= size ? 'no quorum' : undefined;
   }
 
+  #tell(event: NodeEvent): void {
+    this.#eventCount += 1;
+    this.#events.push({ ...event, sequence: this.#eventCount, lamport: 1 });
+  }
+
   #perform(output: LifeOutput): void {
     const { start } = this.#life;
     if (output.kind === 'check-ready') this.#step({ kind: 'checked', start, missing: this.#check() });
     if (output.kind === 'recheck') this.#step({ kind: 'rechecked', start, missing: this.#check() });
     if (output.kind === 'failed') {
       const { cause, problem } = output.failure;
-      this.#eventCount += 1;
-      this.#events.push({
-        kind: 'program-failed',
-        data: { cause, message: `It ${problem}.` },
-        sequence: this.#eventCount,
-        lamport: 1,
-      });
+      this.#tell({ kind: 'program-failed', data: { cause, message: `It ${problem}.` } });
     }
+    if (output.kind === 'event' && this.#surroundings.tellsAllEvents) this.#tell(output.event);
     if (output.kind !== 'task') return;
     if (output.task.kind === 'fetch-files') {
       this.#beginPull(this.#command!);

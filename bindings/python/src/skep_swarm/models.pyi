@@ -658,6 +658,30 @@ NodeState: TypeAlias = Literal[
 ]
 
 
+class NodeStatus(TypedDict):
+    """
+    What the commands and the dashboard say about a node.
+    """
+
+    state: Literal[
+        'missing',
+        'crashing',
+        'dead',
+        'down',
+        'cut',
+        'paused',
+        'suspected',
+        'silent',
+        'unready',
+        'starting',
+        'removed',
+        'stopped',
+        'finished',
+        'serving',
+    ]
+    reason: NotRequired[str]
+
+
 NodeTrafficLatenessItem: TypeAlias = int
 
 
@@ -2851,6 +2875,7 @@ class Node(TypedDict):
     reportIntervalMs: NotRequired[int]
     state: NodeState
     health: NodeHealth
+    status: NotRequired[NodeStatus]
     address: NotRequired[Address]
     publicAddress: NotRequired[str]
     """

@@ -1,4 +1,13 @@
-import { faultWords, hasPrograms, isBuiltIn, type NodeView, shortRevision, traitsOf } from '@skep/contract';
+import {
+  faultWords,
+  hasPrograms,
+  isBuiltIn,
+  type NodeView,
+  shortRevision,
+  statuses,
+  statusOfView,
+  traitsOf,
+} from '@skep/contract';
 import { formatAddress } from '@skep/host';
 import type { Command } from 'commander';
 import type { Perform } from '../../basics/context.ts';
@@ -135,20 +144,18 @@ function addressOf({ slot, address }: NodeView): string {
   return traitsOf(slot).hasEngine ? formatAddress(address) : address.host;
 }
 
+/** The machine's state, and then the node's if that says more. */
 function stateOf(node: NodeView): string {
-  const { reason, held, silent, program, health, stop } = node;
-  // The machine of a failed program still runs, but the node does not serve.
-  const state =
-    node.state === 'serving' && program && health !== 'healthy' && !silent ? 'running' : node.state;
-  const isHidden = (health === 'crashing' || health === 'unready') && health !== program?.state;
-  const why = [
+  const { reason, held, stop } = node;
+  const { state } = statusOfView(node);
+  const isWorking = state === 'serving' || state === 'finished';
+  const ofMachine = node.state === 'serving' && !isWorking ? 'running' : node.state;
+  const isImplied = isWorking || state === 'dead' || (state === 'starting' && ofMachine !== 'running');
+  const notes = [
+    !isImplied && statuses[state].word,
     held && 'held',
-    silent && 'silent',
-    isHidden && health,
-    stop === 'pending' && 'stop requested',
+    stop === 'pending' && state !== 'stopped' && 'stop requested',
     reason && printable(reason),
-  ]
-    .filter(Boolean)
-    .join(', ');
-  return why === '' ? state : `${state} (${why})`;
+  ].filter(Boolean);
+  return notes.length === 0 ? ofMachine : `${ofMachine} (${notes.join(', ')})`;
 }

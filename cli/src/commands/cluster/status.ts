@@ -2,17 +2,19 @@ import { existsSync, statfsSync } from 'node:fs';
 import {
   type ClusterView,
   clusterKindOf,
+  describeStates,
   ENGINE_PORT,
   formatPortRange,
   isNearlyFull,
   isOpen,
-  isTroubled,
   type NodeView,
   OPENS_NOTHING,
   openGroups,
   type RedeploymentView,
   roleOfGroup,
   rulesOf,
+  statuses,
+  statusOfView,
 } from '@skep/contract';
 import { countOf, shortList } from '@skep/contract/words';
 import { sleep } from '@skep/host/timing';
@@ -128,25 +130,38 @@ function warnIfDiskIsFull({ env, output }: Context): void {
   );
 }
 
-/** A cluster is well if every node is healthy or stopped on request, and nothing needs an operator. */
+/** A cluster is well if every node serves, has finished or is stopped on request, and nothing needs an operator. */
 function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: ClusterView) {
   if (state === 'deleting') return { isWell: false, text: `Cluster ${name} is being deleted.` };
   const say = (slots: readonly string[], word: string) =>
     slots.length === 0 ? [] : [`${shortList(slots)} ${slots.length === 1 ? 'is' : 'are'} ${word}`];
   const slotsOf = (some: readonly NodeView[]) => some.map(({ slot }) => slot);
-  const byHealth = (some: readonly NodeView[]) =>
-    [...Map.groupBy(some, ({ health }) => health)].flatMap(([health, own]) => say(slotsOf(own), health));
+  const all = [
+    ...missing.map((slot) => ({ slot, state: 'missing' as const })),
+    ...nodes.flatMap((node) =>
+      missing.includes(node.slot) ? [] : { slot: node.slot, ...statusOfView(node) },
+    ),
+  ];
+  const withOutlook = (outlook: string) =>
+    describeStates(
+      all.filter(({ state }) => statuses[state].outlook === outlook),
+      shortList,
+    );
   const problems = [
-    ...byHealth(nodes.filter(isTroubled)),
-    ...say(missing, 'missing'),
+    ...withOutlook('trouble'),
     ...say(slotsOf(nodes.filter(({ program }) => isNearlyFull(program?.disk))), 'nearly out of disk space'),
     ...(update?.state === 'failed' ? ['the latest update has failed'] : []),
     ...(clusterKindOf(spec).electsLeader && !lease.held ? ['it has no leader'] : []),
   ];
+  const stopped = describeStates(
+    all.filter(({ state }) => state === 'stopped'),
+    shortList,
+  );
   if (problems.length > 0)
-    return { isWell: false, text: `Cluster ${name} is not well: ${problems.join('; ')}.` };
+    return { isWell: false, text: `Cluster ${name} is not well: ${[...problems, ...stopped].join('; ')}.` };
   const changes = [
-    ...byHealth(nodes.filter(({ health, stop }) => health !== 'healthy' && !stop)),
+    ...withOutlook('changing'),
+    ...say(slotsOf(nodes.filter(({ state }) => state === 'stopping')), 'stopping'),
     ...say(slotsOf(nodes.filter(({ stop }) => stop === 'pending')), 'yet to confirm a stop'),
   ];
   if (changes.length > 0)
@@ -163,7 +178,6 @@ function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: Cl
       text: `Cluster ${name} is partly stopped: all nodes of ${groups} are stopped on request.`,
     };
   }
-  const stopped = say(slotsOf(nodes.filter(({ stop }) => stop)), 'stopped on request');
   const remarks = nodes.length === 0 ? ['it has no nodes'] : stopped;
   return { isWell: true, text: `Cluster ${name} is well${remarks.map((each) => `, and ${each}`).join('')}.` };
 }
@@ -251,7 +265,7 @@ function describeIndex(nodes: readonly NodeView[]): string[] {
 function byState(nodes: readonly NodeView[]): string {
   const counts = new Map<string, number>();
   for (const node of nodes) {
-    const state = node.health === 'healthy' ? (node.program?.state ?? 'serving') : node.health;
+    const state = statuses[statusOfView(node).state].word;
     counts.set(state, (counts.get(state) ?? 0) + 1);
   }
   const states = [...counts].map(([state, count]) => `${count} ${state}`).join(', ');

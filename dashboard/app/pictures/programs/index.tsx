@@ -1,6 +1,7 @@
 /** The view of a cluster of programs: their traffic, a timeline with one row per node, and a node's log. */
 
 import { LEADER_METRIC } from '@skep/contract/cluster/node-figures';
+import { statuses } from '@skep/contract/cluster/node-status';
 import { runsProgram } from '@skep/contract/cluster/roles';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
 import {
@@ -10,8 +11,7 @@ import {
   failuresOf,
   flagsOf,
   heightOfRows,
-  NAME_WIDTH,
-  outageColours,
+  nameWidthOf,
   ROW_HEIGHT,
 } from '@skep/contract/events/node-rows';
 import { type ComponentChild, h } from 'preact';
@@ -22,10 +22,11 @@ import type { View } from '../../cluster/view.ts';
 import { formatRate } from '../../model/format.ts';
 import { useSize } from '../../shell/hooks.ts';
 import { amend } from '../../shell/route.ts';
+import { SignPath } from '../../shell/sign.tsx';
 import { Icon } from '../parts.tsx';
 import { MAX_LINKS } from '../swarm/draw.ts';
 import { lookOf } from '../swarm/layout.ts';
-import { linksAt, outagesAt, programsOf, rowsOf, wordsOf } from './model.ts';
+import { linksAt, programsOf, rowsOf, wordsOf } from './model.ts';
 
 const MAX_LIVE_SPAN_MS = 600_000;
 /** More labels would overlap. A larger cluster labels only its few nodes with an outage, and the selected one. */
@@ -39,8 +40,8 @@ const cornersOf = (look: number, radius: number) =>
   lookOf({ kind: 'group', look })
     .corners.map(({ x, y }) => `${radius * x},${radius * y}`)
     .join(' ');
-/** Red stays free for nodes that are down. */
-const colourOf = (look: number) => ['v4', 'v5', 'honeytext', 'doubt', 'soft'][look % 5]!;
+/** The colours of the states stay free. */
+const colourOf = (look: number) => ['v5', 'honeytext', 'ink'][look % 3]!;
 
 export const headlineOf: View['headlineOf'] = ({ moment, recording }) => wordsOf(moment.value, recording);
 
@@ -56,7 +57,7 @@ function Overlay({ player }: { player: Player }) {
   const { ref, width, height } = useSize<HTMLDivElement>();
   const [moment, groups, slot] = [player.moment.value, groupsOf(player), selected.value];
   const nodes = programsOf(moment);
-  const outages = outagesAt(moment, player.recording);
+  const outageCount = nodes.filter(({ state }) => state !== 'serving').length;
   const steps = nodes.length + (groups.length > 1 ? groups.length / 2 : 0);
   const hasLongLabels = width >= 600 && nodes.length <= 12;
   // The leftmost and the rightmost node have their labels beside them.
@@ -101,14 +102,14 @@ function Overlay({ player }: { player: Player }) {
         })}
         {nodes.map((node) => {
           const { x, y, dx, dy, look } = places.get(node.slot)!;
-          const outage = outages.get(node.slot);
+          const outage = node.state === 'serving' ? undefined : statuses[node.state];
           const isBeside = Math.abs(dx) > 0.93;
           const leads =
             !outage && player.recording.readings.at(LEADER_METRIC, node.slot, moment.timeMs) === 1;
           const reading = moment.metric === LEADER_METRIC ? undefined : node.reading;
-          const status = leads ? 'leads' : outage;
+          const status = leads ? 'leads' : outage?.word;
           const word = [status, reading && `${moment.metric} ${reading}`].filter(Boolean).join(', ');
-          const colour = `var(--${outage ? outageColours[outage] : colourOf(look)})`;
+          const colour = `var(--${outage?.colour ?? colourOf(look)})`;
           return (
             <g key={node.slot} transform={`translate(${x} ${y})`}>
               <polygon
@@ -116,8 +117,9 @@ function Overlay({ player }: { player: Player }) {
                 points={cornersOf(look, radius)}
                 style={{ stroke: colour, fill: outage ? undefined : colour }}
               />
+              {outage && radius > 8 && <SignPath name={outage.sign} transform={`scale(${radius / 13})`} />}
               {(nodes.length <= MAX_NAMED_NODES ||
-                (outage && outages.size <= MAX_NAMED_OUTAGES) ||
+                (outage && outageCount <= MAX_NAMED_OUTAGES) ||
                 node.slot === slot) && (
                 <text
                   aria-hidden="true"
@@ -166,7 +168,7 @@ function Rows({ player }: { player: Player }) {
   return (
     // biome-ignore lint/a11y/useKeyWithClickEvents: The list of nodes and the slider offer the same to keyboards.
     <section class="rows" tabIndex={0} aria-label="Timeline of each node" onClick={select}>
-      <div ref={ref} style={{ marginLeft: `${NAME_WIDTH}px` }}>
+      <div ref={ref} style={{ marginLeft: `${nameWidthOf(rows)}px` }}>
         <svg
           width="100%"
           height={heightOfRows(rows)}

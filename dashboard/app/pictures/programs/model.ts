@@ -1,14 +1,15 @@
 /** A cluster of programs at one moment: the state of each node, the traffic between them, and a headline. */
 import type { WorkloadCounts } from '@skep/contract';
+import { describeStates } from '@skep/contract/cluster/node-status';
 import { runsProgram } from '@skep/contract/cluster/roles';
-import { failuresOf, flagsOf, nodeRowsOf, type Outage, outageAt } from '@skep/contract/events/node-rows';
+import { failuresOf, flagsOf, nodeRowsOf } from '@skep/contract/events/node-rows';
 import type { Story } from '@skep/contract/events/story';
 import { stateDuring } from '@skep/contract/faults/kinds';
 import { firstLineOf } from '@skep/contract/words';
 import { countOf, formatDuration } from '../../model/format.ts';
-import type { Words } from '../../model/headline.ts';
+import { adviceOn, type Words } from '../../model/headline.ts';
 import { faultLabel } from '../../model/lines.ts';
-import type { Moment, State } from '../../model/moment.ts';
+import type { Moment } from '../../model/moment.ts';
 import type { Recording } from '../../model/recording.ts';
 import { cached } from '../shared.ts';
 
@@ -18,33 +19,12 @@ export interface Link {
   readonly bytesPerSecond: number;
 }
 
-const rowsOfStory = cached((_: Story, recording: Recording) => nodeRowsOf(recording.events));
+const rowsOfStory = cached((story: Story, { events, statuses }: Recording) =>
+  nodeRowsOf(events, story, statuses),
+);
 export const rowsOf = (recording: Recording) => rowsOfStory(recording.story, recording);
 
 export const programsOf = ({ nodes }: Moment) => nodes.filter(({ slot }) => runsProgram(slot));
-
-/** A program tells nothing while its machine is replaced or silent. The state of its node then decides. */
-const outageByState: Partial<Record<State, Outage>> = {
-  starting: 'starting',
-  joining: 'starting',
-  ending: 'starting',
-  unready: 'not ready',
-  silent: 'not ready',
-  stopped: 'down',
-  failed: 'down',
-  dead: 'down',
-};
-
-export const outagesAt = cached(({ timeMs, nodes }: Moment, recording: Recording) => {
-  const outages = new Map(rowsOf(recording).map((row) => [row.slot, outageAt(row, timeMs)]));
-  for (const { slot, state } of nodes) {
-    // A removed node can return.
-    if ((outages.get(slot) ?? 'gone') === 'gone') outages.set(slot, outageByState[state]);
-    // No event tells that a start is overdue, or that the new machine keeps its program stopped.
-    if (outages.get(slot) === 'starting') outages.set(slot, outageByState[state] ?? 'starting');
-  }
-  return outages;
-});
 
 function trafficAt({ traffic }: Recording, timeMs: number): Map<string, number> {
   const rates = new Map<string, number>();
@@ -77,10 +57,6 @@ function listOf(slots: readonly string[]): string {
   return slots.length > 3 ? `${slots.length} nodes` : new Intl.ListFormat('en').format(slots);
 }
 
-function say(slots: readonly string[], verb: readonly [one: string, many: string], state: string): string[] {
-  return slots.length === 0 ? [] : [`${listOf(slots)} ${verb[Number(slots.length > 1)]} ${state}.`];
-}
-
 /** The counts of all nodes, including those that have left. */
 function workloadWords({ workload }: Recording, timeMs: number): string[] {
   const total = (name: keyof WorkloadCounts) =>
@@ -99,21 +75,8 @@ export function wordsOf(moment: Moment, recording: Recording): Words {
   const { timeMs, faults, isDeleting } = moment;
   const nodes = programsOf(moment);
   if (isDeleting) return ['The cluster is shutting down.'];
-  const outages = outagesAt(moment, recording);
-  const crashing = nodes.filter(({ state }) => state === 'crashing').map(({ slot }) => slot);
-  const sentence = (outage: Outage) => {
-    const slots = nodes
-      .map(({ slot }) => slot)
-      .filter((slot) => outages.get(slot) === outage && !crashing.includes(slot));
-    return say(slots, outage === 'finished' ? ['has', 'have'] : ['is', 'are'], outage);
-  };
-  const troubles = [
-    ...say(moment.missing, ['is', 'are'], 'missing'),
-    ...say(crashing, ['keeps', 'keep'], 'crashing'),
-    ...(['down', 'not ready', 'cut off', 'paused', 'slowed down', 'starting', 'finished'] as const).flatMap(
-      sentence,
-    ),
-  ];
+  const others = nodes.filter(({ state }) => state !== 'serving');
+  const troubles = describeStates(others, listOf).map((clause) => `${clause}.`);
   const state =
     troubles.join(' ') ||
     `${nodes.length === 1 ? 'The program runs' : `All ${countOf(nodes.length, 'program')} run`}.`;
@@ -126,7 +89,7 @@ export function wordsOf(moment: Moment, recording: Recording): Words {
   const ends = faults
     .slice(-2)
     .map((fault) => `${faultLabel(fault)}, ${formatDuration(fault.untilMs - timeMs)} left.`);
-  const background = [...workloadWords(recording, timeMs), ...ends, ...flags.slice(0, 3)];
+  const background = [adviceOn(others), ...workloadWords(recording, timeMs), ...ends, ...flags.slice(0, 3)];
   const [failure] = failuresOf(recording.outcomes, recording.endMs).filter(({ atMs }) => atMs <= timeMs);
   if (failure === undefined) return [state, ...background];
   return [

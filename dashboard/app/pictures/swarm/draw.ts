@@ -1,8 +1,8 @@
 /** Draws the links and the peers. Each has its own canvas, because the links change only once per second. */
+import { statuses } from '@skep/contract/cluster/node-status';
 import { numberOf } from '@skep/contract/cluster/slot-names';
 import { bendOf, type Point, shortOf } from '../../cluster/comb.ts';
 import { formatShare } from '../../model/format.ts';
-import { states } from '../../model/moment.ts';
 import { type Layout, lookOf, type Place } from './layout.ts';
 import { type Band, type Flow, type Member, ownerOf, type Swarm } from './model.ts';
 
@@ -73,7 +73,7 @@ function traceShape(path: Path2D, corners: readonly Point[], { x, y, radius }: P
 }
 
 function wordOf({ state, share }: Member): string {
-  if (state !== 'serving') return state === 'left' ? state : states[state].word;
+  if (state !== 'serving') return state === 'left' ? state : statuses[state].word;
   return share === undefined ? '' : formatShare(share);
 }
 

@@ -24,8 +24,9 @@ function swarmWith(peers: Peer[], groups: object = {}, links: { from: string; to
   const all: Peer[] = [{ have: 100, got: 0, gave: 100 }, ...peers];
   const pieces = all.map(({ have, got = have, gave = 0, group, dropped, queue }, place) => {
     const slot = `peer-${place + 1}`;
-    recording.setNodes(
-      [
+    recording.setNodes({
+      nowMs: 0,
+      changed: [
         {
           slot,
           role: 'peer',
@@ -38,8 +39,8 @@ function swarmWith(peers: Peer[], groups: object = {}, links: { from: string; to
           torrents: [],
         },
       ],
-      [],
-    );
+      removed: [],
+    });
     if (group) recording.groups.set(slot, group);
     const counters = { haveBytes: have, downloadedBytes: got, uploadedBytes: gave };
     recording.addSample({ infoHash, slot, sinceMs: 0, atMs: 1_000, ...counters, dropped });

@@ -1,8 +1,9 @@
 /** The swarm at one moment: its groups of peers, and the uploads between them. */
 
 import type { ChokeReason, ClusterSpec } from '@skep/contract';
+import type { StatusName } from '@skep/contract/cluster/node-status';
 import { isTorrentPeer } from '@skep/contract/cluster/roles';
-import { type Moment, RATE_WINDOW_MS, type State } from '../../model/moment.ts';
+import { type Moment, RATE_WINDOW_MS } from '../../model/moment.ts';
 import type { Detail, Recording } from '../../model/recording.ts';
 import { cached } from '../shared.ts';
 
@@ -14,7 +15,7 @@ export interface Member extends Partial<Record<Figure, number>> {
   readonly name: string;
   /** The part of the file that it has, or had when it left. */
   readonly share?: number | undefined;
-  readonly state: State | 'left';
+  readonly state: StatusName | 'left';
 }
 
 /** Peers that the picture shows together. */

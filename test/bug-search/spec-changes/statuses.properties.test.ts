@@ -1,0 +1,100 @@
+/** The status that the events tell must be the one that the control API has reported, in every second. */
+
+import type { NodeView } from '@skep/contract';
+import { statusAt, statusesOf } from '@skep/contract/events/node-statuses';
+import { inOrderOfTime, storyOf } from '@skep/contract/events/story';
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { ignoreRefusal, Lab, params } from './lab.ts';
+
+const spec = (command: string, count = 3) => ({
+  shaping: 'kernel' as const,
+  groups: { db: { count, command, ready: { command: 'ask', within: '8s' }, minReady: '2s' } },
+});
+const slot = fc.constantFrom('db-1', 'db-2', 'db-3');
+const forMs = fc.constantFrom(2_500, 6_500);
+const action = fc.oneof(
+  fc.record({
+    call: fc.constantFrom('stopNode', 'startNode', 'killNode', 'redeployNode', 'removeNode', 'addNode'),
+    slot,
+  }),
+  fc.record({ call: fc.constant('crashProgram'), slot }),
+  fc.record({ call: fc.constantFrom('crash', 'stop', 'pause', 'partition'), slot, forMs }),
+  fc.record({ call: fc.constantFrom('crash', 'stop', 'restart'), slot }),
+  fc.record({
+    call: fc.constant('update'),
+    command: fc.constantFrom('serve', 'quorum', 'crash', 'hang', 'exit'),
+    count: fc.constantFrom(2, 3),
+  }),
+);
+type Action = typeof action extends fc.Arbitrary<infer T> ? T : never;
+
+async function perform(lab: Lab, step: Action): Promise<unknown> {
+  const { api } = lab;
+  if (step.call === 'update') return api.applySpec({ params, body: spec(step.command, step.count) });
+  const { call, slot, ...fields } = step;
+  if (call === 'crashProgram') return lab.living().get(slot)?.crashProgram();
+  if (call === 'addNode') return api.addNode({ params, body: { group: 'db', slot } });
+  if (call in api) return api[call as 'stopNode']({ params: { ...params, slot } });
+  return api.injectFault({ params, body: { kind: call, nodes: [slot], ...fields } as never });
+}
+
+/** No event tells that a removal has begun, that a start is overdue, or which version a restart during an update has. */
+function isBeyondEvents({ moving, status, program, outdated }: NodeView): boolean {
+  const isOverdue =
+    status?.state === 'unready' && ['starting', 'restarting'].includes(program?.state ?? 'starting');
+  return moving === 'leaving' || isOverdue || (status?.state === 'crashing' && outdated !== undefined);
+}
+
+/** One line for each node about which the two disagree. */
+async function differences({ api, world }: Lab): Promise<string[]> {
+  const events = inOrderOfTime(await api.listEvents({ params, query: { limit: 1_000 } }));
+  const statuses = statusesOf(events, storyOf(events), { isLasting: true });
+  const nodes = new Map((await api.listNodes({ params })).map((node) => [node.slot, node]));
+  return [...statuses].flatMap(([name, changes]) => {
+    const node = nodes.get(name);
+    if (node && isBeyondEvents(node)) return [];
+    const [told, reported] = [
+      statusAt(changes, world.host.clock.wallTime())?.state,
+      node?.status?.state ?? 'removed',
+    ];
+    return told === reported
+      ? []
+      : `${name}: the events say ${told}, the control API ${reported} ${JSON.stringify(node?.program)}`;
+  });
+}
+
+it('agrees about each node under faults, stops, removals, returns and updates', {
+  timeout: 600_000,
+}, async () => {
+  const seen = new Set<string | undefined>();
+  const steps = fc.array(fc.tuple(action, fc.integer({ min: 2, max: 12 })), { minLength: 4, maxLength: 10 });
+  const property = fc.asyncProperty(fc.constantFrom('serve', 'quorum'), steps, async (command, plan) => {
+    const lab = await Lab.open();
+    lab.tellsAllEvents = true;
+    await lab.api.applySpec({ params, body: spec(command) });
+    await lab.pass(5);
+    for (const [step, seconds] of plan) {
+      await Promise.all([perform(lab, step).catch(ignoreRefusal), lab.world.advance(10)]);
+      for (let second = 0; second < seconds; second++) {
+        await lab.pass(1);
+        expect(await differences(lab), `${second} s after ${JSON.stringify(step)}`).toEqual([]);
+        for (const { status } of await lab.api.listNodes({ params })) seen.add(status?.state);
+      }
+    }
+    await lab.close();
+  });
+  await fc.assert(property, { numRuns: Number(process.env.RUNS ?? 60), seed: Number(process.env.SEED ?? 1) });
+  expect([...seen]).toEqual(
+    expect.arrayContaining([
+      'serving',
+      'starting',
+      'unready',
+      'crashing',
+      'stopped',
+      'down',
+      'cut',
+      'paused',
+    ]),
+  );
+});
