@@ -40,20 +40,25 @@ async function perform(lab: Lab, step: Action): Promise<unknown> {
 }
 
 /** No event tells that a removal has begun, that a start is overdue, or which version a restart during an update has. */
-function isBeyondEvents({ moving, status, program, outdated }: NodeView): boolean {
+function isBeyondEvents({ moving, status, program }: NodeView, specVersion: number): boolean {
   const isOverdue =
     status?.state === 'unready' && ['starting', 'restarting'].includes(program?.state ?? 'starting');
-  return moving === 'leaving' || isOverdue || (status?.state === 'crashing' && outdated !== undefined);
+  return (
+    moving === 'leaving' ||
+    isOverdue ||
+    (status?.state === 'crashing' && program?.specVersion !== specVersion)
+  );
 }
 
 /** One line for each node about which the two disagree. */
 async function differences({ api, world }: Lab): Promise<string[]> {
   const events = inOrderOfTime(await api.listEvents({ params, query: { limit: 1_000 } }));
   const statuses = statusesOf(events, storyOf(events), { isLasting: true });
-  const nodes = new Map((await api.listNodes({ params })).map((node) => [node.slot, node]));
+  const view = await api.getCluster({ params });
+  const nodes = new Map(view.nodes.map((node) => [node.slot, node]));
   return [...statuses].flatMap(([name, changes]) => {
     const node = nodes.get(name);
-    if (node && isBeyondEvents(node)) return [];
+    if (node && isBeyondEvents(node, view.specVersion)) return [];
     const [told, reported] = [
       statusAt(changes, world.host.clock.wallTime())?.state,
       node?.status?.state ?? 'removed',
@@ -84,7 +89,7 @@ it('agrees about each node under faults, stops, removals, returns and updates', 
     }
     await lab.close();
   });
-  await fc.assert(property, { numRuns: Number(process.env.RUNS ?? 60), seed: Number(process.env.SEED ?? 1) });
+  await fc.assert(property, { numRuns: 60, seed: 1 });
   expect([...seen]).toEqual(
     expect.arrayContaining([
       'serving',
