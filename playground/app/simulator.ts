@@ -1,22 +1,34 @@
 /** The page's side of one worker. */
-import type { Answer, Clock, Order } from '../worker/protocol.ts';
+import type { Answer, Clock, Order, Report } from '../worker/protocol.ts';
 
 /** The worker's script. It is part of the page, so that the page also works as a local file. */
 declare const SKEP_WORKER: string;
 const workerUrl = URL.createObjectURL(new Blob([SKEP_WORKER], { type: 'text/javascript' }));
 
-/** Max real time for one order in a cluster with a strategy. An order covers at most one simulated second. */
-const STUCK_MS = 10_000;
-const STUCK = 'The strategy did not return within 10 s, so the page stopped it. Look for an endless loop.';
+/** Max real time for one call of a strategy. */
+const STUCK_SECONDS = 10;
+const STUCK = `The strategy did not return within ${STUCK_SECONDS} s, so the page stopped it. Look for an endless loop.`;
 
 export class Simulator {
   readonly #worker = new Worker(workerUrl);
   readonly #listeners = new Map<number, (answer: Answer) => void>();
   #lastId = 0;
-  #hasStrategy = false;
+  /** The age of the strategy's current call, if there is one. */
+  #callSeconds: number | undefined;
+  /** Counts ticks instead of reading a clock, so that a frozen tab or a sleeping computer adds only one second. */
+  readonly #watchdog = setInterval(() => {
+    if (this.#callSeconds === undefined) return;
+    this.#callSeconds++;
+    if (this.#callSeconds >= STUCK_SECONDS) this.close(STUCK);
+  }, 1_000);
 
   constructor() {
-    this.#worker.onmessage = ({ data: [id, answer] }: MessageEvent<[number, Answer]>) => {
+    this.#worker.onmessage = ({ data }: MessageEvent<Report>) => {
+      if (typeof data === 'string') {
+        this.#callSeconds = data === 'strategy-called' ? 0 : undefined;
+        return;
+      }
+      const [id, answer] = data;
       this.#listeners.get(id)?.(answer);
       if (answer.kind !== 'status' && answer.kind !== 'part') this.#listeners.delete(id);
     };
@@ -25,12 +37,8 @@ export class Simulator {
 
   /** Opens the cluster or advances its time. Rejects if the simulation fails. */
   run(order: Extract<Order, { kind: 'open' | 'advance' }>): Promise<Clock> {
-    if (order.kind === 'open') this.#hasStrategy = order.setup.cluster.sources !== undefined;
-    const isWatched = this.#hasStrategy && order.kind === 'advance';
-    const timer = isWatched ? setTimeout(() => this.close(STUCK), STUCK_MS) : undefined;
     return new Promise((resolve, reject) => {
       this.#send(order, (answer) => {
-        clearTimeout(timer);
         if (answer.kind === 'clock') resolve(answer.clock);
         if (answer.kind === 'failure') reject(new Error(answer.message));
       });
@@ -64,6 +72,7 @@ export class Simulator {
 
   /** Ends the worker. Unfinished calls reject. */
   close(message = 'The run has started again.'): void {
+    clearInterval(this.#watchdog);
     this.#worker.terminate();
     for (const listener of this.#listeners.values()) listener({ kind: 'failure', message });
     this.#listeners.clear();

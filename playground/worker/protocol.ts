@@ -30,3 +30,6 @@ export type Answer =
   | { readonly kind: 'part'; readonly bytes: Uint8Array }
   | { readonly kind: 'end' }
   | { readonly kind: 'failure'; readonly message: string };
+
+/** A message of the worker: an answer with the id of its order, or the start or the end of a strategy's call. */
+export type Report = readonly [id: number, Answer] | 'strategy-called' | 'strategy-returned';

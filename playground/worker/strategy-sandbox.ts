@@ -3,6 +3,8 @@
  * plain JavaScript. A worker cannot interrupt a call either, so the page ends a worker that is stuck.
  */
 import type { StrategyConfig } from '@skep/contract';
+import { withoutExports } from '@skep/contract/cluster/strategy-exports';
+import type { Report } from './protocol.ts';
 
 /** The files of the page's setup. A link's changes can create a cluster with other files, which must never run. */
 export const allowedSources = new Set<string>();
@@ -16,10 +18,7 @@ type Script = (math: Math, console: object) => unknown;
 
 export function compile({ file, source }: StrategyConfig): Script {
   if (!allowedSources.has(source)) throw new Error('The playground runs only the code in its editor.');
-  const code = source
-    .replace(/^export default\b/m, 'skepDefault = ')
-    .replace(/^export (?=const|let|function|class)/gm, '');
-  const body = `'use strict'; var skepDefault; ${code}\n;return skepDefault\n//# sourceURL=${file}`;
+  const body = `'use strict'; var skepDefault; ${withoutExports(source)}\n;return skepDefault\n//# sourceURL=${file}`;
   try {
     return new Function('Math', 'console', ...hidden, body) as Script;
   } catch (error) {
@@ -37,7 +36,22 @@ export function compile({ file, source }: StrategyConfig): Script {
 export const evaluate = (script: Script, { random, log }: { random(): number; log(): void }) =>
   script(Object.create(Math, { random: { value: random } }), { log });
 
-export const withTimeLimit = <T>(call: () => T) => call();
+/** A strategy can call the defaults, which can call the strategy again. */
+let isInCall = false;
+
+/** Tells the page when a call begins and ends, so that the page times nothing but the strategy. */
+export function withTimeLimit<T>(call: () => T): T {
+  if (isInCall) return call();
+  isInCall = true;
+  postMessage('strategy-called' satisfies Report);
+  try {
+    return call();
+  } finally {
+    isInCall = false;
+    postMessage('strategy-returned' satisfies Report);
+  }
+}
+
 export const isTimeout = () => false;
 
 export function describeError(file: string, error: unknown): string {

@@ -6,16 +6,16 @@
 import { stripTypeScriptTypes } from 'node:module';
 import { constants, createContext, Script } from 'node:vm';
 import type { StrategyConfig } from '@skep/contract';
+import { withoutExports } from '@skep/contract/cluster/strategy-exports';
 
 type StrategyText = Pick<StrategyConfig, 'file' | 'source'>;
 
 /** Compiles the file into a script that sets `skepDefault`. Every line keeps its number. Throws `SyntaxError`. */
 export function compile({ file, source }: StrategyText): Script {
-  const code = stripTypes({ file, source })
-    .replace(/^import\s*\{[\s,]*\}\s*from.*/gm, (typesOnly) => typesOnly.replace(/./g, ''))
-    .replace(/^export default\b/m, 'skepDefault = ')
-    .replace(/^export (?=const|let|function|class)/gm, '');
-  return new Script(`'use strict'; var skepDefault; ${code}`, { filename: file });
+  const code = stripTypes({ file, source }).replace(/^[ \t]*import\s*\{[\s,]*\}\s*from.*/gm, (typesOnly) =>
+    typesOnly.replace(/./g, ''),
+  );
+  return new Script(`'use strict'; var skepDefault; ${withoutExports(code)}`, { filename: file });
 }
 
 function stripTypes({ file, source }: StrategyText): string {

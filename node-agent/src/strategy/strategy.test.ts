@@ -44,6 +44,14 @@ export const FIRST: number = 2;`;
   expect(use(source, { offset: 1 })).toEqual({ piece: 3, metrics: { randomShare: 0.5 } });
 });
 
+it.each([
+  ' export default () => ({ pickPiece: () => 3 });',
+  '\texport  const FIRST = 3;\n\texport\n  default () => ({ pickPiece: () => FIRST });',
+  'const FIRST = 3; export default () => ({ pickPiece: () => FIRST });',
+  '// Keep this; export default is needed.\nexport default () => ({ pickPiece: () => 3 });',
+  " import { type Strategy } from '@skep/p2p-core';\n export default () => ({ pickPiece: () => 3 });",
+])('accepts the spacing of %j', (source) => expect(use(source).piece).toBe(3));
+
 it('records a value without a bound', () => {
   expect(use(returning('pickPiece() { record("speed", 1 / 0); return 3 }')).metrics).toEqual({
     speed: '+Inf',
