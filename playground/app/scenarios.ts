@@ -128,7 +128,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
       'BitTorrent cuts the file into pieces. A peer that has one piece passes it on at once, so every downloader adds its own upload to the swarm.',
     ],
     tries: [
-      ['Watch the hexagons fill.', 'All 18 copies take about 70 s, not much longer than one.'],
+      ['Watch the hexagons fill.', 'All 18 copies take about a minute, not much longer than one.'],
       [
         'Select peer-1, and then another peer. Compare their “Out”.',
         'A downloader uploads more than half as much as the seed.',

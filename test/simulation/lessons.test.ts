@@ -60,15 +60,15 @@ async function open(id: string, setup = scenarios[id]!.setup) {
 const leaderOf = ({ lease }: ClusterView) => lease.holder!.split('@')[0]!;
 const followerOf = (view: ClusterView) => view.nodes.find(({ slot }) => slot !== leaderOf(view))!.slot;
 
-test('18 copies take about 70 s, and a downloader uploads more than half as much as the seed', async () => {
+test('18 copies take about a minute, and a downloader uploads more than half as much as the seed', async () => {
   const run = await open('spread');
   expect(await run.opening()).toEqual({ seeds: 1, downloading: 18 });
   const [, ...early] = await run.uploadsAt(0);
   expect(early.filter((bytes) => bytes > 0).length).toBeGreaterThan(2);
   const [seed, ...others] = await run.uploadsAt(40);
   expect(mean(others) / seed!).toBeGreaterThan(0.5);
-  // The file appears after about 4 s.
-  expect(await run.doneAt()).toBeLessThan(80);
+  // The file appears after about 3 s.
+  expect(Math.abs((await run.doneAt()) - 3 - 60)).toBeLessThan(6);
 });
 
 test('a slow seed slows the whole swarm down', async () => {
