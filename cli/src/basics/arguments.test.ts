@@ -61,6 +61,12 @@ describe('sizes and rates', () => {
     (text) => expect(() => parseSize(text)).toThrow(),
   );
 
+  it('reads a rate with or without /s', () => {
+    const texts = ['500k', '500k/s', '2 MB', '2 MB/s', '8 Mbit/s'];
+    expect(texts.map(parseRate)).toEqual([512_000, 512_000, 2e6, 2e6, 1e6]);
+    expect(() => parseRate('fast')).toThrow('Write a rate such as');
+  });
+
   it('rejects rates below 2K, except 0 for unlimited', () => {
     expect(parseRate('0')).toBe(0);
     expect(parseRate('2K')).toBe(2048);

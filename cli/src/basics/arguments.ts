@@ -1,13 +1,13 @@
 /** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
 import { isAbsolute, resolve } from 'node:path';
-import { rates, sizes, times } from '@skep/contract/scenario/units';
+import { parseLimit, parseTypedSize, times } from '@skep/contract/scenario/units';
 import { type Address, parseAddress } from '@skep/host';
 import { InvalidArgumentError, Option } from 'commander';
 import { realPath, workingFolder } from './exact-names.ts';
 
 /** Parses `512`, `64K`, `1.5M`, or a size as in scenarios (`64 MiB`), into bytes. Suffixes are powers of 1024. */
 export function parseSize(text: string): number {
-  const bytes = sizes.parse(text.replace(/\d$/, '$&B'));
+  const bytes = parseTypedSize(text);
   if (Number.isNaN(bytes)) throw new InvalidArgumentError('Use a size such as 512, 64K, 1.5M or 2G.');
   if (!Number.isSafeInteger(bytes)) throw new InvalidArgumentError('The size is too large.');
   return bytes;
@@ -15,12 +15,11 @@ export function parseSize(text: string): number {
 
 /** Parses a rate in bytes per second, written like a size or as in scenarios (`10 Mbit/s`). 0 means unlimited. */
 export function parseRate(text: string): number {
-  const rate = rates.pattern.test(text) ? rates.parse(text) : parseSize(text);
-  // Below 2K per second, a 16K block takes more than 8 seconds, so the sender would appear dead.
-  if (rate < 2048 && Number.parseFloat(text) !== 0) {
-    throw new InvalidArgumentError('The minimum is 2K (bytes per second). Use 0 for no limit.');
+  try {
+    return parseLimit(text);
+  } catch (error) {
+    throw new InvalidArgumentError((error as Error).message);
   }
-  return rate;
 }
 
 /** Returns a parser for decimal integers from `min` to `max`. */

@@ -70,3 +70,22 @@ export const rates = units(
 );
 export const times = units(timeUnits, 'Write a time with its unit, such as 250ms, 1.5s, 2m or 1h.');
 export const signedTimes = units(timeUnits, times.hint, '-?');
+
+/** Parses a size as a person types it: `512`, `64K` or `64 MiB`. Returns NaN for any other text. */
+export const parseTypedSize = (text: string): number => sizes.parse(text.replace(/\d$/, '$&B'));
+
+/** Parses bytes per second, typed like a size or as in scenarios (`10 Mbit/s`). Throws an error for the user. */
+export function parseTypedRate(text: string): number {
+  const rate = rates.pattern.test(text) ? rates.parse(text) : parseTypedSize(text.replace(/\/s$/, ''));
+  if (!Number.isSafeInteger(rate)) throw new Error('Write a rate such as 512K, 2 MB/s or 10 Mbit/s.');
+  return rate;
+}
+
+/** Parses a limit on a peer's rate, for the command and the dashboard. 0 means unlimited. */
+export function parseLimit(text: string): number {
+  const rate = parseTypedRate(text);
+  // Below 2K per second, a 16K block takes more than 8 seconds, so the sender would appear dead.
+  if (rate < 2048 && Number.parseFloat(text) !== 0)
+    throw new Error('The minimum is 2K (bytes per second). Use 0 for no limit.');
+  return rate;
+}

@@ -141,9 +141,9 @@ export const LimitFields = ({ limits }: { limits: Limits | undefined }) => (
   </>
 );
 
-export const limitsOf = ({ rate }: Values): Limits => ({
-  downloadBytesPerSecond: rate('down'),
-  uploadBytesPerSecond: rate('up'),
+export const limitsOf = ({ limit }: Values): Limits => ({
+  downloadBytesPerSecond: limit('down'),
+  uploadBytesPerSecond: limit('up'),
 });
 
 /** Waits until the server has the content. It then offers the files, and saves a single file at once. */

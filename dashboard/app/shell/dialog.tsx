@@ -1,6 +1,6 @@
 /** Dialogs, form fields and short notices. The page shows one dialog at a time. */
 import { signal } from '@preact/signals';
-import { rates, times, type Units } from '@skep/contract/scenario/units';
+import { parseLimit, parseTypedRate, times } from '@skep/contract/scenario/units';
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from './session.ts';
@@ -52,17 +52,15 @@ export class Values {
   number = (name: string) => Number(this.text(name));
   all = (name: string) => this.#data.getAll(name).map(String);
   file = (name: string) => this.#data.get(name) as File;
-  ms = (name: string) => this.#parse(times, this.text(name));
-  /** Bytes per second. An empty field gives 0. `1M` works as on the command line. */
-  rate = (name: string) =>
-    /^\d*$/.test(this.text(name))
-      ? this.number(name)
-      : this.#parse(rates, this.text(name).replace(/(?<=[KMG])$/, 'iB/s'));
-
-  #parse({ pattern, hint, parse }: Units, text: string): number {
-    if (!pattern.test(text)) throw new Error(hint);
-    return parse(text);
-  }
+  /** The text of a `CodeEditor`, with its spaces. */
+  code = (name: string) => String(this.#data.get(name)).replaceAll('\r\n', '\n');
+  /** These two give bytes per second, and 0 for an empty field. */
+  rate = (name: string) => parseTypedRate(this.text(name) || '0');
+  limit = (name: string) => parseLimit(this.text(name) || '0');
+  ms = (name: string) => {
+    if (!times.pattern.test(this.text(name))) throw new Error(times.hint);
+    return times.parse(this.text(name));
+  };
 }
 
 interface DialogProps {
