@@ -7,34 +7,41 @@ import { Action, Problem, randomId } from '../shell/dialog.tsx';
 import { api, messageOf } from '../shell/session.ts';
 
 export function AddBox({ add }: { add: (source: TorrentSource) => Promise<unknown> }) {
-  const [{ status, error }, setState] = useState<{ status?: string; error?: string }>({});
+  const [status, setStatus] = useState('');
+  const [problems, setProblems] = useState<readonly string[]>([]);
   const input = useRef<HTMLInputElement>(null);
   const chooser = useRef<HTMLInputElement>(null);
-  const report = (text: string) => setState({ status: text });
 
-  async function run(work: () => Promise<void>) {
-    try {
-      await work();
-      setState({});
-    } catch (failure) {
-      setState({ error: messageOf(failure) });
-    }
+  /** Adds one thing. A failure joins the list of problems, where later successes leave it. */
+  async function run(work: () => Promise<unknown>, prefix = '') {
+    await work().catch((failure) => setProblems((earlier) => [...earlier, prefix + messageOf(failure)]));
+    setStatus('');
   }
 
-  const addFiles = (files: readonly File[]) =>
-    run(async () => {
-      for (const file of files) await add(await sourceOfFile(file, report));
-    });
+  /** A browser lists a dropped folder among the files. `folders` has the names of those. */
+  async function addFiles(files: readonly File[], folders: readonly string[] = []) {
+    setProblems([]);
+    for (const file of files)
+      await run(async () => {
+        if (folders.includes(file.name))
+          throw new Error('The page cannot upload a folder. Type its path instead.');
+        await add(await sourceOfFile(file, setStatus));
+      }, `${file.name} was not added. `);
+  }
 
-  function submit(event: SubmitEvent) {
-    event.preventDefault();
-    const text = input.current!.value.trim();
+  function addText(text: string) {
+    setProblems([]);
     void run(async () => {
       const source = sourceOfText(text);
-      report(source.kind === 'path' ? 'Reading the files…' : 'Adding…');
+      setStatus(source.kind === 'path' ? 'Reading the files…' : 'Adding…');
       await add(source);
       if (input.current?.value.trim() === text) input.current.value = '';
     });
+  }
+
+  function submit(event: SubmitEvent) {
+    event.preventDefault();
+    addText(input.current!.value.trim());
   }
 
   // The whole page takes a drop. Otherwise a near miss would make the browser open the file.
@@ -43,11 +50,10 @@ export function AddBox({ add }: { add: (source: TorrentSource) => Promise<unknow
     function drop(event: DragEvent) {
       event.preventDefault();
       const { files, items } = event.dataTransfer!;
-      const text = event.dataTransfer!.getData('text').trim();
-      if ([...items].some((item) => item.webkitGetAsEntry()?.isDirectory))
-        setState({ error: 'The page cannot upload a folder. Type its path instead.' });
-      else if (files.length > 0) void addFiles([...files]);
-      else void run(async () => void (await add(sourceOfText(text))));
+      const entries = [...items].map((item) => item.webkitGetAsEntry());
+      const folders = entries.flatMap((entry) => (entry?.isDirectory ? [entry.name] : []));
+      if (files.length > 0) void addFiles([...files], folders);
+      else addText(event.dataTransfer!.getData('text').trim());
     }
     addEventListener('dragover', allow);
     addEventListener('drop', drop);
@@ -83,7 +89,7 @@ export function AddBox({ add }: { add: (source: TorrentSource) => Promise<unknow
       <p class="hint" role="status">
         {status}
       </p>
-      <Problem text={error} />
+      <Problem text={problems.join('\n')} />
     </>
   );
 }
@@ -100,7 +106,7 @@ function sourceOfText(text: string): TorrentSource {
 /** A .torrent file describes a download. Any other file is uploaded, so that it can be shared. */
 async function sourceOfFile(file: File, report: (status: string) => void): Promise<TorrentSource> {
   if (/\.torrent$/i.test(file.name)) return { kind: 'metainfo', metainfo: await base64Of(file) };
-  if (file.size === 0) throw new Error(`${file.name} is empty, so there is nothing to share.`);
+  if (file.size === 0) throw new Error('It is empty, so there is nothing to share.');
   const upload = randomId();
   for (let offset = 0; offset < file.size; offset += MAX_UPLOAD_PART_BYTES) {
     report(`Uploading ${file.name}: ${formatShare(offset / file.size)}`);

@@ -46,9 +46,7 @@ export function ClusterFiles({ player }: { player: Player }) {
         }
       >
         {torrent && <Selected player={player} torrent={torrent} />}
-        {live && (
-          <Search cluster={cluster} hasIndex={recording.slots.some((slot) => slot.startsWith('index'))} />
-        )}
+        {live && <Search player={player} />}
       </FilesLayout>
       <Timeline player={player} />
     </div>

@@ -1,12 +1,19 @@
 /** Searches a cluster's index, and hides torrents from it. */
 import type { SearchAnswer } from '@skep/contract';
 import { useState } from 'preact/hooks';
+import { addNode } from '../cluster/operations.tsx';
+import type { Player } from '../cluster/player.ts';
 import { countOf, formatBytes } from '../model/format.ts';
 import { Action, attempt, copy, Problem } from '../shell/dialog.tsx';
 import { usePoll } from '../shell/hooks.ts';
 import { api, isAdmin, isSimulated, messageOf } from '../shell/session.ts';
 
-export function Search({ cluster, hasIndex }: { cluster: string; hasIndex: boolean }) {
+export function Search({ player }: { player: Player }) {
+  // The recording is no signal, so its version must cause the redraw. A search ignores the playhead.
+  void player.live!.version.value;
+  const { name: cluster, nodes, story } = player.recording;
+  const hasIndex = [...nodes.values()].some(({ role }) => role === 'index');
+  const isRemoved = (infoHash: string) => Number.isFinite(story.torrents.get(infoHash)?.untilMs);
   const [{ q, answer, error }, setState] = useState<{ q: string; answer?: SearchAnswer; error?: string }>({
     q: '',
   });
@@ -56,7 +63,12 @@ export function Search({ cluster, hasIndex }: { cluster: string; hasIndex: boole
           </button>
         </form>
       ) : (
-        <p class="hint">This cluster has no index node. An admin can add one in the Cluster view.</p>
+        <div class="row">
+          <p class="hint">This cluster has no index node, and a search needs one.</p>
+          {player.allowsActions && (
+            <Action onClick={() => addNode(player, { group: 'index' })}>Add an index node</Action>
+          )}
+        </div>
       )}
       <Problem text={error} />
       <p class="hint" role="status">
@@ -67,7 +79,11 @@ export function Search({ cluster, hasIndex }: { cluster: string; hasIndex: boole
         {results?.map(({ infoHash, name, lengthBytes, seeds, magnet }) => (
           <li key={infoHash}>
             <span>
-              {name} <small>{`${formatBytes(lengthBytes)}, ${countOf(seeds, 'seed')}`}</small>
+              {name}{' '}
+              <small>
+                {formatBytes(lengthBytes)},{' '}
+                {isRemoved(infoHash) ? 'removed from this cluster' : countOf(seeds, 'seed')}
+              </small>
             </span>
             <Action onClick={() => copy(magnet, 'the magnet link')}>Copy magnet link</Action>
             {isAdmin.value && <Action onClick={() => setBlocked(infoHash, true)}>Hide</Action>}
