@@ -3,6 +3,10 @@ import { computed, signal } from '@preact/signals';
 import { route } from '@skep/dashboard/app/shell/route.ts';
 import { scenarios, withStrategy } from './scenarios.ts';
 
+const APPROVED_KEY = 'skep-approved';
+/** More could fill the tab's storage. */
+const MAX_KEPT_APPROVALS = 10;
+
 export const scenarioId = computed(() => {
   const { scenario = '' } = route.value;
   return Object.hasOwn(scenarios, scenario) ? scenario : 'spread';
@@ -14,11 +18,25 @@ export const side = computed(() => Number(route.value.side === '1'));
 
 /** The edited strategy in the URL. It may come from somebody else's link. */
 export const linkedCode = computed(() => (scenario.value.code ? route.value.strategy : undefined));
-/** The code that the visitor has chosen to run in this tab. No other code from a URL goes to a worker. */
-export const approvedCode = signal<readonly string[]>([]);
+/**
+ * The code that the visitor has chosen to run in this tab, each with the text from which it was edited. No other
+ * code from a URL goes to a worker.
+ */
+const approved = signal(new Map<string, string>(JSON.parse(sessionStorage.getItem(APPROVED_KEY) ?? '[]')));
 export const needsApproval = computed(
-  () => linkedCode.value !== undefined && !approvedCode.value.includes(linkedCode.value),
+  () => linkedCode.value !== undefined && !approved.value.has(linkedCode.value),
 );
+/** The text that the editor began with: the lesson's example, or the code of a link. */
+export const originalCode = computed(() => {
+  const code = linkedCode.value;
+  return code === undefined ? scenario.value.code : (approved.value.get(code) ?? code);
+});
+
+export function approve(code: string): void {
+  approved.value = new Map(approved.peek()).set(code, originalCode.peek()!);
+  // After a reload, the visitor's own code must not count as somebody else's, which would hide the draft.
+  sessionStorage.setItem(APPROVED_KEY, JSON.stringify([...approved.peek()].slice(-MAX_KEPT_APPROVALS)));
+}
 
 /** The scenario's setup, followed by that of its comparison. */
 export const setups = computed(() => {

@@ -1,48 +1,49 @@
 /** The editor of a strategy. Its code runs only in workers, and only after the visitor has chosen to run it. */
 import { batch } from '@preact/signals';
-import { Action } from '@skep/dashboard/app/shell/dialog.tsx';
+import { CodeEditor } from '@skep/dashboard/app/shell/code-editor.tsx';
+import { Action, Values } from '@skep/dashboard/app/shell/dialog.tsx';
 import { visit } from '@skep/dashboard/app/shell/route.ts';
-import { useRef } from 'preact/hooks';
-import { approvedCode, linkedCode, needsApproval, scenario } from './choice.ts';
+import { approve, linkedCode, needsApproval, originalCode, scenario } from './choice.ts';
 import { restart } from './run.ts';
 
-export function Editor() {
-  const field = useRef<HTMLTextAreaElement>(null);
-  const example = scenario.value.code!;
-  const linked = linkedCode.value ?? example;
+function startWith(strategy: string | undefined) {
+  visit({ strategy, side: undefined });
+  restart();
+}
 
-  function run() {
-    const code = field.current!.value;
+export function Editor() {
+  const original = originalCode.value!;
+
+  function run(event: SubmitEvent) {
+    event.preventDefault();
+    const code = new Values(event.target as HTMLFormElement).code('strategy');
     // The code of a link continues with the link's moment and changes.
-    const isFromLink = needsApproval.peek() && code === linked;
+    const isFromLink = needsApproval.peek() && code === linkedCode.peek();
     batch(() => {
-      approvedCode.value = [...approvedCode.peek(), code];
-      if (isFromLink) return;
-      visit({ strategy: code, side: undefined });
-      restart();
+      approve(code);
+      if (!isFromLink) startWith(code);
     });
     // On a phone, the picture is above the editor.
     scrollTo(0, 0);
   }
 
   return (
-    <div class="editor">
-      <textarea
-        key={linked}
-        ref={field}
-        aria-label="Your strategy, in JavaScript"
-        defaultValue={linked}
-        rows={example.split('\n').length}
+    <form class="editor" onSubmit={run}>
+      <CodeEditor
+        key={original}
+        label="Your strategy, in JavaScript"
+        name="strategy"
+        original={original}
         maxLength={65_536}
-        spellcheck={false}
-        autocapitalize="off"
       />
       <div class="row">
-        <Action kind="strong" onClick={run}>
+        <button type="submit" class="btn strong">
           Run this code
-        </Action>
-        <Action onClick={() => (field.current!.value = example)}>Restore the example</Action>
+        </button>
+        {original !== scenario.value.code && (
+          <Action onClick={() => batch(() => startWith(undefined))}>Back to the example</Action>
+        )}
       </div>
-    </div>
+    </form>
   );
 }

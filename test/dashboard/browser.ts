@@ -113,6 +113,11 @@ export class Tab {
     await field.type(text);
   }
 
+  async valueIn(selector: string): Promise<string> {
+    const field = (await this.page.waitForSelector(selector))!;
+    return field.evaluate((input) => (input as HTMLInputElement).value);
+  }
+
   /** Lists axe's violations, and a page that is wider than its window. */
   async flaws(): Promise<string[]> {
     if (!(await this.page.evaluate(() => 'axe' in window)))

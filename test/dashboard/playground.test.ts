@@ -190,6 +190,33 @@ it('runs the code of a link only after a click, and survives errors and an endle
   await vi.waitFor(async () => expect(await tab.flaws()).toEqual([]), { timeout: 20_000 });
 });
 
+it('keeps a strategy through a change of lesson and a reload, but never shows it for the code of a link', async () => {
+  const code = (piece: string) => ` export default () => ({\npickPiece: (choice) => choice.${piece} });`;
+  tab = await Tab.open(browser, `${url}#scenario=strategy`, { isPrivate: true });
+  const example = await tab.valueIn('textarea');
+  await tab.fill('textarea', code('nothing'));
+  await tab.click('Run this code');
+  await tab.sees('.problem', 'line 2: There is no field nothing');
+  await expect.poll(async () => (await fields()).get('strategy')).toBe(code('nothing'));
+  await tab.fill('textarea', code('rarest()'));
+  await tab.page.reload();
+  expect(await tab.valueIn('textarea')).toBe(code('rarest()'));
+  await tab.page.select('.which', 'silence');
+  await tab.sees('.lesson h2', 'silence');
+  await tab.page.select('.which', 'strategy');
+  expect(await tab.valueIn('textarea')).toBe(code('rarest()'));
+  expect(await tab.texts('.line-numbers')).toEqual(['1 2']);
+
+  const link = new URLSearchParams({ scenario: 'strategy', strategy: code('started()[0]') });
+  await tab.page.evaluate((hash) => location.assign(hash), `#${link}`);
+  await tab.sees('h1', 'This link contains');
+  expect(await tab.valueIn('textarea')).toBe(code('started()[0]'));
+  await tab.click('Back to the example');
+  expect(await tab.valueIn('textarea')).toBe(code('rarest()'));
+  await tab.click('Restore the original');
+  expect(await tab.valueIn('textarea')).toBe(example);
+});
+
 it('runs no code that the changes of a link bring', async () => {
   const cluster = {
     name: 'other',

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { CodeEditor, forgetDraft } from '../shell/code-editor.tsx';
 import { Choice, Dialog, Field, randomId, type Values } from '../shell/dialog.tsx';
 import { visit } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
@@ -18,10 +19,9 @@ export interface Draft {
   /** The scenario file. */
   readonly text: string;
   readonly runners: readonly string[];
-  /** The settings of an earlier study. */
+  /** The settings of an earlier study. A scenario's text has neither, so they override nothing. */
   readonly runner?: string;
   readonly seed?: string | undefined;
-  readonly repeats?: string | undefined;
 }
 
 /** Lets the user edit a scenario and start it. */
@@ -30,7 +30,6 @@ export function StartStudy({
   text,
   runners,
   seed = '1',
-  repeats,
   onStarted,
 }: Draft & { onStarted: () => void }) {
   // The same id makes a repeated request harmless.
@@ -40,12 +39,14 @@ export function StartStudy({
     await api.createStudy({
       body: {
         id,
-        scenario: values.all('scenario')[0]!.replaceAll('\r\n', '\n'),
+        scenario: values.code('scenario'),
         seed: values.text('seed'),
         runner: values.text('runner') || undefined,
         repeats: values.number('repeats') || undefined,
       },
     });
+    // The study has the text now.
+    forgetDraft(text);
     onStarted();
     visit({ view: 'experiments', study: id, compare: undefined });
   }
@@ -60,17 +61,10 @@ export function StartStudy({
             options={Object.fromEntries(runners.map((runner) => [runner, runnerName(runner)]))}
           />
         )}
-        <Field
-          label="Repeats"
-          name="repeats"
-          value={repeats}
-          placeholder="default"
-          range={[1, 1_000]}
-          isOptional
-        />
+        <Field label="Repeats" name="repeats" placeholder="as below" range={[1, 1_000]} isOptional />
         <Field label="First seed" name="seed" value={seed} range={[0, 2 ** 31]} />
       </div>
-      <textarea name="scenario" aria-label="Scenario" spellcheck={false} defaultValue={text} />
+      <CodeEditor label="Scenario" name="scenario" original={text} />
     </Dialog>
   );
 }

@@ -164,8 +164,7 @@ function Asked({ study, answer, others, edit }: StudyProps & { answer: StudyAnsw
   const download = (call: typeof api.getStudyTable, name: string) =>
     attempt(async () => save(await call({ params }), name).then(() => `Your browser saves ${name}.`));
   const refusal = study.runs.finished === 0 && 'No run has finished, so there are no results.';
-  const optionOf = (name: string) => new RegExp(`--${name} (\\d+)`).exec(answer.command)?.[1];
-  const settings = { runner: study.runner, seed: optionOf('seed'), repeats: optionOf('repeats') };
+  const settings = { runner: study.runner, seed: /--seed (\d+)/.exec(answer.command)?.[1] };
   return (
     <div class="asked">
       {answer.expectations.length > 0 && <h2>What was expected</h2>}
