@@ -33,7 +33,6 @@ export async function openDeploymentHome(
     tls: { identity: deployment.server, name },
     isShared: true,
     tokenFiles: {},
-    portFor: async (requested) => requested,
     onListening() {
       if (hostedZone === undefined || hostedZone === '') return;
       const metadataUrl = env.AWS_EC2_METADATA_SERVICE_ENDPOINT ?? DEFAULT_METADATA_URL;

@@ -4,7 +4,6 @@
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { listNameRows } from '@skep/control-api';
 import { serverIdentity } from '@skep/control-api/certificate';
 import { SqliteStore } from '@skep/control-api/stores/sqlite';
 import type { Host } from '@skep/host';
@@ -47,13 +46,7 @@ export async function openDirectory(host: Host, env: Environment): Promise<Home>
     masterSecret: Buffer.from(secretFile(host, join(directory, 'master-secret')), 'hex'),
     isShared: false,
     tokenFiles: { adminTokenFile, viewerTokenFile },
-    async portFor(requested, hasMachines) {
-      if (requested !== 0 || !existsSync(portFile)) return requested;
-      // Reuse the previous port only if agents may know it. Otherwise a new port is safer, because another
-      // program may have taken the previous one.
-      const isKept = (await listNameRows(store)).length > 0 || (await hasMachines());
-      return isKept ? Number(readFileSync(portFile, 'utf8')) : requested;
-    },
+    earlierPort: existsSync(portFile) ? Number(readFileSync(portFile, 'utf8')) : undefined,
     onListening: (port) => writeAtomic(portFile, String(port)),
     close: async () => store.close(),
   };

@@ -18,11 +18,8 @@ export interface Home {
   readonly isShared: boolean;
   /** Paths of the token files, for the program that started this process. */
   readonly tokenFiles: { readonly adminTokenFile?: string; readonly viewerTokenFile?: string };
-  /**
-   * Returns the port to listen on. If `requested` is 0 (any port), prefers the port that machines already
-   * use.
-   */
-  portFor(requested: number, hasMachines: () => Promise<boolean>): Promise<number>;
+  /** The port of the last start. Machines, open pages and bookmarks may still use it. */
+  readonly earlierPort?: number | undefined;
   /** Called once the control API is listening on this port. */
   onListening(port: number): void;
   close(): Promise<void>;

@@ -28,7 +28,6 @@ import { supervise } from '../../api/supervise.ts';
 import { downgradeRefusal, versionAt } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
 import { type CliError, usageError } from '../../basics/failure.ts';
-import { freePort } from '../../basics/free-port.ts';
 import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/private-files.ts';
 import { awaitRestart } from '../../runners/kubernetes/pod-status.ts';
 import { describeTarget } from '../../runners/kubernetes/target.ts';
@@ -186,7 +185,7 @@ async function startLocally(
     {
       stateDirectory,
       signal,
-      port: runner.apiPort ?? (await earlierPort(directory)),
+      port: runner.apiPort ?? 0,
       adminTokenFile: tokenFile(directory),
       logFile: logFile(directory),
       exitWithParent: false,
@@ -196,12 +195,6 @@ async function startLocally(
     join(folder, CONTROL_API),
   );
   return { url: api.url, token, process: api.process };
-}
-
-/** An open page and a bookmark need the port of the last start. Returns 0 for any port, if there is none or it is taken. */
-async function earlierPort(directory: string): Promise<number> {
-  const { url } = readAddress(addressFile(directory)) ?? {};
-  return url === undefined ? 0 : freePort(Number(new URL(url).port)).catch(() => 0);
 }
 
 /** Restarts the daemon after each crash, until it is stopped on purpose. Rejects when `signal` aborts. */
