@@ -161,6 +161,10 @@ export const isProgramFault = actingOn('processes', 'address', 'connections', 'c
 export const needsRunningNode = ({ kind }: FaultFields) => faultKinds[kind].proof === 'interruption';
 /** Whether a fault can fail to happen, so that its nodes report its result. */
 export const isFallible = actingOn('connections', 'commands');
+/** Whether the other nodes must do without the nodes of this fault for some time. */
+export const takesDown = (fault: FaultFields): boolean =>
+  isProcessFault(fault) || stateDuring(fault) === 'cut off';
+
 /** Whether a fault ends or freezes a program, or makes it exit. */
 export const interrupts = (fault: FaultFields): boolean => isProcessFault(fault) || fault.exits === true;
 /** The name of a custom fault, or else the kind. */

@@ -10,6 +10,7 @@ const rights = {
     'cancelUpdate',
     'createSignInCode',
     'listAudit',
+    'listWarnings',
     'redeployNode',
     'signOut',
     'startNode',

@@ -1,7 +1,7 @@
 /** `skep fault` injects a fault. Its subcommands list and cancel faults. */
 
 import { type FaultPlan, FaultPlans, type FaultView } from '@skep/contract';
-import { hasNoEnd } from '@skep/contract/faults/kinds';
+import { hasNoEnd, takesDown } from '@skep/contract/faults/kinds';
 import type { Command } from 'commander';
 import { parseInteger } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -14,6 +14,7 @@ import { awaitStarts, awaitStops } from '../../operations/cluster/await-node.ts'
 import { describeFault, timeLeft } from '../../operations/cluster/live-state.ts';
 import { disksOfNodes } from '../../operations/cluster/node-disks.ts';
 import type { UpdateTarget } from '../../operations/cluster/update.ts';
+import { warnOfOutage } from '../../operations/cluster/warnings.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { parseInFileForm } from './file-form.ts';
 import { awaitingElection, selectNodes } from './selection.ts';
@@ -62,6 +63,8 @@ export function faultCommand(perform: Perform): Command {
         const view = await awaitingElection(context, () =>
           api.injectFault({ params: { cluster }, ...request }),
         );
+        // The control API chooses the nodes, so the warning can only follow the request.
+        if (takesDown(view.fault)) await warnOfOutage(context, target, view.fault.nodes);
         await awaitEffect(context, target, view);
         context.output.result(view);
         const end =

@@ -4,6 +4,7 @@ import type { Perform } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, usageError } from '../../basics/failure.ts';
 import { advisedCommand } from '../../operations/cluster/advised-command.ts';
+import { warnOfOutage } from '../../operations/cluster/warnings.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { parseSelector } from './file-form.ts';
 import { nodeNamed, selectNodes } from './selection.ts';
@@ -36,6 +37,7 @@ export function killCommand(perform: Perform): Command {
             exitCodes.refused,
             'None of these nodes is running. See `skep nodes`.',
           );
+        await warnOfOutage(context, { api, cluster }, slots);
         const nodes = await Promise.all(
           victims.map(({ slot }) => api.killNode({ params: { cluster, slot } })),
         );

@@ -1,7 +1,6 @@
 /** The work of `skep nodes stop` and `skep nodes start`. */
 
 import {
-  batchSize,
   type ClusterView,
   describeParts,
   hasProcesses,
@@ -10,11 +9,11 @@ import {
   resolveGroups,
   runsProgram,
 } from '@skep/contract';
-import { shortList } from '@skep/contract/words';
 import type { Context } from '../../basics/context.ts';
 import { notFoundError, usageError } from '../../basics/failure.ts';
 import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { awaitStarts, awaitStops } from '../../operations/cluster/await-node.ts';
+import { warnOfOutage } from '../../operations/cluster/warnings.ts';
 import type { ClusterFlags } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
 import { nodeNamed, parseSelectors, selectNodes } from './selection.ts';
@@ -62,35 +61,10 @@ async function selectPrograms(context: Context, texts: readonly string[], flags:
   return { api, cluster, target, nodes, slots, showResult };
 }
 
-/** Skep does not refuse, because an operator may need to stop all nodes, as for a restore. */
-function warnOfQuorum(
-  { output }: Context,
-  { spec, nodes, missing = [] }: ClusterView,
-  stopping: readonly NodeView[],
-): void {
-  for (const [name, own] of Map.groupBy(stopping, ({ group }) => group)) {
-    const slots = own.map(({ slot }) => slot);
-    const members = nodes.filter(({ group }) => group === name);
-    const absent = missing.filter((slot) => prefixOf(slot) === name).length;
-    const down =
-      absent +
-      members.filter(({ slot, stop, health }) => slots.includes(slot) || stop || health !== 'healthy').length;
-    const size = absent + members.length;
-    const group = resolveGroups(spec).get(name);
-    if (group?.role === 'program' && own.length < size && down > batchSize(group, size))
-      output.note(
-        `skep: With ${shortList(slots)}, ${down} of ${size} nodes of ${name} are down. That is more than its maxUnavailable, so it may lose its quorum.`,
-      );
-  }
-}
-
 export async function stopNodes(context: Context, texts: readonly string[], flags: StopFlags): Promise<void> {
   const { api, cluster, target, nodes, slots, showResult } = await selectPrograms(context, texts, flags);
-  warnOfQuorum(
-    context,
-    cluster,
-    nodes.filter(({ stop }) => !stop),
-  );
+  const running = nodes.filter(({ stop }) => !stop).map(({ slot }) => slot);
+  await warnOfOutage(context, target, running);
   for (const { slot, stop } of nodes)
     if (stop !== 'complete') await api.stopNode({ params: { cluster: cluster.name, slot } });
   showResult(await awaitStops(context, target, slots));

@@ -13,6 +13,7 @@ import {
   reportUpdate,
   type UpdateTarget,
 } from '../../operations/cluster/update.ts';
+import { warnOfOutage } from '../../operations/cluster/warnings.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { parseInFileForm } from './file-form.ts';
 import { awaitingElection, selectNodes } from './selection.ts';
@@ -117,6 +118,7 @@ async function replaceAtOnce(
     emptyDisk: emptyDisk ? 'true' : 'false',
     ...(emptyDisk && force && { force: 'true' as const }),
   } as const;
+  await warnOfOutage(context, target, slots);
   const views = await Promise.all(
     slots.map((slot) => api.redeployNode({ params: { cluster, slot }, query })),
   );

@@ -1,5 +1,6 @@
 /** `skep update` shows and cancels a rolling update. */
 import { ApiError, describeKills, describeProgress, isUpdating, type UpdateView } from '@skep/contract';
+import { failureLinesOf, quoteFailure } from '@skep/contract/cluster/update-log';
 import { countOf, shortList } from '@skep/contract/words';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -69,12 +70,9 @@ function describeUpdate(update: UpdateView): string[] {
     .filter(([, names]) => names.length > 0)
     .map(([label, names]) => `  ${label.padEnd(9)}  ${shortList(names)}`);
   const kills = killed.length > 0 ? [describeKills(killed)] : [];
-  const log = update.log
-    ?.trimEnd()
-    .split('\n')
-    .map((line) => `  ${line}`);
+  const log = update.log === undefined ? undefined : failureLinesOf(update.log).map((line) => `  ${line}`);
   return [
-    `Rolling update ${id} ${state === 'failed' ? 'has' : 'is'} ${state}. ${describeProgress(update)}`,
+    `Rolling update ${id} ${state === 'failed' ? 'has' : 'is'} ${state}. ${describeProgress(update)} ${quoteFailure(update.log) ?? ''}`.trim(),
     ...rows,
     ...kills,
     ...warnings,

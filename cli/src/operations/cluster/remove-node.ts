@@ -4,6 +4,7 @@ import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
 import { advisedCommand } from './advised-command.ts';
 import { awaitMemberChange } from './member-change.ts';
 import { awaitProgramStops } from './program-stops.ts';
+import { warnOfOutage } from './warnings.ts';
 
 export interface RemoveNodeFlags extends ClusterFlags {
   readonly force?: true;
@@ -14,6 +15,7 @@ export async function removeNode(context: Context, slot: string, flags: RemoveNo
   const { output } = context;
   const { api, cluster } = await connectToCluster(context, flags);
   const before = await api.getCluster({ params: { cluster } });
+  await warnOfOutage(context, { api, cluster }, [slot]);
   const node = await api.removeNode({
     params: { cluster, slot },
     query: { force: flags.force ? 'true' : 'false' },
