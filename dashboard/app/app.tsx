@@ -14,7 +14,7 @@ import { Bar } from './shell/bar.tsx';
 import { Action, notice, openDialog, Problem } from './shell/dialog.tsx';
 import { usePoll } from './shell/hooks.ts';
 import { route, visit, visitCluster } from './shell/route.ts';
-import { api, isAdmin, session } from './shell/session.ts';
+import { api, isCommand, mayCall, serverLostAtMs, session } from './shell/session.ts';
 import { SignInPage } from './shell/sign-in.tsx';
 
 const viewNames = { cluster: 'Cluster', files: 'Files', experiments: 'Experiments' };
@@ -27,9 +27,15 @@ const wantedRun = computed(() => route.value.run);
 export const App = () => (
   <>
     <Page />
+    <ServerLost />
     <Overlays />
   </>
 );
+
+function ServerLost() {
+  const lostAtMs = serverLostAtMs.value;
+  return lostAtMs === undefined ? null : <ConnectionLost lostAtMs={lostAtMs} />;
+}
 
 export const Overlays = () => (
   <>
@@ -87,10 +93,10 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
     <Empty title={name === undefined ? 'No cluster is running' : `There is no cluster ${name}`}>
       <p>
         {name === undefined ? '' : 'It may have been deleted. '}
-        {isAdmin.value ? 'Start one here, or with' : 'Start one with'} <code>skep up</code>.
+        {mayCall('createCluster') ? 'Start one here, or with' : 'Start one with'} <code>skep up</code>.
       </p>
       <div class="row">
-        {isAdmin.value && (
+        {mayCall('createCluster') && (
           <Action kind="strong" onClick={() => createCluster(refresh)}>
             Start one
           </Action>
@@ -137,7 +143,7 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
           {clusters?.map((each) => (
             <option key={each.uid}>{each.name}</option>
           ))}
-          {isAdmin.value && <option value={NEW_CLUSTER}>New cluster…</option>}
+          {mayCall('createCluster') && <option value={NEW_CLUSTER}>New cluster…</option>}
         </select>
         <Views hasStudies={hasStudies} player={player} />
       </Bar>
@@ -185,9 +191,11 @@ export function Views({ hasStudies, player }: { hasStudies: boolean; player?: Pl
 export function Playing({ player, loading }: { player: Player; loading: ComponentChildren }) {
   const isReady = useComputed(() => player.source.version.value > 0).value;
   const lostAtMs = player.live?.lostAtMs.value;
+  // The stream can break while the server still answers. Otherwise `App` has the message.
+  const isTold = serverLostAtMs.value !== undefined && !isCommand.value;
   return (
     <div class={lostAtMs === undefined ? 'playing' : 'playing stale'}>
-      {lostAtMs !== undefined && <ConnectionLost lostAtMs={lostAtMs} />}
+      {lostAtMs !== undefined && !isTold && <ConnectionLost lostAtMs={lostAtMs} />}
       {!isReady ? (
         loading
       ) : view.value === 'files' ? (
@@ -207,8 +215,8 @@ function ConnectionLost({ lostAtMs }: { lostAtMs: number }) {
   ).value;
   return (
     <p class="lost">
-      <b role="alert">The connection is lost.</b>{' '}
-      {ageMs ? `This picture is ${formatDuration(ageMs)} old.` : ''} The page keeps trying.
+      <b role="alert">The connection is lost.</b> {ageMs ? `This page is ${formatDuration(ageMs)} old.` : ''}{' '}
+      The page keeps trying.
     </p>
   );
 }

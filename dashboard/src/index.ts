@@ -13,9 +13,9 @@ export function buildDashboard(): Promise<string> {
 
 /** Builds a page from a script that uses the dashboard's parts. It sees `constants` as globals. */
 export async function bundlePage(script: string, styles: string, constants: object = {}): Promise<string> {
-  const routes = Object.entries(endpoints).map(([name, { method, path, response }]) => [
+  const routes = Object.entries(endpoints).map(([name, { method, path, access, response }]) => [
     name,
-    { method, path, response: typeof response === 'string' ? response : undefined },
+    { method, path, access, response: typeof response === 'string' ? response : undefined },
   ]);
   const globals = Object.entries({ ...constants, SKEP_ROUTES: Object.fromEntries(routes) });
   const imports = [styles, script].map((path) => `import ${JSON.stringify(path)};`);

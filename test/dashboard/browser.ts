@@ -150,7 +150,9 @@ export async function behindProxy(link: string) {
     const forwarded = request(origin + url.slice('/skep'.length), { method, headers }, (answer) =>
       answer.pipe(outgoing.writeHead(answer.statusCode!, answer.headers)),
     );
-    return incoming.pipe(forwarded).on('error', () => outgoing.destroy());
+    return incoming
+      .pipe(forwarded)
+      .on('error', () => (outgoing.headersSent ? outgoing.destroy() : outgoing.writeHead(502).end()));
   });
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   return { link: `http://127.0.0.1:${(server.address() as AddressInfo).port}/skep/${hash}`, strays };

@@ -50,6 +50,7 @@ it('redeploys a node, and cancels the replacement', { timeout: 180_000 }, async 
   await tab.click('Cluster');
   await tab.click('peer-1');
   await tab.click('Redeploy');
+  await tab.page.click('[name=force]');
   await tab.confirm('Redeploy it');
   await tab.sees('.card h2', 'Healing peer-1');
   await tab.click('Cancel the replacement');

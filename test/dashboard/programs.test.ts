@@ -8,7 +8,7 @@ import { afterAll, expect, it } from 'vitest';
 import { isFirefox, linkIn, startBrowser, Tab } from './browser.ts';
 
 const RING_WORDS =
-  /download|leech|seeder|torrent|copies|files|the data|elect|lease|heal|redeploy|DHT|\bring|\blead/i;
+  /download|leech|seeder|torrent|copies|files|the data|elect|lease|heal|redeployment|DHT|\bring|\blead/i;
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 const skep = async (...args: string[]) => (await runCli(args, join(directory, 'state'))).stdout;
 let browser: Browser | undefined;

@@ -65,4 +65,7 @@ it('downloads a pasted magnet link, and saves the file through the browser, behi
   await docs.click('Execute');
   await docs.sees('.request-url', '/skep/');
   expect(strays).toEqual([]);
+
+  await runCli(['ui', '--stop'], state);
+  await tab.sees('.lost', 'The connection is lost.');
 });

@@ -2,7 +2,8 @@
 
 import { describeParts, describeProgress, progressOf } from '@skep/contract/cluster/revision-words';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
-import { type Healing, type Step, stepNames } from '@skep/contract/events/story';
+import { quoteFailure } from '@skep/contract/cluster/update-log';
+import { type Healing, machineOf, type Step, stepNames } from '@skep/contract/events/story';
 import { countWhile } from '@skep/contract/study/readings';
 import { countOf, shortList } from '@skep/contract/words';
 import { useMemo, useState } from 'preact/hooks';
@@ -10,11 +11,12 @@ import { formatClock, formatDuration } from '../model/format.ts';
 import { fateOf } from '../model/headline.ts';
 import { faultLabel } from '../model/lines.ts';
 import { isOpen } from '../model/moment.ts';
-import { Action } from '../shell/dialog.tsx';
+import { Action, Problem } from '../shell/dialog.tsx';
 import { Sign } from '../shell/sign.tsx';
 import { isPhone } from '../shell/theme.ts';
 import { endFault } from './faults.tsx';
-import { addNode, cancelRedeployment } from './operations.tsx';
+import { showLog } from './log.tsx';
+import { addNode, cancelRedeployment, cancelUpdate } from './operations.tsx';
 import type { Player } from './player.ts';
 
 const stepColours: Partial<Record<Step, string>> = { suspected: 'doubt', noticed: 'dead', elected: 'ink' };
@@ -39,7 +41,7 @@ export function HealingCard({ player }: { player: Player }) {
   const isOver = endMs <= timeMs;
   const title = !isOver ? 'Healing' : steps.serving === undefined ? 'Did not replace' : 'Healed';
   const canCancel =
-    !isOver && steps.decided !== undefined && player.allowsActions && player.isFollowing.value;
+    !isOver && steps.decided !== undefined && player.may('cancelRedeployment') && player.isFollowing.value;
   return (
     <div class="card">
       <h2>
@@ -109,6 +111,8 @@ export function UpdateCard({ player }: { player: Player }) {
   if (update === undefined) return <OutdatedCard player={player} />;
   const { finished, total } = progressOf(update);
   const hasFailed = update.state === 'failed';
+  const blamed = update.starting.find((name) => hasFailed && update.message?.includes(` ${name}`));
+  const failed = blamed === undefined ? undefined : machineOf(blamed);
   return (
     <section class="card" aria-label="Rolling update">
       <h2>
@@ -116,7 +120,21 @@ export function UpdateCard({ player }: { player: Player }) {
       </h2>
       <progress aria-label="Updated nodes" value={finished} max={total} style={{ width: '100%' }} />
       <p>{describeProgress(update)}</p>
+      <Problem text={quoteFailure(update.log)} />
+      {update.warnings.map((warning) => (
+        <p key={warning}>{warning}</p>
+      ))}
       {hasFailed && <p>Correct the cause and repeat it, or apply the earlier spec.</p>}
+      <div class="row">
+        {update.state === 'running' && player.may('cancelUpdate') && (
+          <Action onClick={() => cancelUpdate(player)}>Cancel the update</Action>
+        )}
+        {failed && (
+          <Action onClick={() => showLog(player, failed.slot, failed.generation)}>
+            Log of {failed.slot}
+          </Action>
+        )}
+      </div>
     </section>
   );
 }
@@ -149,7 +167,7 @@ export function MissingCard({ player }: { player: Player }) {
     <section class="card" aria-label="Missing nodes">
       <h2>{countOf(missing.length, 'missing node')}</h2>
       <p>The spec declares {shortList(missing)}. A node returns with its disk.</p>
-      {player.allowsActions && (
+      {player.may('addNode') && (
         <div class="row">
           <Action onClick={() => addNode(player, { group: prefixOf(slot), slot })}>Bring {slot} back</Action>
         </div>
@@ -169,7 +187,7 @@ export function ActiveFaults({ player }: { player: Player }) {
           <span>
             {faultLabel(fault)}, {formatDuration(fault.untilMs - timeMs)} left
           </span>
-          {player.allowsActions && player.isFollowing.value && (
+          {player.may('cancelFault') && player.isFollowing.value && (
             <Action onClick={() => endFault(player, fault.id!)}>End it</Action>
           )}
         </li>

@@ -2,8 +2,10 @@
 
 import type { Role } from '@skep/contract/cluster/identity';
 import { isPeerOrProgram } from '@skep/contract/cluster/roles';
+import { quoteFailure } from '@skep/contract/cluster/update-log';
 import { verdictWords } from '@skep/contract/study/command-state';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
+import { changeAt } from '../model/changes.ts';
 import type { Words } from '../model/headline.ts';
 import { isRunning, type NodeMoment } from '../model/moment.ts';
 import { Action, Dialog, show } from '../shell/dialog.tsx';
@@ -41,9 +43,19 @@ export function ClusterView({ player }: { player: Player }) {
   );
 }
 
+/** An update or a change of members explains the state of the nodes, so it comes first. */
+function withChange({ recording, timeMs }: Player, words: Words): Words {
+  const change = changeAt(recording.changes, timeMs.value);
+  if (change === undefined) return words;
+  const [headline, ...background] = words;
+  const { update } = recording;
+  const quote = change.problem && update?.id === change.update ? quoteFailure(update?.log) : undefined;
+  return [`${change.text} ${headline}`, change.problem, quote, ...background];
+}
+
 /** The nodes of a failed run may look well, so a kept cluster leads with its verdict. */
 function wordsOf(player: Player, view: View): Words {
-  const words = view.headlineOf(player);
+  const words = withChange(player, view.headlineOf(player));
   const { judged } = player.recording;
   if (judged === undefined || judged.atMs > player.timeMs.value) return words;
   return [`The run ${verdictWords[judged.data.verdict]}. ${words[0]}`, judged.data.reason];
@@ -98,12 +110,12 @@ function Side({ player, view }: { player: Player; view: View }) {
   }, [node?.slot]);
   return (
     <aside class="side" aria-label="Details and events">
+      <UpdateCard player={player} />
       <div ref={cards} class="cards">
         <view.Card player={player} />
         {node && <NodeCard player={player} node={node} />}
       </div>
       <MissingCard player={player} />
-      <UpdateCard player={player} />
       <ActiveFaults player={player} />
       <Feed player={player} />
     </aside>
@@ -141,7 +153,8 @@ function Toolbar({ player }: { player: Player }) {
   const diagram = showsLeader ? (
     <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>
   ) : null;
-  if (!player.allowsActions) return diagram;
+  // All other actions of the toolbar need the same role as a fault.
+  if (!player.may('injectFault')) return diagram;
   const more = (
     <Dialog title={`Cluster ${cluster}`}>
       <p>Select a node to see the actions for that node.</p>
@@ -195,7 +208,7 @@ export function useKeys(player: Player): void {
       const target = event.target as Element;
       const isTyping = target.closest('dialog, textarea, select, input:not([type=range])');
       if (isTyping || event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
-      const canAct = player.allowsActions;
+      const canAct = player.may('injectFault');
       const actions: Record<string, (() => void) | false> = {
         ' ': !target.closest('button, a') && (() => player.togglePlaying()),
         arrowleft: () => player.step(-1),

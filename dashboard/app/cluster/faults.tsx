@@ -5,7 +5,7 @@ import { ApiError } from '@skep/contract/api/api-error';
 import { currentDisks, describeDisks } from '@skep/contract/cluster/disk-names';
 import { traitsOf } from '@skep/contract/cluster/roles';
 import { roleOf } from '@skep/contract/cluster/slot-names';
-import { isPathFault, isProcessFault } from '@skep/contract/faults/kinds';
+import { isPathFault, isProcessFault, takesDown } from '@skep/contract/faults/kinds';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatDuration } from '../model/format.ts';
@@ -13,6 +13,7 @@ import { attempt, Choice, Dialog, Field, show, tell, type Values } from '../shel
 import { amend } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
 import type { Player } from './player.ts';
+import { Warnings } from './warnings.tsx';
 
 type Kind = Exclude<Fault['kind'], 'stop' | 'move' | 'reset' | 'custom'>;
 
@@ -214,6 +215,7 @@ function FaultDialog({
         </label>
       )}
       {form.fields}
+      {takesDown({ kind }) && <Warnings player={player} slot={slot} />}
     </Dialog>
   );
 }

@@ -1,43 +1,11 @@
-/** The dialogs that show logs, reputations, self-tests and the space-time diagram. */
+/** The dialogs that show reputations, self-tests and the space-time diagram. */
 import type { SelfTestRun } from '@skep/contract';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { formatBytes, formatDuration } from '../model/format.ts';
 import { Dialog, Problem, randomId, show, type Values } from '../shell/dialog.tsx';
 import { usePoll } from '../shell/hooks.ts';
 import { api, isSimulated } from '../shell/session.ts';
 import { Sign } from '../shell/sign.tsx';
 import { Table } from '../shell/table.tsx';
-
-export const showLog = (cluster: string, slot: string, newest: number) =>
-  show(<Log cluster={cluster} slot={slot} newest={newest} />);
-
-function Log({ cluster, slot, newest }: { cluster: string; slot: string; newest: number }) {
-  const [generation, setGeneration] = useState(newest);
-  const load = async () => (await api.nodeLogs({ params: { cluster, slot }, query: { generation } })).text();
-  const { value, error } = usePoll(String(generation), load, 2_000);
-  const ref = useRef<HTMLPreElement>(null);
-  useLayoutEffect(() => ref.current!.scrollTo(0, ref.current!.scrollHeight), [value === undefined]);
-  return (
-    <Dialog title={`Log of ${slot}`} isWide>
-      {newest > 1 && (
-        <label class="field">
-          Machine
-          <input
-            type="number"
-            min="1"
-            max={newest}
-            value={generation}
-            onChange={({ currentTarget }) => setGeneration(currentTarget.valueAsNumber || newest)}
-          />
-        </label>
-      )}
-      <pre ref={ref} class="log" tabIndex={0}>
-        {value ?? 'Loading…'}
-      </pre>
-      <Problem text={error} />
-    </Dialog>
-  );
-}
 
 export const showReputation = (cluster: string, slot: string) =>
   show(<Reputation cluster={cluster} slot={slot} />);

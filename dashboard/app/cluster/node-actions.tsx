@@ -4,7 +4,8 @@ import { traitsOf } from '@skep/contract/cluster/roles';
 import type { NodeMoment } from '../model/moment.ts';
 import { Action } from '../shell/dialog.tsx';
 import { askFault, faultActions, reachesPrograms, refusalOf } from './faults.tsx';
-import { showLog, showReputation } from './inspect.tsx';
+import { showReputation } from './inspect.tsx';
+import { showLog } from './log.tsx';
 import { redeployNode, removeNode, startNode, stopNode } from './operations.tsx';
 import type { Player } from './player.ts';
 
@@ -12,10 +13,11 @@ export function NodeActions({ player, node: { slot, generation } }: { player: Pl
   const { recording } = player;
   const { hasEngine, sharesFiles } = traitsOf(slot);
   const current = player.isFollowing.value ? recording.nodes.get(slot) : undefined;
-  const mayStop = player.allowsActions && current?.role === 'program' && recording.isLasting;
+  const isStoppable = current?.role === 'program' && recording.isLasting;
+  const isDown = current?.stop || ['stopped', 'exited', 'failed'].includes(current?.program?.state ?? '');
   return (
     <div class="row">
-      {player.allowsActions &&
+      {player.may('injectFault') &&
         faultActions
           .filter(([kind]) => hasEngine || reachesPrograms(player, kind))
           .map(([kind, label]) => (
@@ -28,18 +30,15 @@ export function NodeActions({ player, node: { slot, generation } }: { player: Pl
               {label}
             </Action>
           ))}
-      {mayStop && !current.stop && <Action onClick={() => stopNode(player, slot)}>Stop</Action>}
-      {mayStop &&
-        (current.stop || ['stopped', 'exited', 'failed'].includes(current.program?.state ?? '')) && (
-          <Action onClick={() => startNode(player, slot)}>Start</Action>
-        )}
-      {player.allowsActions && (recording.kind.electsLeader || current?.state !== 'serving') && (
-        <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>
+      {isStoppable && !current.stop && player.may('stopNode') && (
+        <Action onClick={() => stopNode(player, slot)}>Stop</Action>
       )}
-      {player.allowsActions && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
-      {recording.kind.hasEngine && (
-        <Action onClick={() => showLog(recording.name, slot, generation)}>Log</Action>
+      {isStoppable && isDown && player.may('startNode') && (
+        <Action onClick={() => startNode(player, slot)}>Start</Action>
       )}
+      {player.may('redeployNode') && <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>}
+      {player.may('removeNode') && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
+      {recording.kind.hasEngine && <Action onClick={() => showLog(player, slot, generation)}>Log</Action>}
       {sharesFiles && <Action onClick={() => showReputation(recording.name, slot)}>Reputation</Action>}
     </div>
   );

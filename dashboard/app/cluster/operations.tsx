@@ -3,10 +3,13 @@
 import type { NewNode } from '@skep/contract';
 import { describeDisks } from '@skep/contract/cluster/disk-names';
 import { OTHERS } from '@skep/contract/cluster/layout';
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import { attempt, Choice, Dialog, Field, show, type Values } from '../shell/dialog.tsx';
 import { amend, visitCluster } from '../shell/route.ts';
 import { api } from '../shell/session.ts';
 import type { Player } from './player.ts';
+import { Warnings } from './warnings.tsx';
 
 type Addition = readonly [label: string, node: NewNode];
 
@@ -35,17 +38,17 @@ export const addNode = ({ recording }: Player, body: NewNode) =>
 function confirmThen(
   player: Player,
   question: { title: string; confirm: string },
-  text: string,
-  act: () => Promise<unknown>,
+  content: ComponentChildren,
+  act: (values: Values) => Promise<unknown>,
 ) {
   player.showActionMoment();
   show(
     <Dialog
       {...question}
       isHarmful
-      onConfirm={() => act().then(() => amend({ t: undefined, node: undefined }))}
+      onConfirm={(values) => act(values).then(() => amend({ t: undefined, node: undefined }))}
     >
-      <p>{text}</p>
+      {content}
     </Dialog>,
   );
 }
@@ -54,7 +57,13 @@ export const removeNode = (player: Player, slot: string) =>
   confirmThen(
     player,
     { title: `Remove ${slot}?`, confirm: 'Remove it' },
-    'It stops, and nothing replaces it. Data that only this node has is lost to the cluster, but the disk of a program stays.',
+    <>
+      <p>
+        It stops, and nothing replaces it. Data that only this node has is lost to the cluster, but the disk
+        of a program stays.
+      </p>
+      <Warnings player={player} slot={slot} />
+    </>,
     () => api.removeNode({ params: { cluster: player.recording.name, slot } }),
   );
 
@@ -62,7 +71,10 @@ export const stopNode = (player: Player, slot: string) =>
   confirmThen(
     player,
     { title: `Stop ${slot}?`, confirm: 'Stop it' },
-    'Its program stops gracefully, and stays down until you start it. Its machine and its disk stay.',
+    <>
+      <p>Its program stops gracefully, and stays down until you start it. Its machine and its disk stay.</p>
+      <Warnings player={player} slot={slot} />
+    </>,
     () => api.stopNode({ params: { cluster: player.recording.name, slot } }),
   );
 
@@ -72,19 +84,54 @@ export const startNode = ({ recording }: Player, slot: string) =>
     return `${slot} is starting.`;
   });
 
-export const redeployNode = (player: Player, slot: string) =>
+/** Does the same as `skep nodes redeploy`, with or without `--force`. */
+export function redeployNode(player: Player, slot: string): void {
+  const cluster = player.recording.name;
   confirmThen(
     player,
     { title: `Redeploy ${slot}?`, confirm: 'Redeploy it' },
-    'Its machine stops, and a new one starts at the same address.',
-    () => api.redeployNode({ params: { cluster: player.recording.name, slot } }),
+    <Redeployment player={player} slot={slot} />,
+    ({ text }) =>
+      text('force')
+        ? api.redeployNode({ params: { cluster, slot } })
+        : api.startUpdate({ params: { cluster }, body: { nodes: slot } }),
+  );
+}
+
+function Redeployment({ player, slot }: { player: Player; slot: string }) {
+  const [isForced, setIsForced] = useState(false);
+  return (
+    <>
+      <p>
+        A rolling update waits until the cluster can spare this node. It then replaces its machine, and checks
+        the new one.
+      </p>
+      <label class="check">
+        <input
+          type="checkbox"
+          name="force"
+          onChange={({ currentTarget }) => setIsForced(currentTarget.checked)}
+        />
+        Replace it at once, even if that loses data (--force)
+      </label>
+      {isForced && <Warnings player={player} slot={slot} />}
+    </>
+  );
+}
+
+export const cancelUpdate = (player: Player) =>
+  confirmThen(
+    player,
+    { title: 'Cancel the rolling update?', confirm: 'Cancel it' },
+    <p>It finishes its open replacements, and starts no more. The updated nodes keep their new version.</p>,
+    () => api.cancelUpdate({ params: { cluster: player.recording.name } }),
   );
 
 export const cancelRedeployment = (player: Player, slot: string, generation: number) =>
   confirmThen(
     player,
     { title: `Cancel the replacement of ${slot}?`, confirm: 'Cancel it' },
-    'The new machine stops. The slot stays empty until you redeploy it.',
+    <p>The new machine stops. The slot stays empty until you redeploy it.</p>,
     () =>
       api.cancelRedeployment({
         params: { cluster: player.recording.name, redeployment: `${slot}@${generation}` },

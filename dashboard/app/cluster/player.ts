@@ -1,8 +1,9 @@
 /** The playhead. It sets the moment for everything on the page. */
 import { computed, effect, signal } from '@preact/signals';
+import type { EndpointName } from '@skep/contract';
 import { type Moment, momentOf } from '../model/moment.ts';
 import { amend, route } from '../shell/route.ts';
-import { isAdmin } from '../shell/session.ts';
+import { mayCall } from '../shell/session.ts';
 import { prefersStillness } from '../shell/theme.ts';
 import { LiveSource, type Source } from './source.ts';
 
@@ -72,9 +73,9 @@ export class Player {
     return this.source.recording;
   }
 
-  /** Whether the user may change the cluster. A change to the cluster of a run would spoil its results. */
-  get allowsActions(): boolean {
-    return this.live !== undefined && isAdmin.value && runOf(this.recording.name) === undefined;
+  /** Whether the user may change the cluster through this endpoint. A change to the cluster of a run would spoil its results. */
+  may(name: EndpointName): boolean {
+    return this.live !== undefined && mayCall(name) && runOf(this.recording.name) === undefined;
   }
 
   /** In a simulated cluster, the user can undo an action by going back in time. */

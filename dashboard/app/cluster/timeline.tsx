@@ -323,7 +323,7 @@ function MetricLines(props: Omit<TracksProps, 'torrent'> & { metric: string; slo
   );
 }
 
-/** A band for each fault and each healing, and a note for each gap in the journal. */
+/** A band for each fault, healing, update and change of members, and a note for each gap in the journal. */
 function Marks({ recording, frame, nowMs }: Omit<TracksProps, 'torrent'>) {
   const bottom = bottomOf(frame);
   const { faults, healings } = recording.story;
@@ -344,6 +344,12 @@ function Marks({ recording, frame, nowMs }: Omit<TracksProps, 'torrent'>) {
         look: 'dead' as const,
         label: `${slot} down`,
       })),
+    ...recording.changes.map(({ subject, outcome, fromMs, untilMs, problem }) => ({
+      fromMs,
+      toMs: Math.min(untilMs, nowMs),
+      look: problem ? ('dead' as const) : ('new' as const),
+      label: `${subject} ${outcome}`,
+    })),
     ...recording.gapsMs.map((ms) => ({
       fromMs: ms,
       toMs: ms,
@@ -368,7 +374,7 @@ function Marks({ recording, frame, nowMs }: Omit<TracksProps, 'torrent'>) {
         <path class="start" d={`M${x} 0V${bottom}`} />
         {row >= 0 && (
           <g transform={`translate(${labelX + 13} ${(frame.height < 90 ? 14 : 21) + 18 * row})`}>
-            <SignPath name={look === 'dead' ? 'dead' : 'cut'} />
+            <SignPath name={look === 'doubt' ? 'cut' : look} />
             <text x="11" y="4.5">
               {label}
             </text>

@@ -26,7 +26,7 @@ export function ClusterFiles({ player }: { player: Player }) {
   const { torrents, torrent } = player.moment.value;
   const cluster = recording.name;
   // A simulated cluster cannot take real files or hand them out.
-  const canAdd = player.allowsActions && !player.isSimulated;
+  const canAdd = player.may('importTorrent') && !player.isSimulated;
 
   async function add(body: TorrentSource) {
     const { infoHash } = await api.importTorrent({ params: { cluster }, body, timeoutMs: Infinity });
@@ -90,7 +90,7 @@ function Selected({ player, torrent }: { player: Player; torrent: RecordedTorren
       <figcaption>{name}</figcaption>
       <div class="row">
         <Action onClick={() => visit({ view: 'cluster', picture: 'pieces' })}>Show the pieces</Action>
-        {player.allowsActions && <Actions player={player} torrent={torrent} />}
+        {player.may('removeTorrent') && <Actions player={player} torrent={torrent} />}
         {magnet && <Action onClick={() => copy(magnet, 'the magnet link')}>Copy magnet link</Action>}
       </div>
       <Problem text={problemOf(player, infoHash)} />

@@ -21,6 +21,7 @@ import { type StatusChange, type Statuses, statusAt, statusesOf } from '@skep/co
 import { isForPeople } from '@skep/contract/events/raw-data';
 import { type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
 import { countWhile, Readings } from '@skep/contract/study/readings';
+import { type ClusterChange, changesOf } from './changes.ts';
 import { isAboutLeader, type Line, linesOf } from './lines.ts';
 import { Series } from './series.ts';
 
@@ -89,7 +90,9 @@ export class Recording {
   /** The statuses from the control API that differed from those of the events. See `setNodes`. */
   readonly #reported = new Map<string, StatusChange[]>();
   #missing: readonly string[] = [];
-  #derived: { story: Story; statuses: Statuses; lines: Line[]; slots: string[] } | undefined;
+  #derived:
+    | { story: Story; statuses: Statuses; lines: Line[]; slots: string[]; changes: ClusterChange[] }
+    | undefined;
 
   constructor(about: { name: string; startMs: number; endMs?: number; spec?: ClusterSpec; run?: string }) {
     this.run = about.run;
@@ -137,6 +140,10 @@ export class Recording {
   /** Oldest first. */
   get lines(): readonly Line[] {
     return this.#derive().lines;
+  }
+
+  get changes(): readonly ClusterChange[] {
+    return this.#derive().changes;
   }
 
   /** All slots that the cluster ever had, by role and number. */
@@ -290,7 +297,7 @@ export class Recording {
       (event) => event.kind !== 'fault' && (this.showsRing || !isAboutLeader(event)),
     );
     const lines = linesOf(shown, story, statuses, nameOf).filter(({ atMs }) => atMs >= this.#firstLineMs);
-    this.#derived = { story, statuses, slots, lines };
+    this.#derived = { story, statuses, slots, lines, changes: changesOf(this.#events) };
     return this.#derived;
   }
 }

@@ -1,8 +1,10 @@
 /** The typed client, and the tokens that it uses. */
 import { computed, effect, signal } from '@preact/signals';
-import type { Fetch, Session } from '@skep/contract';
+import type { EndpointName, Fetch, Session } from '@skep/contract';
 import { ApiError } from '@skep/contract/api/api-error';
-import { besidePage, clientOver } from './client.ts';
+import { hasRole, isTokenRole } from '@skep/contract/api/token-roles';
+import { accessOf, besidePage, clientOver } from './client.ts';
+import { describeIssue } from './issues.ts';
 import { linkSecrets } from './route.ts';
 
 const REQUEST_TIMEOUT_MS = 30_000;
@@ -15,6 +17,13 @@ export const role = computed(() => {
   return session.value === 'simulated' ? 'admin' : 'viewer';
 });
 export const isAdmin = computed(() => role.value === 'admin');
+/** Whether the user's role allows calls of this endpoint. */
+export function mayCall(name: EndpointName): boolean {
+  const access = accessOf(name);
+  return isTokenRole(access) && hasRole(role.value, access);
+}
+/** Since when the server has not answered, by `performance.now`. Every view polls, so its return clears this. */
+export const serverLostAtMs = signal<number | undefined>(undefined);
 /** Whether a command such as `skep run` serves the page. See `CommandSession`. */
 export const isCommand = computed(() => typeof session.value === 'object' && 'isCommand' in session.value);
 /** Whether the page is a playground. There, polling a node would change the run. */
@@ -44,8 +53,17 @@ function fetchWith(tokenOf: () => string | undefined): Fetch {
 const clientWith = (given: string | undefined) => clientOver(fetchWith(() => given));
 let send = fetchWith(() => token);
 
+/** A reverse proxy answers in place of a server that is down. The control API's own errors are JSON. */
+const isFromProxy = ({ status, headers }: Response) =>
+  status >= 502 && !headers.get('content-type')?.includes('json');
+
 export const api = clientOver(async (url, init) => {
-  const response = await send(url, init);
+  const response = await send(url, init).catch((error) => {
+    if (!init.signal?.aborted) serverLostAtMs.value ??= performance.now();
+    throw error;
+  });
+  if (isFromProxy(response)) serverLostAtMs.value ??= performance.now();
+  else serverLostAtMs.value = undefined;
   if (response.status === 401) void resume();
   return response;
 });
@@ -58,8 +76,7 @@ export function messageOf(error: unknown): string {
   if (error instanceof TypeError || error instanceof DOMException)
     return 'The server did not answer. Check that Skep is running.';
   const issues = error instanceof ApiError ? error.problem?.issues : undefined;
-  if (issues)
-    return issues.map(({ path, message }) => `Check ${path.replace('body.', '')}: ${message}`).join('\n');
+  if (issues) return [...new Set(issues.map(describeIssue))].join('\n');
   return error instanceof Error ? error.message : String(error);
 }
 
