@@ -135,7 +135,9 @@ export async function signOut(): Promise<void> {
   // The viewer token goes first, so that no tab falls back on it.
   localStorage.removeItem('skep-viewer');
   await api.signOut({});
-  localStorage.removeItem('skep-session');
+  // The draft of a scenario may have passwords in its `env`.
+  for (const key of Object.keys(localStorage))
+    if (/^skep-(session$|draft:)/.test(key)) localStorage.removeItem(key);
   token = undefined;
   session.value = 'refused';
 }
