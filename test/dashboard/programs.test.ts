@@ -60,9 +60,9 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
   expect(await skep('events')).not.toMatch(RING_WORDS);
   await tab.click('Stop');
   await tab.click('Stop it');
-  await tab.sees('h1', 'app-2 is down by a fault.');
+  await tab.sees('h1', 'app-2 is stopped on request.');
   await tab.click('app-2');
-  await tab.sees('.card', 'An operator has stopped it.');
+  await tab.sees('.card', 'It stays down until someone starts it.');
   await tab.click('Start');
   await tab.sees('h1', 'All 2 programs run.');
   await tab.click('Kill');
