@@ -62,7 +62,7 @@ function Row({ node }: { node: NodeMoment }) {
     () => (
       <button type="button" class="node" aria-pressed={isSelected} onClick={() => toggleSelected(slot)}>
         <Sign name={signOf(node)} />
-        <span>
+        <span title={slot}>
           {slot}
           {generation > 1 && <span class="generation">@{generation}</span>}
         </span>

@@ -92,8 +92,8 @@ export function adviceOn(nodes: readonly NodeMoment[]): string {
   const slotOf = (wanted: StatusName) => nodes.find(({ state }) => state === wanted)?.slot;
   const [stopped, missing] = [slotOf('stopped'), slotOf('missing')];
   return [
-    stopped && `“skep nodes start ${stopped}” starts it again.`,
-    missing && `“skep nodes add ${missing}” brings it back with its disk.`,
+    stopped && `“skep nodes start ${stopped}” starts ${stopped} again.`,
+    missing && `“skep nodes add ${missing}” brings ${missing} back with its disk.`,
   ]
     .filter(Boolean)
     .join(' ');

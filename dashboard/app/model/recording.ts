@@ -277,7 +277,15 @@ export class Recording {
     const statuses = new Map(statusesOf(this.#events, story, this));
     for (const [slot, reported] of this.#reported) {
       const all = [...(statuses.get(slot) ?? []), ...reported].sort((one, other) => one.atMs - other.atMs);
-      statuses.set(slot, all);
+      // A missing node may still be ending. Only its next machine, or the control API, ends that state.
+      const isOverruled = (change: StatusChange) => {
+        const { state, generation } = statusAt(reported, change.atMs) ?? {};
+        return state === 'missing' && generation === change.generation && change.state !== state;
+      };
+      statuses.set(
+        slot,
+        all.filter((change) => !isOverruled(change)),
+      );
     }
     // The events that tell how these nodes started are missing.
     if (this.gapsMs.length > 0)
