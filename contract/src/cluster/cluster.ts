@@ -407,7 +407,7 @@ export const NewNode = z
         'bootstrap node starts to vote once it serves and has the ring’s configuration.',
     ),
     slot: SlotName.optional().describe(
-      'A node of that group that is `missing`. It returns with its disk. By default, the first such node, or else a new name.',
+      'A node of that group that is `missing`. It returns with its disk, unless its group has `members`. By default, the first such node, or else a new name.',
     ),
     force: z
       .boolean()

@@ -1,5 +1,7 @@
 /** Names, sorts and selects disks. This needs no zod, so the dashboard can use it. */
+
 import { shortList } from '../words.ts';
+import { prefixOf } from './slot-names.ts';
 
 /** The fields of a `Disk` that say whose it is. */
 interface DiskNames {
@@ -26,4 +28,12 @@ export function inNodeOrder<D extends DiskNames>(disks: readonly D[]): D[] {
 /** The disks that a node can find by its name. */
 export function currentDisks<D extends { state: string; assignment?: unknown }>(disks: readonly D[]): D[] {
   return disks.filter(({ state, assignment }) => state !== 'deleting' && assignment === undefined);
+}
+
+/** Completes "A missing node returns with …". The group of a removed member would reject its old data. */
+export function diskOnReturn(
+  { groups }: { groups?: Readonly<Record<string, { members?: unknown }>> | undefined },
+  slot: string,
+): string {
+  return groups?.[prefixOf(slot)]?.members ? 'a new disk, because it joins its group again' : 'its disk';
 }

@@ -1,5 +1,6 @@
 /** The right column: where the healing time went, the active faults, and the events in words. */
 
+import { diskOnReturn } from '@skep/contract/cluster/disk-names';
 import { describeParts, describeProgress, progressOf } from '@skep/contract/cluster/revision-words';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
 import { quoteFailure } from '@skep/contract/cluster/update-log';
@@ -166,7 +167,10 @@ export function MissingCard({ player }: { player: Player }) {
   return (
     <section class="card" aria-label="Missing nodes">
       <h2>{countOf(missing.length, 'missing node')}</h2>
-      <p>The spec declares {shortList(missing)}. A node returns with its disk.</p>
+      <p>
+        The spec declares {shortList(missing)}. {slot} would return with{' '}
+        {diskOnReturn(player.recording.spec!, slot)}.
+      </p>
       {player.may('addNode') && (
         <div class="row">
           <Action onClick={() => addNode(player, { group: prefixOf(slot), slot })}>Bring {slot} back</Action>

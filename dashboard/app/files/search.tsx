@@ -65,7 +65,7 @@ export function Search({ player }: { player: Player }) {
       ) : (
         <div class="row">
           <p class="hint">This cluster has no index node, and a search needs one.</p>
-          {player.allowsActions && (
+          {player.may('addNode') && (
             <Action onClick={() => addNode(player, { group: 'index' })}>Add an index node</Action>
           )}
         </div>

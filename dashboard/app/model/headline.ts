@@ -93,7 +93,7 @@ export function adviceOn(nodes: readonly NodeMoment[]): string {
   const [stopped, missing] = [slotOf('stopped'), slotOf('missing')];
   return [
     stopped && `“skep nodes start ${stopped}” starts ${stopped} again.`,
-    missing && `“skep nodes add ${missing}” brings ${missing} back with its disk.`,
+    missing && `“skep nodes add ${missing}” brings ${missing} back.`,
   ]
     .filter(Boolean)
     .join(' ');

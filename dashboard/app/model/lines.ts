@@ -117,7 +117,7 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
     case 'vote-granted':
       return ['ok', `${slot} votes for ${slotOf(data.candidate)} in term ${data.term}.`];
     case 'stop-requested':
-      return ['gone', `An operator stops ${slot}.`];
+      return ['gone', `${slot} is to stay stopped, as an operator has asked.`];
     case 'start-requested':
       return ['new', `An operator starts ${slot}.`];
     case 'node-killed':

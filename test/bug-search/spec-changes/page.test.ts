@@ -129,3 +129,11 @@ it('lets a node serve whose launch was recorded after that', () => {
   });
   expect(momentOf(recording, 9_000, 9_000).nodes).toMatchObject([{ state: 'serving' }]);
 });
+
+it('warns about the quorum as soon as another member is cut off', async () => {
+  const { api, fault } = await start();
+  const warnings = () => api.listWarnings({ params, body: { nodes: ['db-2'] } });
+  expect(await warnings()).toEqual([]);
+  await fault({ kind: 'partition', nodes: ['db-1'], forMs: 60_000 }, 0);
+  expect(await warnings()).toEqual([expect.stringContaining('2 of 3 nodes of db are down')]);
+});

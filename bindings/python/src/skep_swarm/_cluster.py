@@ -165,7 +165,7 @@ class Cluster:
         raise AssertionError("unreachable")
 
     def add_node(self, group: str = "others") -> models.Node:
-        """Adds a slot to a group, or brings a missing one back with its disk. It starts in the background.
+        """Adds a slot to a group, or brings a missing one back. It starts in the background.
 
         The group is `"bootstrap"`, `"index"`, one of the spec, or `"others"` for a plain BitTorrent peer.
         """

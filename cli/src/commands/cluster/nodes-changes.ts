@@ -8,7 +8,7 @@ import { type StopFlags, startNodes, stopNodes } from './nodes-stop.ts';
 
 export function addNodeCommand(perform: Perform): Command {
   return clusterCommand('add')
-    .description('Bring a missing node back with its disk, or else add a new one, and wait until it serves')
+    .description('Bring a missing node back, or else add a new one, and wait until it serves')
     .argument('[node]', 'a node that `skep status` shows as missing (default: the first one)')
     .option(
       '--group <group>',

@@ -178,6 +178,15 @@ function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: Cl
       text: `Cluster ${name} is partly stopped: all nodes of ${groups} are stopped on request.`,
     };
   }
+  // The others fail their checks only after some time.
+  const withoutQuorum = [...Map.groupBy(nodes, ({ group }) => group)].flatMap(([group, own]) =>
+    spec.groups?.[group]?.members && 2 * own.filter(({ stop }) => stop).length >= own.length ? group : [],
+  );
+  if (withoutQuorum.length > 0)
+    return {
+      isWell: false,
+      text: `Cluster ${name} is partly stopped: no majority of ${shortList(withoutQuorum)} runs.`,
+    };
   const remarks = nodes.length === 0 ? ['it has no nodes'] : stopped;
   return { isWell: true, text: `Cluster ${name} is well${remarks.map((each) => `, and ${each}`).join('')}.` };
 }

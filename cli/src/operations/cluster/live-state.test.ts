@@ -1,6 +1,6 @@
 import type { ClusterView, Disk, NodeView } from '@skep/contract';
 import { expect, it } from 'vitest';
-import { describeNewerAmi, describeTroubles, describeUnusedDisks } from './live-state.ts';
+import { describeAbsent, describeNewerAmi, describeTroubles, describeUnusedDisks } from './live-state.ts';
 
 const cluster = { name: 'bees', newerAmi: { id: 'ami-2', slots: ['db-1'] } } as unknown as ClusterView;
 
@@ -39,4 +39,12 @@ it('says that a group has no leader only if all its nodes have answered', () => 
     );
   expect(troublesWith(false, false)).toEqual([expect.stringContaining('No node of db leads')]);
   expect([...troublesWith(false, true), ...troublesWith(false, undefined)]).toEqual([]);
+});
+
+it.each([
+  [{}, 'with its disk'],
+  [{ members: { join: 'join' } }, 'with a new disk'],
+])('says which disk a missing node of the group %j gets', (db, words) => {
+  const cluster = { name: 'lab', nodes: [], missing: ['db-2'], spec: { groups: { db } } };
+  expect(describeAbsent(cluster as never, {})[0]).toContain(words);
 });

@@ -19,6 +19,7 @@ import {
   runsProgram,
   unitOf,
 } from '@skep/contract';
+import { diskOnReturn } from '@skep/contract/cluster/disk-names';
 import { version } from '@skep/contract/versions';
 import { countOf, shortList } from '@skep/contract/words';
 import { formatBytes, formatDuration, formatPercent, printable } from '../../basics/terminal/format.ts';
@@ -94,7 +95,7 @@ export function describeOlderAgents(
 }
 
 /** One sentence for the missing nodes and one for the stopped ones, each with the command that brings them back. */
-export function describeAbsent({ name, nodes, missing = [] }: ClusterView, flags: ApiFlags): string[] {
+export function describeAbsent({ name, nodes, missing = [], spec }: ClusterView, flags: ApiFlags): string[] {
   const command = (verb: string, slot: string) =>
     advisedCommand(['nodes', verb, slot], { ...flags, cluster: name });
   const stopped = nodes.filter(({ stop }) => stop);
@@ -107,7 +108,7 @@ export function describeAbsent({ name, nodes, missing = [] }: ClusterView, flags
   const isSeveral = isWholeGroup && stopped[1] !== undefined && stopped[1].group === stopped[0]!.group;
   return [
     missing[0] &&
-      `Missing: ${shortList(missing)}. \`${command('add', missing[0])}\` brings a node back with its disk.`,
+      `Missing: ${shortList(missing)}. \`${command('add', missing[0])}\` brings a node back with ${diskOnReturn(spec, missing[0])}.`,
     stopped[0] &&
       `Stopped: ${shortList(names)}. \`${command('start', isSeveral ? stopped[0].group : stopped[0].slot)}\` starts ${isSeveral ? 'that group' : 'a node'} again.`,
   ].filter((line) => line !== undefined);

@@ -4,7 +4,13 @@ import type { Context } from '../../basics/context.ts';
 import { warnOfOutage } from './warnings.ts';
 
 const spec = ClusterSpec.parse({ name: 'lab', groups: { db: { count: 3, command: 'db' } } });
-const nodes = ['db-1', 'db-2', 'db-3'].map((slot) => ({ slot, group: 'db', health: 'healthy' }));
+const nodes = ['db-1', 'db-2', 'db-3'].map((slot) => ({
+  slot,
+  group: 'db',
+  state: 'serving',
+  health: 'healthy',
+  program: { state: 'ready' },
+}));
 const oldApi = {
   listWarnings: () => Promise.reject(new ApiError(404, 'Unknown path')),
   getCluster: async () => ({ spec, nodes }),

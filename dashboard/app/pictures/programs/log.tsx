@@ -7,7 +7,7 @@ import { Action } from '../../shell/dialog.tsx';
 
 export const Card: View['Card'] = ({ player }) => {
   const node = player.moment.value.nodes.find(({ slot }) => slot === selected.value);
-  if (node === undefined) return null;
+  if (node === undefined || node.state === 'missing') return null;
   const { slot, generation } = node;
   return (
     <section class="card" aria-label="Log">
