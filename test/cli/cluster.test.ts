@@ -166,7 +166,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect(JSON.parse(logs.stdout.split('\n')[0]!).text).toContain('listening');
       const fault = await run('fault', '{kind: pause, nodes: peer-1, for: 10m}', '--json');
       expect(JSON.parse(fault.stdout)).toMatchObject({ id: '1', state: 'active' });
-      const paused = async () => (await run('status')).stdout.includes('4 serving, 1 silent');
+      const paused = async () => (await run('status')).stdout.includes('4 serving, 1 paused');
       await expect.poll(paused, patiently).toBe(true);
       expect((await run('fault', 'list')).stdout).toMatch(/1 +peer-1 paused +active, 9 min/);
       expect((await run('fault', 'cancel', '1')).stdout).toBe('fault 1 is cancelled\n');
