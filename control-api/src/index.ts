@@ -2,7 +2,6 @@
  * Exports for embedding the control API. Persistent stores and real launchers have their own entry points.
  */
 
-export type { TokenSecrets } from './access/tokens.ts';
 export { ClusterRecord } from './clusters/cluster-record.ts';
 export { Clusters } from './clusters/clusters.ts';
 export { Orders } from './clusters/orders.ts';
@@ -27,4 +26,5 @@ export type { PackStore } from './ports/packs.ts';
 export * from './ports/secret-store.ts';
 export * from './ports/store.ts';
 export type { Studies } from './ports/studies.ts';
+export type { TokenSecrets } from './ports/token-secrets.ts';
 export { MemoryStore } from './stores/memory.ts';

@@ -78,7 +78,7 @@ function layerRules(workspace: string, layers: readonly string[][]): IForbiddenR
 
 const controlApiLayers = [
   ['http'],
-  ['healing', 'seedbox', 'page', 'migrations'],
+  ['access', 'healing', 'seedbox', 'page', 'migrations'],
   ['agents'],
   ['clusters'],
   ['decisions', 'launchers', 'deployment'],

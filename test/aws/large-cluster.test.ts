@@ -57,7 +57,8 @@ it('creates, restarts and deletes a cluster of over 100 nodes, leaving the table
     await until('all to be restarted', restarted, waitOptions);
     expect(launcher.maxAlive).toBe(1);
     await admin.deleteCluster({ params });
-    await until('the table to be empty', async () => (await store.list('')).length === 0, waitOptions);
+    const isEmpty = async () => (await store.list('')).every(({ key }) => key.startsWith('audit/'));
+    await until('the table to have only the audit record', isEmpty, waitOptions);
     expect(await launcher.list()).toEqual([]);
     await api.stop();
   } finally {

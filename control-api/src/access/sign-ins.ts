@@ -6,7 +6,7 @@
 import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { ProblemError } from '../decisions/problem-error.ts';
-import { hashText } from '../http/credentials.ts';
+import { hashText } from './credentials.ts';
 import type { Grant } from './tokens.ts';
 
 const CODE_LIFE_MS = 3_600_000;

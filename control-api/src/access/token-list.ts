@@ -7,6 +7,7 @@
 import { type TokenRole, TokenView, tokenRoles } from '@skep/contract';
 import * as z from 'zod';
 import { ProblemError } from '../decisions/problem-error.ts';
+import type { BuiltInName } from '../ports/token-secrets.ts';
 
 const StoredToken = TokenView.omit({ isExpired: true }).extend({
   hash: z.string(),
@@ -21,8 +22,7 @@ export const TokenList = z.object({
 });
 export type TokenList = z.infer<typeof TokenList>;
 
-export const builtInNames = ['admin', 'viewer'] as const;
-export type BuiltInName = (typeof builtInNames)[number];
+const builtInNames: readonly BuiltInName[] = ['admin', 'viewer'];
 /** The hashes of the values in the outside secrets. */
 export type SecretHashes = Partial<Record<BuiltInName, string>>;
 

@@ -12,10 +12,10 @@ import type { Host, Timer } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { KeyedQueue } from '@skep/host/timing';
 import { ProblemError } from '../decisions/problem-error.ts';
-import { hashText, tokenId, viewerSecret } from '../http/credentials.ts';
 import { type Json, type Store, StoreError, type Write } from '../ports/store.ts';
+import type { BuiltInName, TokenSecrets } from '../ports/token-secrets.ts';
+import { hashText, tokenId, viewerSecret } from './credentials.ts';
 import {
-  type BuiltInName,
   checkExpiry,
   checkNew,
   checkRevocation,
@@ -29,17 +29,6 @@ import {
   withSecrets,
   wouldRevive,
 } from './token-list.ts';
-
-/** The place where the owner of an installation finds the tokens `admin` and `viewer`. */
-export interface TokenSecrets {
-  /** The time between two reads. */
-  readonly refreshMs: number;
-  /** Tells the owner how to give the admin's secret a new value, as in "delete the file X". */
-  readonly remedy: string;
-  read(): Promise<Partial<Record<BuiltInName, string>>>;
-  /** By name. A token that has no such function lives only in the store after its rotation. */
-  readonly write: Partial<Record<BuiltInName, (token: string) => Promise<void>>>;
-}
 
 /** What a valid token allows. Its sign-ins and signed URLs share this object. */
 export interface Grant {

@@ -74,7 +74,8 @@ describe.each(places(7))('a control API that crashes %s step %i of deleting a cl
     await allLaunched();
     await dieAt(step, made, () => admin().deleteCluster({ params }));
     if (step === 1 && !made) await admin().deleteCluster({ params });
-    await world.until(async () => (await world.store.list('')).length === 0);
+    // The audit record outlasts the cluster.
+    await world.until(async () => (await world.store.list('')).every(({ key }) => key.startsWith('audit/')));
     expect(await world.launcher.list()).toEqual([]);
     expect(await admin().listClusters({})).toEqual([]);
   });

@@ -1,7 +1,7 @@
 /** The state and secrets of a deployment on AWS. The control API and the watchdog function share them. */
 import { SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
 import type { Host } from '@skep/host';
-import type { TokenSecrets } from '../access/tokens.ts';
+import type { TokenSecrets } from '../ports/token-secrets.ts';
 import { DynamoDbStore } from '../stores/dynamodb.ts';
 import { createDynamoDbClient } from '../stores/dynamodb-client.ts';
 import { type Identity, identityOf } from './identity.ts';

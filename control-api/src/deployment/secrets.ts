@@ -6,7 +6,7 @@ import {
 } from '@aws-sdk/client-secrets-manager';
 import { jsonOf } from '@skep/contract/unknown-values';
 import * as z from 'zod';
-import type { TokenSecrets } from '../access/tokens.ts';
+import type { TokenSecrets } from '../ports/token-secrets.ts';
 
 const AdminSecret = z.object({ token: z.string().min(32) });
 const IdentitySecret = z.object({ seed: z.string().min(32) });

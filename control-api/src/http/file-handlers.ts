@@ -3,6 +3,7 @@ import { type FileList, type fileEndpoints, hasGroupWith, type TorrentSource } f
 import { HostError } from '@skep/host';
 import { fromBase64, toBase64, toHex } from '@skep/host/bytes';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { equalSecrets } from '../access/credentials.ts';
 import { responseUntilAborted } from '../access/revocable.ts';
 import type { Grant } from '../access/tokens.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
@@ -12,7 +13,6 @@ import { decideChangeTorrent, decideRemoveTorrent } from '../decisions/torrents.
 import { fileResponse, offeredFiles } from '../seedbox/content.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
 import { type ResolvedSource, resolveSource } from '../seedbox/sources.ts';
-import { equalSecrets } from './credentials.ts';
 import type { CallRequest, HandlerComponents, Handlers } from './handler-types.ts';
 import { reportedTorrentView, torrentView } from './views.ts';
 

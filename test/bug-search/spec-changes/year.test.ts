@@ -34,15 +34,16 @@ it('stores as much after a year as after half of it', { tags: ['slow'], timeout:
     await lab.pass(15);
     const rows: Record<string, number> = {};
     for (const { key } of await world.store.list('')) {
-      const kind = key.split('/').slice(0, 3).at(-1)!;
+      const kind = key.startsWith('audit/') ? 'audit' : key.split('/').slice(0, 3).at(-1)!;
       rows[kind] = (rows[kind] ?? 0) + 1;
     }
     sizes.push({ rows, machines: launcher.machines.size });
   }
   // The history of redeployments has a limit of its own, which this pace reaches only on day 201.
   const half = sizes[184]!;
-  expect(sizes[364]).toEqual({ ...half, rows: { ...half.rows, redeployments: 201 } });
-  expect(sizes[274]).toEqual(sizes[364]);
+  // So has the audit record, which gets one entry for each release. See audit.test.ts.
+  const level = (audit: number) => ({ ...half, rows: { ...half.rows, redeployments: 201, audit } });
+  expect([sizes[274], sizes[364]]).toEqual([level(276), level(366)]);
   expect(sizes[364]!.machines).toBe(slots.length * 8);
   expect(await api.listNodes({ params })).toMatchObject(Array(3).fill({ health: 'healthy' }));
   expect([...launcher.volumes.keys()]).toEqual(['vol-1', 'vol-2', 'vol-3']);

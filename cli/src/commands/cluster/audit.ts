@@ -24,7 +24,7 @@ export function auditCommand(perform: Perform): Command {
     .option('-c, --cluster <name>', 'only the requests about this cluster')
     .option('--refused', 'only refused requests')
     .option('--no-refused', 'only accepted requests')
-    .option('--tail <count>', 'number of entries', parseInteger(1, 19_999), 200)
+    .option('--tail <lines>', 'number of entries, each of which is one line', parseInteger(1, 19_999), 200)
     .addHelpText('after', HELP)
     .action((flags: AuditFlags) => perform(flags, (context) => show(context, flags)));
   return withApiOptions(command);

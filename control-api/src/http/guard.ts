@@ -1,16 +1,16 @@
 /** Lets the requests of people through. It checks the role, writes the audit record, and ends a request together with its token. */
 import { type Endpoint, type EndpointName, endpoints, hasRole, type TokenRole } from '@skep/contract';
 import type { Compute } from '@skep/host';
+import type { Audit } from '../access/audit.ts';
+import { describeCall } from '../access/audit-entries.ts';
+import { hashText } from '../access/credentials.ts';
+import { responseUntilAborted, untilAborted } from '../access/revocable.ts';
+import type { SignIns } from '../access/sign-ins.ts';
+import type { Grant, Tokens } from '../access/tokens.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
-import { hashText } from '../http/credentials.ts';
-import type { CallRequest } from '../http/handler-types.ts';
-import { refusalOf } from '../http/problems.ts';
-import type { ParsedRequest } from '../http/requests.ts';
-import type { Audit } from './audit.ts';
-import { describeCall } from './audit-entries.ts';
-import { responseUntilAborted, untilAborted } from './revocable.ts';
-import type { SignIns } from './sign-ins.ts';
-import type { Grant, Tokens } from './tokens.ts';
+import type { CallRequest } from './handler-types.ts';
+import { refusalOf } from './problems.ts';
+import type { ParsedRequest } from './requests.ts';
 
 export interface AccessComponents {
   readonly tokens: Tokens;
