@@ -367,13 +367,14 @@ type Bug = (rows: Partial<Tables>, about: Tables['about']) => void;
 
 function plant({ world: { store } }: Lab, bug: Bug): void {
   const commit = store.commit.bind(store);
-  let about: Tables['about'];
+  let about: Tables['about'] | undefined;
   store.commit = (writes, events) => {
     const rows = Object.fromEntries(
       writes.flatMap((write) => ('put' in write ? [[write.key.split('/')[2], write.put]] : [])),
     );
     about = rows.about ?? about;
-    bug(rows, about);
+    // The entry of the audit record comes before the cluster's first rows.
+    if (about) bug(rows, about);
     return commit(writes, events);
   };
 }
