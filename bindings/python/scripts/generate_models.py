@@ -15,8 +15,8 @@ TARGET = PROJECT / "src/skep_swarm/models.pyi"
 
 # The schemas that the bindings use. The rest of the document is mostly the protocol of the agents.
 ROOTS = """
-    AppliedSpec Cluster ClusterEvent ClusterFile Disk Download FaultView Redeployment RunEvent RunRecord
-    RunSample SearchAnswer Torrent
+    AppliedSpec AuditEntry Cluster ClusterEvent ClusterFile Disk Download FaultView IssuedToken Redeployment
+    RunEvent RunRecord RunSample SearchAnswer Token Torrent
 """.split()
 
 PRINT_DOCUMENT = """

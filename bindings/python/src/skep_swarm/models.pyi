@@ -38,6 +38,43 @@ class AgentVersion(TypedDict):
     """
 
 
+class AuditEntry(TypedDict):
+    atMs: float
+    by: NotRequired[str]
+    """
+    The name of a token, or `stack NAME`. Missing for an unknown token.
+    """
+    action: str
+    """
+    The id of the operation, such as `stopNode`.
+    """
+    cluster: NotRequired[str]
+    target: NotRequired[str]
+    """
+    The node, disk, token or other thing that the request names.
+    """
+    options: NotRequired[str]
+    """
+    Such as `emptyDisk` or `role=viewer`.
+    """
+    command: NotRequired[list[str]]
+    """
+    The command of an `exec`. Only an admin gets it.
+    """
+    path: NotRequired[str]
+    """
+    The path of a copy on the node. Only an admin gets it.
+    """
+    refusal: NotRequired[str]
+    """
+    The code of the problem, if the request has ended in one.
+    """
+    skipped: NotRequired[int]
+    """
+    Earlier refusals of this caller that came too fast for an entry.
+    """
+
+
 class BuiltImage(TypedDict):
     sha256: str
     """
@@ -481,6 +518,25 @@ class InstanceCounters(TypedDict):
     cpuMs: float
     stealMs: float
     exceeded: dict[str, float]
+
+
+class IssuedToken(TypedDict):
+    name: str
+    role: Literal['viewer', 'operator', 'admin']
+    createdAtMs: NotRequired[float]
+    """
+    The time of the creation, or of the last rotation.
+    """
+    createdBy: NotRequired[str]
+    """
+    Missing for the two tokens that the control API begins with.
+    """
+    expiresAtMs: NotRequired[float]
+    isExpired: bool
+    token: str
+    """
+    The secret. No other call returns it.
+    """
 
 
 class KernelFacts(TypedDict):
@@ -1278,6 +1334,21 @@ class StrategyStatus(TypedDict):
     """
     Why the strategy stopped. The node then uses Skep's defaults.
     """
+
+
+class Token(TypedDict):
+    name: str
+    role: Literal['viewer', 'operator', 'admin']
+    createdAtMs: NotRequired[float]
+    """
+    The time of the creation, or of the last rotation.
+    """
+    createdBy: NotRequired[str]
+    """
+    Missing for the two tokens that the control API begins with.
+    """
+    expiresAtMs: NotRequired[float]
+    isExpired: bool
 
 
 class TorrentHolding(TypedDict):
