@@ -5,7 +5,7 @@ import type { NodeView } from './cluster.ts';
 import { type NodeFacts, type NodeStatus, statusOf } from './node-status.ts';
 import { runsProgram } from './roles.ts';
 
-/** What only the control API knows. */
+/** The facts that only the control API has. */
 export interface ViewContext {
   readonly faults: readonly FaultFields[];
   /** A fault has hit the machine, which has not been seen to end. */

@@ -87,7 +87,7 @@ function changesOf(node: NodeHistory, steps: readonly Step[]): StatusChange[] {
   return changes;
 }
 
-/** What the events have told about the program on one machine. */
+/** The state of the program on one machine, according to the events. */
 interface Program {
   readonly generation: number;
   state: NonNullable<NodeFacts['program']>;

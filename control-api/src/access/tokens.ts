@@ -30,7 +30,7 @@ import {
   wouldRevive,
 } from './token-list.ts';
 
-/** What a valid token allows. Its sign-ins and signed URLs share this object. */
+/** The rights of a valid token. Its sign-ins and signed URLs share this object. */
 export interface Grant {
   readonly name: string;
   readonly role: TokenRole;

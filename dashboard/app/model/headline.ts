@@ -87,7 +87,7 @@ function progressWords(
   return `A replacement for ${slot} is starting${isCut ? ', but it is cut off too' : ''}.`;
 }
 
-/** What the reader can do about the first node that is stopped or missing. */
+/** Says how to bring back the first node that is stopped or missing. */
 export function adviceOn(nodes: readonly NodeMoment[]): string {
   const slotOf = (wanted: StatusName) => nodes.find(({ state }) => state === wanted)?.slot;
   const [stopped, missing] = [slotOf('stopped'), slotOf('missing')];
