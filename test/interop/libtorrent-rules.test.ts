@@ -10,10 +10,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { rules } from './libtorrent-rules.ts';
 
 const { compute } = createNodeHost();
-const reference = readFileSync(
-  join(import.meta.dirname, '../../docs/reference/libtorrent-differences.md'),
-  'utf8',
-);
+const reference = readFileSync(join(import.meta.dirname, '../../docs/reference/protocols.md'), 'utf8');
 /** Skep's documented verdict, by input name. */
 const exceptions = new Map(
   [...reference.matchAll(/^\| (`.+`) \| (accepts|rejects|differs) \|/gm)].flatMap(([, names, verdict]) =>
