@@ -26,15 +26,19 @@ const { skep, deploy } = useAccount((opened) => {
 
 /** Synthesizes the guide's backup plan, and returns whether it selects a resource with these tags. */
 function guideSelection(deploymentName: string) {
-  const guide = readFileSync(join(root, 'docs/how-to/restore-a-backup.md'), 'utf8');
-  const snippet = /```ts\nimport \* as backup from 'aws-cdk-lib\/aws-backup';\n(.+?)```/s.exec(guide)![1]!;
-  const stack = new Stack(new App(), deploymentName);
+  const guide = readFileSync(join(root, 'docs/how-to/keep-data.md'), 'utf8');
+  const snippet = /import \* as backup from 'aws-cdk-lib\/aws-backup';\n(.+?)```/s.exec(guide)![1]!;
+  const app = new App();
+  const stack = new Stack(app, deploymentName);
   const cluster = new Cluster(stack, 'Lab', {
     cluster: false,
     image: `registry.example/skep@sha256:${'0'.repeat(64)}`,
   });
-  new Function('backup', 'stack', 'cluster', snippet)(backup, stack, cluster);
-  const [selection] = Object.values(Template.fromStack(stack).findResources('AWS::Backup::BackupSelection'));
+  const addPlan = new Function('backup', 'Stack', 'app', 'stack', 'cluster', `${snippet}return backups;`);
+  const backups: Stack = addPlan(backup, Stack, app, stack, cluster);
+  const [selection] = Object.values(
+    Template.fromStack(backups).findResources('AWS::Backup::BackupSelection'),
+  );
   const { ListOfTags, Resources } = selection!.Properties.BackupSelection;
   expect([ListOfTags.length, Resources]).toEqual([1, undefined]);
   const [{ ConditionKey, ConditionValue }] = ListOfTags;

@@ -9,8 +9,9 @@ import { expect, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { type DiskRunner, patiently } from './kept-data.ts';
 
-const guide = readFileSync(join(import.meta.dirname, '../../docs/how-to/monitor-with-prometheus.md'), 'utf8');
-const [specText, configuration] = guide.match(/(?<=```yaml\n).+?(?=```)/gs) as [string, string];
+const guide = readFileSync(join(import.meta.dirname, '../../docs/how-to/operate-a-cluster.md'), 'utf8');
+const section = guide.split('## Monitor with Prometheus')[1]!;
+const [specText, configuration] = section.match(/(?<=```yaml\n).+?(?=```)/gs) as [string, string];
 
 /** Lets db-4 join the others. etcd takes the last value of an option. */
 const JOIN = `$([ $SKEP_SLOT != db-4 ] || echo --initial-cluster-state existing --initial-cluster ${[1, 2, 3, 4].map((each) => `db-${each}=http://db-${each}:2380`)})`;
