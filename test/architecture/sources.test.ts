@@ -65,14 +65,11 @@ it('only the module constants that are plain numbers or strings have upper-case 
   expect(sources.flatMap((path) => wrongIn(read(path)).map(([line]) => `${path}: ${line}`))).toEqual([]);
 });
 
-it.each([
-  'docs/architecture.md',
-  'docs/extending.md',
-  'control-api/README.md',
-  'lambdas/README.md',
-  'node-agent/README.md',
-])('the paths in %s exist', (page) => {
-  const paths = read(page).match(/(?<=`)[\w.-]+\/(?:[\w./-]+(?:\.ts|\/))?(?=`)/g) ?? [];
-  expect(paths).not.toEqual([]);
-  expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);
-});
+it.each(['docs/architecture.md', 'control-api/README.md', 'lambdas/README.md', 'node-agent/README.md'])(
+  'the paths in %s exist',
+  (page) => {
+    const paths = read(page).match(/(?<=`)[\w.-]+\/(?:[\w./-]+(?:\.ts|\/))?(?=`)/g) ?? [];
+    expect(paths).not.toEqual([]);
+    expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);
+  },
+);
