@@ -1,4 +1,4 @@
-/** Submits the job file of docs/how-to/split-a-study.md to a real Slurm with one node. Needs root. */
+/** Submits the job file of docs/how-to/run-a-study.md to a real Slurm with one node. Needs root. */
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -67,7 +67,7 @@ PartitionName=all Nodes=ALL Default=YES
 
 it('the documented job array gives the same results as one computer', { timeout: 400_000 }, async () => {
   const { root, file, at, skep, read } = studyBench('repeats: 2\nvary: { content.0.seeders: [1, 2] }');
-  const guide = readFileSync(join(import.meta.dirname, '../../docs/how-to/split-a-study.md'), 'utf8');
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/how-to/run-a-study.md'), 'utf8');
   writeFileSync(at('study.sbatch'), /#!\/bin\/sh\n#SBATCH[^`]*/.exec(guide)![0]);
   mkdirSync(at('node_modules/.bin'), { recursive: true });
   symlinkSync(shim, at('node_modules/.bin/skep'));

@@ -70,7 +70,7 @@ timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
     chmodSync(results, 0o777);
     // The lab's image stands in for the documented one, whose build downloads many packages.
     const command = 'command: [node, /skep/command/skep.mjs]\n          workingDir: /results';
-    const job = /apiVersion: batch[^`]*/.exec(readProject('docs/how-to/split-a-study.md'))![0];
+    const job = /apiVersion: batch[^`]*/.exec(readProject('docs/how-to/run-a-study.md'))![0];
     await lab.apply(job.replace('REGISTRY/skep-study', lab.image).replace(/resources: .*/, command));
     await lab.json('run', lab.file, '--jobs', '1', '--out', lab.at('alone'));
     await lab.kubectl('wait', 'job/skep-study', '--for=condition=Complete', '--timeout=200s');
