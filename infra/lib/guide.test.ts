@@ -7,6 +7,7 @@ import { Template } from 'aws-cdk-lib/assertions';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as rds from 'aws-cdk-lib/aws-rds';
+import * as s3 from 'aws-cdk-lib/aws-s3';
 import { Stack } from 'aws-cdk-lib/core';
 import { expect, it } from 'vitest';
 import { newApp } from '../testing/synthesis.ts';
@@ -15,13 +16,13 @@ import { readClusterFile } from './deployment-context.ts';
 import { Network } from './network.ts';
 
 const read = (page: string) => readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8');
-const snippets = [
-  'how-to/use-the-cdk.md',
-  'how-to/let-outsiders-join.md',
-  'reference/aws-constructs.md',
-].flatMap((page) => {
-  return [...read(page).matchAll(/```ts\n(.*?)```/gs)].map(([, code], at) => [at + 1, page, code!] as const);
-});
+const snippets = ['how-to/use-the-cdk.md', 'how-to/control-access.md', 'reference/aws-constructs.md'].flatMap(
+  (page) => {
+    return [...read(page).matchAll(/```ts\n(.*?)```/gs)].map(
+      ([, code], at) => [at + 1, page, code!] as const,
+    );
+  },
+);
 
 /** Writes the guide's store.yaml and its image's folder, and reads that file. It also gets a time, which has a unit only in files. */
 function readStoreFile(name: string) {
@@ -55,6 +56,7 @@ it.each(snippets)('synthesizes snippet %i of %s', { tags: ['slow'] }, (_at, _pag
     MachineImage: ec2.MachineImage,
     ec2,
     rds,
+    s3,
     stack,
     repository,
     client,

@@ -1,12 +1,13 @@
-/** Evaluates the IAM policy in docs/how-to/operate-on-aws.md, with which a colleague opens the tunnel. */
+/** Evaluates the IAM policy in docs/how-to/deploy-on-aws.md, with which a colleague opens the tunnel. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DEPLOYMENT_TAG, MACHINE_TAG } from '../../infra/lib/tags.ts';
 import { ACCOUNT, isAllowed, REGION } from '../../infra/testing/policies.ts';
 
-const text = readFileSync(join(import.meta.dirname, '../../docs/how-to/operate-on-aws.md'), 'utf8');
-const policy = JSON.parse(/```json\n(\{\s+"Version".+?)```/s.exec(text)![1]!);
+const text = readFileSync(join(import.meta.dirname, '../../docs/how-to/deploy-on-aws.md'), 'utf8');
+const section = text.split('### Let a colleague connect')[1]!;
+const policy = JSON.parse(/```json\n(\{\s+"Version".+?)```/s.exec(section)![1]!);
 const may = (action: string, resource: string, context = {}) =>
   isAllowed(`arn:aws:iam::${ACCOUNT}:user/ada`, [{ name: 'colleague', policy }], {
     action,
