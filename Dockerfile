@@ -1,5 +1,5 @@
 # One image for all roles. The command `agent` (the default) runs a node; `control-api` runs the control API.
-# Build it with the command that `skep doctor --runner docker` prints, or see docs/how-to/use-docker.md.
+# Build it with the command that `skep doctor --runner docker` prints, or see docs/how-to/run-a-cluster.md#run-the-nodes-in-docker.
 #
 # The image runs as an unprivileged user (10001) and writes only to /data, so it works with --read-only and
 # --cap-drop ALL. It contains no secrets, configuration or development dependencies.
@@ -49,7 +49,7 @@ FROM ${BASE_IMAGE}
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
     python3 iproute2 nftables iptables ethtool >/dev/null \
   && apt-get clean && rm -rf /var/lib/apt/lists/*
-# `--build-arg CLIENTS=1` adds the other BitTorrent clients. See docs/how-to/compare-clients.md.
+# `--build-arg CLIENTS=1` adds the other BitTorrent clients. See docs/how-to/check-a-client.md#compare-clients.
 ARG CLIENTS=
 RUN [ -z "$CLIENTS" ] || { apt-get update -qq \
   && apt-get install -y -qq --no-install-recommends \

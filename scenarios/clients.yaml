@@ -9,7 +9,7 @@ description: >
 
   Each client reports its own upload, which can include blocks that are still queued.
 
-# The image must contain the clients. See docs/how-to/compare-clients.md.
+# The image must contain the clients. See docs/how-to/check-a-client.md#compare-clients.
 runners: [docker]
 
 vary:

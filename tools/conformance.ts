@@ -1,14 +1,15 @@
 /**
- * `npm run conformance`: checks eight clients, and rewrites the table in docs/results/conformance.md.
+ * `npm run conformance`: checks eight clients, and rewrites their table in docs/results/checks.md.
  * It prints each failure. Read them, and update the page's text by hand.
  */
 import { execSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { cases, explain, type Judged } from '@skep/conformance';
+import { explain, type Judged } from '@skep/conformance';
+import { markdownTable } from './results/pages.ts';
 
 const root = join(import.meta.dirname, '..');
-const page = join(root, 'docs/results/conformance.md');
+const page = join(root, 'docs/results/checks.md');
 const shell = (command: string) => execSync(command, { cwd: root, encoding: 'utf8' }).trim();
 const ANACROLIX =
   'cd $FOLDER && torrent download --seed --no-dht --no-port-forward --no-utp-peers --addr :$PORT "$TORRENT"';
@@ -31,8 +32,8 @@ const clients: readonly { name: string; args: string[]; version?: string }[] = [
   },
 ];
 
-const marks = { passed: '✓', failed: '**fails**', inconclusive: '?', unsupported: '–', skipped: 'skipped' };
-const columns = clients.map(({ name, args, version }) => {
+const verdicts = ['passed', 'failed', 'inconclusive', 'unsupported'];
+const rows = clients.map(({ name, args, version }) => {
   const { stdout } = spawnSync(process.execPath, ['cli/bin/skep.js', 'torrent', 'check', '--json', ...args], {
     cwd: root,
     encoding: 'utf8',
@@ -42,24 +43,15 @@ const columns = clients.map(({ name, args, version }) => {
   if (run.cases === undefined) throw new Error(`${name} could not be checked.`);
   for (const result of run.cases.filter(({ isProblem }) => isProblem))
     console.log(`\n${name}: ${result.id}\n${explain(result).join('\n')}`);
-  const verdicts = run.cases.map(({ verdict }) => marks[verdict]);
-  return [
-    name,
-    '---',
-    version ?? run.client.split(' ')[1],
-    ...verdicts,
-    `${Math.round(run.durationMs / 1_000)} s`,
-  ];
+  const counts = verdicts.map((wanted) => run.cases!.filter(({ verdict }) => verdict === wanted).length);
+  const seconds = Math.round(run.durationMs / 1_000);
+  return [`${name} ${version ?? run.client.split(' ')[1]}`, ...counts.map(String), `${seconds} s`];
 });
 
-const labels = [
-  'Case | Level',
-  '--- | ---',
-  'Version | ',
-  ...cases.map(({ id, level }) => `[${id}](../../conformance/src/cases/${id}.ts) | ${level}`),
-  'Duration of the check | ',
-];
-const table = labels.map((label, row) => `| ${label} | ${columns.map((cells) => cells[row]).join(' | ')} |`);
+const table = markdownTable([
+  ['Client', 'Passed', 'Failed', 'Inconclusive', 'Lacks the feature', 'Duration'],
+  ...rows,
+]);
 const origin = `The data are from commit ${shell('git rev-parse --short=8 HEAD')}, on ${new Date().toISOString().slice(0, 10)}.`;
 const between = /(?<=<!-- Written by npm run conformance\. -->\n)[\s\S]*(?=<!-- End -->)/;
-writeFileSync(page, readFileSync(page, 'utf8').replace(between, `\n${origin}\n\n${table.join('\n')}\n\n`));
+writeFileSync(page, readFileSync(page, 'utf8').replace(between, `\n${origin}\n\n${table}\n\n`));

@@ -236,7 +236,7 @@ function runnerTable(): string {
     ],
     losesDisks: ['Restarts that keep the disk of a BitTorrent node', ({ losesDisks }) => yesIf(!losesDisks)],
     hasVolumes: ['[Disks](../how-to/keep-data.md) of programs that have a fixed size'],
-    hasExtraAddresses: ['[Attackers](attacks.md#identities) with many addresses'],
+    hasExtraAddresses: ['[Attackers](../how-to/use-reputation.md#identities) with many addresses'],
     simulates: ['The policy `eigentrust`, and power cuts for BitTorrent nodes'],
     cutsPower: ['[Power cuts](programs.md#power-cuts) and [full disks](programs.md#full-disks) for programs'],
     spareNetwork: ['[New addresses](programs.md#new-addresses) for programs'],
@@ -247,9 +247,9 @@ function runnerTable(): string {
     captures: ['[Packet captures](../how-to/look-inside-a-node.md#capture-packets)'],
     switchesUsers: ['Another user for a program'],
     placesMachines: ['Instance types and zones'],
-    hasIamRoles: ['[An IAM role](../how-to/give-programs-aws-access.md) for a group of a stack'],
+    hasIamRoles: ['[An IAM role](../how-to/control-access.md#let-programs-call-aws) for a group of a stack'],
     hasServiceAccounts: [
-      '[A service account](../how-to/give-programs-aws-access.md#on-kubernetes) for a group',
+      '[A service account](../how-to/control-access.md#use-a-service-account-on-eks) for a group',
     ],
   };
   const unlisted = allRules.find(({ ability }) => ability && !rows[ability]);

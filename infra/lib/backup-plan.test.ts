@@ -1,4 +1,4 @@
-/** The recipe of docs/how-to/restore-a-backup.md. */
+/** The recipe of docs/how-to/keep-data.md#restore-a-group. */
 import { Template } from 'aws-cdk-lib/assertions';
 import * as backup from 'aws-cdk-lib/aws-backup';
 import { Stack } from 'aws-cdk-lib/core';

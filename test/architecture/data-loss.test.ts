@@ -1,7 +1,7 @@
 /**
  * Only a request deletes a disk, or the end of the rehearsal that has created it. This lists every place that could delete or
  * empty one, so that a new place fails until it passes `approveDataLoss` too.
- * See "How a disk outlives its machine" in docs/architecture.md.
+ * See docs/architecture.md#how-a-disk-outlives-its-machine.
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Follows docs/how-to/run-a-program-on-aws.md with Redis on an emulated new account (see README.md), and then only the commands that Skep prints. */
+/** Follows docs/how-to/deploy-on-aws.md#run-your-program with Redis on an emulated new account (see README.md), and then only the commands that Skep prints. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** The commands of docs/how-to/restore-a-backup.md, with etcd, on an emulated account (see README.md). */
+/** The commands of docs/how-to/keep-data.md#restore-a-group, with etcd, on an emulated account (see README.md). */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {

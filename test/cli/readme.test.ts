@@ -9,8 +9,8 @@ import { parse } from 'yaml';
 const read = (path: string) => readFileSync(join(import.meta.dirname, '../..', path), 'utf8');
 const readme = read('README.md');
 
-it("each variant of the README's ten-line scenario passes", { timeout: 240_000 }, async () => {
-  const scenario = /```yaml\n(name: cut\n.+?)\n```/s.exec(readme)![1]!;
+it("each variant of the tutorial's ten-line scenario passes", { timeout: 240_000 }, async () => {
+  const scenario = /```yaml\n(name: cut\n.+?)\n```/s.exec(read('docs/tutorial.md'))![1]!;
   expect(scenario.split('\n')).toHaveLength(10);
   const folder = mkdtempSync(join(tmpdir(), 'skep-readme-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -47,7 +47,7 @@ it('an update spares the VOLUME of an old machine, until the guide’s steps hav
   expect(await old.apply({ db: { build: 'db', command, minReady: '1s' } })).toMatch(/exit 0$/);
   await expect.poll(() => old.run('status'), patiently).toContain('db-1 has written to /data');
   expect(await run('upgrade', '--image', runner.skepImage)).toMatch(/exit 0$/);
-  expect(await apply(versionOf(2))).toMatch(/has stopped.*Data in a VOLUME.*exit 1$/s);
+  expect(await apply(versionOf(2))).toMatch(/has stopped.*data-in-a-volume.*exit 1$/s);
 
   const guide = readFileSync(new URL('../../docs/how-to/upgrade-skep.md', import.meta.url), 'utf8');
   const [, copy] = /^npx skep exec db-1 '([^']*skep-volumes[^']*)'/m.exec(guide)!;

@@ -1,5 +1,5 @@
 /**
- * `npm run screenshot` simulates the README's scenario, and makes the README's plot and moving picture from it. It
+ * `npm run screenshot` simulates the tutorial's scenario, and makes its plot and the README's moving picture from it. It
  * needs Chromium and ffmpeg. Each frame shows a fixed moment of a replay, so a slow computer gives the same picture.
  */
 
@@ -22,7 +22,7 @@ const scenes = [
   { from: 7, to: 38, speed: 4 },
 ];
 const docs = join(import.meta.dirname, '../../docs');
-const scenario = /```yaml\n(name: cut\n.+?)```/s.exec(readFileSync(join(docs, '../README.md'), 'utf8'))![1]!;
+const scenario = /```yaml\n(name: cut\n.+?)```/s.exec(readFileSync(join(docs, 'tutorial.md'), 'utf8'))![1]!;
 const state = mkdtempSync(join(tmpdir(), 'skep-screenshot-'));
 
 async function skep(...args: string[]): Promise<string> {

@@ -1,5 +1,6 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, globSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { renderReference } from '../../tools/docs.ts';
 
@@ -45,4 +46,24 @@ it('relative links in Markdown files point to existing files and headings', () =
     return links.filter((link) => isBroken(path, link)).map((link) => `${page}: ${link}`);
   });
   expect(broken).toEqual([]);
+});
+
+it('the pages and headings that messages, help texts and comments name exist', () => {
+  const files = ['.', ':!test/compatibility/fixtures', ':!docs/results/data'];
+  const pattern = String.raw`(?<![\w/])(\.\./)*docs/[\w/-]+\.md(#[\w-]+)?`;
+  const grep = ['grep', '--untracked', '--only-matching', '--perl-regexp', '-I', pattern, '--', ...files];
+  const mentions = execFileSync('git', grep, { cwd: root, encoding: 'utf8' }).trim().split('\n');
+  expect(mentions).toContain(
+    'cli/src/commands/cluster/restore.ts:docs/how-to/keep-data.md#carry-a-file-over',
+  );
+  const pathIn = (mention: string) => mention.split(':')[1]!.replaceAll('../', '');
+  expect(mentions.filter((mention) => isBroken(join(root, 'README.md'), pathIn(mention)))).toEqual([]);
+});
+
+it('the pages that the reference of fields and commands names without a folder exist', async () => {
+  const names = globSync('**/*.md', { cwd: join(root, 'docs') }).map((page) => basename(page));
+  // Skep writes these files.
+  const known = [...names, 'finding.md', 'summary.md'];
+  const generated = [...(await renderReference()).values()].join().replace(/\]\(.*?\)/g, '');
+  expect(generated.match(/[\w-]+\.md\b/g)!.filter((name) => !known.includes(name))).toEqual([]);
 });

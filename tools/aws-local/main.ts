@@ -48,7 +48,7 @@ The emulated account is ready. It costs nothing, and "exit" removes it.
 It has the limits of a new account. This command checks them, and prints a deployment that fits:
   npx skep aws deploy tools/aws-local/cluster.yaml --ttl 4h
 
-Then follow docs/how-to/deploy-on-aws.md from "Deploy and connect".
+Then follow docs/how-to/deploy-on-aws.md#deploy-and-connect.
 `;
 
 /** The reason of an abort is the name of a signal. */

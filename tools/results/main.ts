@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util';
 import { messageOf } from '@skep/contract/unknown-values';
 import { currentCommit, readRecord, root, saveData } from './data.ts';
 import { runBenchmark, runScenario } from './measure.ts';
-import { describeStudy, writeBenchmarkPage, writeTopicPages } from './pages.ts';
+import { describeStudy, writeBenchmarkPage, writeResultsPage } from './pages.ts';
 import { classes, commandOf, studies } from './studies.ts';
 
 const namesIn = (wanted: string) =>
@@ -56,10 +56,10 @@ function renew(name: string): string {
     machine: `${availableParallelism()} cores (${cpus()[0]?.model}) with Node ${process.versions.node}`,
     seconds: Math.round((Date.now() - startMs) / 1_000),
     ...findings,
-    ...(results && describeStudy(name, findings, results)),
+    ...(results && describeStudy(name, results)),
   };
   saveData(name, record, table);
-  writeTopicPages();
+  writeResultsPage();
   writeBenchmarkPage();
   return findings.passed ? 'passed' : 'DID NOT PASS';
 }

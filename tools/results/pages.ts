@@ -1,78 +1,33 @@
-/** Writes the pages in docs/results, and the benchmark page. */
-import { writeFileSync } from 'node:fs';
+/** Writes docs/results/README.md with its plots, and the benchmark page. */
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { measuredNames, metricNamed } from '@skep/contract';
-import {
-  analyse,
-  formatEstimate,
-  overviewText,
-  renderCharts,
-  type StudyResults,
-  type StudySummary,
-} from '@skep/experiments';
+import { analyse, renderCharts, type StudyResults, type StudySummary } from '@skep/experiments';
 import { compareRunners, compareWithOthers, runnerStudies } from './comparisons.ts';
 import { type Findings, pagesFolder, readRecord, readTable, root, type StudyRecord } from './data.ts';
 import { type Benchmark, type ScenarioStudy, studies, topics } from './studies.ts';
 
 const NOTICE = '<!-- Written by npm run results. Do not edit. -->';
-const places = {
-  sim: '',
-  process: ' (on processes)',
-  docker: ' (in Docker)',
-  kubernetes: ' (on Kubernetes)',
-};
-const goalOutcomes = { passed: 'met', failed: 'missed', 'not-judged': 'not shown' };
+const places = { sim: '', process: ' on processes', docker: ' in Docker', kubernetes: ' on Kubernetes' };
 
 export function markdownTable([headings = [], ...rows]: readonly string[][]): string {
   return [headings, headings.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
-const wrap = (text: string) => text.trim().replace(/(?=.{111})(.{1,110}) /g, '$1\n');
+const wrap = (text: string, width = 110) =>
+  text.trim().replace(new RegExp(`(?=.{${width + 1}})(.{1,${width}}) `, 'g'), '$1\n');
 const paragraph = (text: string) => wrap(text.replace(/\s+/g, ' '));
 
 function writePage(path: string, blocks: readonly (string | undefined)[]): void {
   writeFileSync(path, `${[...blocks.filter(Boolean), NOTICE].join('\n\n')}\n`);
 }
 
-const originOf = ({ command, commit, date, machine }: StudyRecord, isSimulated: boolean) => [
-  `\`\`\`sh\n${command}\n\`\`\``,
-  `Measured at commit \`${commit}\` on ${date}, ${isSimulated ? 'in the simulator' : `on ${machine}`}.`,
-];
-
-function tableOf(results: StudyResults, { variants, keyMetrics, overview }: StudySummary): string {
-  if (overview !== undefined) return markdownTable(overviewText(overview));
-  const cell = (at: number, metric: (typeof keyMetrics)[number]) =>
-    formatEstimate(variants[at]!.metrics[metric]?.median, metricNamed(metric));
-  const measures = results.variants.map(({ plan }) => measuredNames(plan));
-  if (new Set(measures.map(String)).size > 1) {
-    const rows = variants.flatMap(({ name }, at) =>
-      measures[at]!.map((metric) => [name, metricNamed(metric).label, cell(at, metric)]),
-    );
-    return markdownTable([['Variant', 'Metric', `Median of ${results.repeats} runs`], ...rows]);
-  }
-  return markdownTable([
-    ['Variant', 'Runs', ...keyMetrics.map((metric) => metricNamed(metric).label)],
-    ...variants.map(({ name, runs }, at) => [
-      name,
-      String(runs.planned),
-      ...keyMetrics.map((metric) => cell(at, metric)),
-    ]),
-  ]);
-}
-
-/** Writes the main figure and those that compare groups. Returns their file names. */
-function writeFigures(name: string, results: StudyResults, summary: StudySummary): string[] {
+/** Writes the study's main figure, if it has one. */
+function writeFigure(name: string, results: StudyResults, summary: StudySummary): void {
   const figures = renderCharts(results, summary);
   const metric = summary.keyMetrics[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   const { figure = 'overview' } = studies[name] as ScenarioStudy;
-  const main = [`${figure}.svg`, `${metric}.svg`, ...figures.keys()].find((file) => figures.has(file));
-  return [...figures]
-    .filter(([file]) => file === main || file.startsWith('group-'))
-    .map(([file, svg]) => {
-      const own = file === main ? `${name}.svg` : `${name}-${file}`;
-      writeFileSync(join(pagesFolder, own), svg);
-      return own;
-    });
+  const svg = figures.get(`${figure}.svg`) ?? figures.get(`${metric}.svg`) ?? [...figures.values()][0];
+  if (svg !== undefined) writeFileSync(join(pagesFolder, `${name}.svg`), svg);
 }
 
 /** Returns the names of the lines, such as `drag: 9.1 ms (budget: 8)`, that have a figure above their budget. */
@@ -101,111 +56,91 @@ export function unmetGoalsOf({ goals = [], rows = [], output = '' }: Findings): 
   ].flat();
 }
 
-/** Writes a study's figures, and returns its question and its answer as Markdown. */
-export function describeStudy(
-  name: string,
-  findings: Findings,
-  results: StudyResults,
-): Pick<Findings, 'question' | 'output'> {
+/** Writes a study's figure, and returns its question and the answer for its first metric. */
+export function describeStudy(name: string, results: StudyResults): Pick<Findings, 'question' | 'output'> {
   const summary = analyse(results);
-  const goals = findings.goals?.map(({ expectation, outcome, detail }) =>
-    wrap(`- **${goalOutcomes[outcome]}**: ${expectation}; ${detail}`),
-  );
-  const unmet = summary.expectations
-    .filter(({ outcome }) => outcome !== 'passed')
-    .map(({ expectation, outcome, detail }) => wrap(`- **${outcome}**: ${expectation}; ${detail}`));
-  // The index says once for all studies that few runs give rough intervals.
-  const warnings = summary.warnings.filter((warning) => !warning.includes('--repeats'));
-  const blocks = [
-    wrap(results.variants[0]!.plan.description ?? ''),
-    wrap(`**${[summary.headline, ...unmetGoalsOf(findings)].join(' ')}**`),
-    unmet.join('\n'),
-    wrap(summary.sentence),
-    tableOf(results, summary),
-    ...warnings.map(wrap),
-    ...writeFigures(name, results, summary).map((figure) => `![Plot of the results](${figure})`),
-    goals && 'Goals that the study does not enforce:',
-    goals?.join('\n'),
-  ];
-  return { question: summary.question, output: blocks.filter(Boolean).join('\n\n') };
+  writeFigure(name, results, summary);
+  // The other warnings are about single runs, or about methods that the page explains once.
+  const aboutLoad = summary.warnings.filter((warning) => warning.includes('starved'));
+  return { question: summary.question, output: [summary.sentence.split('\n')[0], ...aboutLoad].join(' ') };
 }
 
-function sectionOf(name: string, { scenario, runner }: ScenarioStudy): (string | undefined)[] {
+const commitOf = ({ commit, machine }: StudyRecord, isSimulated: boolean) =>
+  isSimulated ? `commit \`${commit}\`` : `commit \`${commit}\`, ${machine}`;
+
+/** Links to the scenario, the plot and the runs of a study, followed by its origin. */
+function sourcesOf(name: string): string {
+  const { scenario, runner } = studies[name] as ScenarioStudy;
+  const runs = readTable(name).length;
+  const parts = [
+    `[${name}](../../${scenario})`,
+    ...(existsSync(join(pagesFolder, `${name}.svg`)) ? [`[plot](${name}.svg)`] : []),
+    `${runs > 0 ? `[${runs} runs](data/${name}.csv)` : 'one run'}${places[runner]}`,
+    commitOf(readRecord(name)!, runner === 'sim'),
+  ];
+  return parts.join(', ');
+}
+
+const listItem = (text: string) => `- ${wrap(text, 108).replaceAll('\n', '\n  ')}`;
+
+function itemOf(name: string): string {
   const record = readRecord(name);
-  if (record === undefined) return [`## ${name}`, `Run \`npm run results -- ${name}\` to measure it.`];
-  const [command, origin] = originOf(record, runner === 'sim');
-  const table = readTable(name).length > 0 ? ` and [runs](data/${name}.csv)` : '';
-  return [
-    `## ${record.question}${places[runner]}`,
-    record.output,
-    command,
-    wrap(`${origin} See the [scenario](../../${scenario})${table}.`),
-  ];
+  if (record === undefined) return listItem(`Run \`npm run results -- ${name}\` to measure ${name}.`);
+  const failure = record.passed ? [] : ['**The study has not passed.**'];
+  const answer = [...failure, record.output, ...unmetGoalsOf(record)].join(' ');
+  return listItem(`**${record.question}** ${answer} (${sourcesOf(name)})`);
 }
 
-function benchmarkSection(name: string, study: Benchmark, heading = name): (string | undefined)[] {
+function benchmarkSection(name: string, study: Benchmark): (string | undefined)[] {
   const record = readRecord(name);
   const text = paragraph(study.text);
-  if (record === undefined)
-    return [`## ${heading}`, text, `Run \`npm run results -- ${name}\` to measure it.`];
-  const origin = originOf(record, study.class === 'simulated');
-  return [`## ${heading}`, text, record.output, ...unmetGoalsOf(record).map(wrap), ...origin];
+  if (record === undefined) return [`## ${name}`, text, `Run \`npm run results -- ${name}\` to measure it.`];
+  const place = study.class === 'simulated' ? 'in the simulator' : `on ${record.machine}`;
+  return [
+    `## ${name}`,
+    text,
+    record.output,
+    ...unmetGoalsOf(record).map((sentence) => wrap(sentence)),
+    `\`\`\`sh\n${record.command}\n\`\`\``,
+    `Measured at commit \`${record.commit}\` on ${record.date}, ${place}.`,
+  ];
 }
 
 /** The studies of this topic run the same scenario, so they share one table. */
 function runnersSection(): string[] {
   const { table, conclusion } = compareRunners();
-  const origins = Object.entries(runnerStudies).flatMap(([name, runner]) => {
-    const [command, origin] = originOf(readRecord(name)!, studies[name]!.class === 'simulated');
-    return [
-      wrap(`**${runner}.** ${origin} See the [runs](data/${name}.csv) and their [plot](${name}.svg).`),
-      command!,
-    ];
-  });
   return [
-    paragraph(`Can you trust a result from the simulator? We ran [one scenario](../../scenarios/fidelity.yaml) on three
-      runners. Three leeches download a file while the ring's leader crashes or freezes, or while the links lose 5 % of
+    paragraph(`Three leeches download a file while the ring's leader crashes or freezes, or while the links lose 5 % of
       their packets. The table has the medians, with 95 % intervals in brackets.`),
     markdownTable(table),
-    '## Conclusion',
-    paragraph(`**${conclusion}**`),
-    paragraph(`So use the simulator where the rate of a link or a timeout sets the time. Measure on your real runner where
-      the time depends on starting or stopping a machine, because the simulator only assumes those times.`),
-    paragraph(`This check has limits. All three runners modelled the links in software, so it says nothing about real TCP
-      under loss. For that, use \`cluster.shaping: kernel\`. To check your own scenario, run \`skep study fidelity\`.`),
-    '## The data',
-    ...origins,
+    paragraph(`**${conclusion}** So measure on your real runner where a time depends on starting or stopping a machine.
+      All three runners modelled the links in software. To check your own scenario, run \`skep study fidelity\`.`),
+    Object.keys(runnerStudies)
+      .map((name) => listItem(sourcesOf(name)))
+      .join('\n'),
   ];
 }
 
-function sectionsOf(topic: string): (string | undefined)[] {
+function sectionOf(topic: string): string[] {
   if (topic === 'runners') return runnersSection();
-  return Object.entries(studies).flatMap(([name, study]) => {
-    if ('topic' in study) return study.topic === topic ? sectionOf(name, study) : [];
-    return study.section?.topic === topic ? benchmarkSection(name, study, study.section.heading) : [];
-  });
+  const names = Object.entries(studies).flatMap(([name, study]) =>
+    'topic' in study && study.topic === topic ? name : [],
+  );
+  return [names.map(itemOf).join('\n')];
 }
 
-/** Writes a page for each topic, and their index. */
-export function writeTopicPages(): void {
-  for (const [topic, title] of Object.entries(topics))
-    writePage(join(pagesFolder, `${topic}.md`), [`# ${title}`, ...sectionsOf(topic)]);
-  // The last two pages have the output of `npm run bench -- verdicts` and of `npm run conformance`.
-  const pages = Object.entries({
-    ...topics,
-    verdicts: 'How often a verdict is wrong',
-    conformance: 'Eight BitTorrent clients under `skep torrent check`',
-  });
+export function writeResultsPage(): void {
   writePage(join(pagesFolder, 'README.md'), [
     '# Results',
-    wrap(
-      'Each study answers one question, and names its command and the commit of its data. A run passes if it meets the ' +
-        "expectations in the study's scenario. The tables show medians over the runs, with " +
-        '[95 % intervals](../explanation/statistics.md) in brackets. With fewer than ten runs, the intervals are rough. ' +
-        'The [report](../report/README.md) and the [benchmark page](../../tools/bench/RESULTS.md) use the same data.',
-    ),
-    pages.map(([topic, title]) => `- [${title}](${topic}.md)`).join('\n'),
-    '`npm run results -- --help` explains how to measure them again.',
+    paragraph(`Each study below answers one question. Its scenario explains the setup, its plot compares the variants, and
+      its table of runs has all metrics. The [report](../report/README.md) says what the results mean. Other pages
+      [compare Skep's speed with other programs](../../tools/bench/RESULTS.md), and [test its checks](checks.md).`),
+    paragraph(`Unless it says otherwise, a study has met the expectations in its scenario, which include any published figure that it
+      tests. The figures are medians over the runs. With fewer than ten runs, their
+      [intervals](../how-to/run-a-study.md#what-the-intervals-mean) are rough. A study has run in the
+      [simulator](../explanation/simulation.md), which only models TCP, unless it names a runner. To repeat one, run
+      \`npm run results -- NAME\`. For its full report, run its scenario with \`npx skep run\`.`),
+    ...Object.entries(topics).flatMap(([topic, title]) => [`## ${title}`, ...sectionOf(topic)]),
   ]);
 }
 

@@ -4,7 +4,7 @@ import type { VariantExpectation } from '@skep/contract';
 /** Only `simulated` gives the same results on a busy computer. */
 export const classes = ['simulated', 'real', 'benchmarks'] as const;
 
-/** The pages in docs/results, each with its title. */
+/** The sections of docs/results/README.md, each with its title. */
 export const topics = {
   speed: 'The speed of a swarm',
   departures: 'Peers that leave or fail',
@@ -39,8 +39,6 @@ export interface Benchmark {
   readonly args: readonly string[];
   /** Explains the figures on the benchmark page. It must not contain a measurement. */
   readonly text: string;
-  /** Also shows the benchmark among the studies of a topic. */
-  readonly section?: { readonly topic: Topic; readonly heading: string };
 }
 
 export type Study = ScenarioStudy | Benchmark;
@@ -80,7 +78,6 @@ export const studies: Readonly<Record<string, Study>> = {
   gossipsub: real('programs', 'examples/gossipsub/scenario.yaml', 'process', { figure: 'messages' }),
   nodes: {
     class: 'benchmarks',
-    section: { topic: 'programs', heading: 'What a node costs' },
     args: ['--json'],
     text: `Skep's process runner and Mininet each start nodes that only sleep, once per size and as root. The memory is the
       proportional set size of the tool's processes, without the kernel's own memory. Skep's nodes have agents, traffic

@@ -1,4 +1,4 @@
-/** The images that Skep builds for groups with `build`. See "Build an image" in docs/reference/programs.md. */
+/** The images that Skep builds for groups with `build`. See docs/reference/programs.md#build-an-image. */
 
 import * as z from 'zod';
 import { Sha256 } from './identity.ts';

@@ -6,7 +6,7 @@
  * - An earlier control API would ignore the field, and run the cluster without it. So its first use raises the cluster's
  *   *format*, which makes that control API refuse the store.
  *
- * docs/explanation/stored-formats.md has the rules.
+ * docs/explanation/control-api.md#stored-formats has the rules.
  */
 
 interface AddedField {

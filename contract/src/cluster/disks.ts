@@ -146,7 +146,7 @@ export function isNearlyFull(usage: DiskUsage | undefined): boolean {
 export function describeMisplacedData(slot: string, imageVolume: string): string {
   return (
     `${slot} has written to ${imageVolume}, a VOLUME of its image. Skep 0.1.0 has started its machine, so that folder is not on the disk, ` +
-    'and a new machine or image would lose it. Move it as in "Data in a VOLUME" of docs/how-to/upgrade-skep.md.'
+    'and a new machine or image would lose it. Move it as in docs/how-to/upgrade-skep.md#data-in-a-volume.'
   );
 }
 

@@ -1,4 +1,4 @@
-/** The IAM role of a group, and its temporary credentials. See docs/how-to/give-programs-aws-access.md. */
+/** The IAM role of a group, and its temporary credentials. See docs/how-to/control-access.md#let-programs-call-aws. */
 import * as z from 'zod';
 
 /** The loopback port at which an agent serves the credentials to its program. It lies beside `RELAY_PORT`. */

@@ -1,4 +1,4 @@
-/** A run on a lasting cluster. See docs/how-to/test-a-deployed-cluster.md. */
+/** A run on a lasting cluster. See docs/how-to/rehearse-a-release.md#test-a-deployed-cluster. */
 import * as z from 'zod';
 import { ClusterName } from './identity.ts';
 

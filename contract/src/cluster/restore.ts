@@ -1,4 +1,4 @@
-/** A restore gives nodes other disks, on AWS and Kubernetes. See docs/how-to/restore-a-backup.md. */
+/** A restore gives nodes other disks, on AWS and Kubernetes. See docs/how-to/keep-data.md#restore-a-group. */
 import * as z from 'zod';
 import { Disk } from './disks.ts';
 import { Address, ClusterName, ClusterUid, SlotName } from './identity.ts';

@@ -1,4 +1,4 @@
-/** The secrets of programs. A spec has only their names. See docs/how-to/give-nodes-secrets.md. */
+/** The secrets of programs. A spec has only their names. See docs/how-to/control-access.md#give-nodes-secrets. */
 
 import type { Compute } from '@skep/host';
 import * as z from 'zod';

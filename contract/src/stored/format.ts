@@ -1,6 +1,6 @@
 /**
  * The one way to read what Skep has stored: find its version, apply the migrations in order, and validate the
- * result. docs/explanation/stored-formats.md has the rules for changing a format.
+ * result. docs/explanation/control-api.md#stored-formats has the rules for changing a format.
  */
 import type * as z from 'zod';
 import { jsonOf } from '../unknown-values.ts';

@@ -1,4 +1,4 @@
-/** The field `messages` of a scenario, and its results. docs/reference/messages.md has the rules. */
+/** The field `messages` of a scenario, and its results. docs/how-to/measure-a-swarm.md has the rules. */
 import * as z from 'zod';
 
 /** The time that a swarm has to recover from its last fault, if the scenario has no `recovery`. */

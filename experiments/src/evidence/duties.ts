@@ -1,4 +1,4 @@
-/** What a node owes in each stage of its life in a run. See "Who owes evidence?" in docs/reference/verdicts.md. */
+/** What a node owes in each stage of its life in a run. See docs/reference/verdicts.md#who-owes-evidence. */
 
 interface Duties {
   /** It must answer the final reads of the workload, and pass the checks at the end. */

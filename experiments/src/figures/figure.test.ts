@@ -1,4 +1,4 @@
-/** The rules for windows in docs/reference/observations.md. The times are in seconds. */
+/** The rules for windows in docs/reference/metrics.md#observations. The times are in seconds. */
 import type { RunMetricName } from '@skep/contract';
 import { type NodeHistory, OBSERVATION_SCALE, parseMetric, type TimeWindow } from '@skep/contract';
 import { parse } from 'csv-parse/sync';

@@ -1,6 +1,6 @@
 /**
  * A run fails only if the program is to blame. This file finds the failures that a disturbance can explain. See
- * "Was the run disturbed?" in docs/reference/verdicts.md.
+ * docs/reference/verdicts.md#was-the-run-disturbed.
  */
 import type { ExpectationOutcome, RunRecord } from '@skep/contract';
 import { describeSpan, joinTimes, type Slowdown } from '../evidence/disturbances.ts';

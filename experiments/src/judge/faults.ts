@@ -1,4 +1,4 @@
-/** What follows if a fault had no effect. See "Did a fault happen?" in docs/reference/verdicts.md. */
+/** What follows if a fault had no effect. See docs/reference/verdicts.md#did-a-fault-happen. */
 import type { Miss } from './assessment.ts';
 import type { Judge, RunEvidence } from './judge.ts';
 

@@ -1,6 +1,6 @@
 /**
  * Load slows all nodes of a computer down. So it cannot explain why one node does nothing for long, while its peers work. See
- * "Was the run disturbed?" in docs/reference/verdicts.md.
+ * docs/reference/verdicts.md#was-the-run-disturbed.
  */
 import { type ExpectationOutcome, formatMetric, prefixOf, type TimeWindow } from '@skep/contract';
 import { named } from '../basics/node-names.ts';

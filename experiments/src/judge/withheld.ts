@@ -1,6 +1,6 @@
 /**
  * Finds the failures for which the scenario has made the evidence impossible. The program is not to blame for those. See
- * "Who caused a failure?" in docs/reference/verdicts.md.
+ * docs/reference/verdicts.md#who-caused-a-failure.
  */
 import { parseMetric, type Reason } from '@skep/contract';
 import type { NodeEvidence } from '../evidence/nodes.ts';

@@ -31,7 +31,7 @@ export interface RunSize {
   readonly resultBytes: number;
 }
 
-// These values come from the measurements in docs/reference/study.md.
+// Rough values. The estimates that use them can be wrong by a factor of two.
 const TIMES_BOUND = 1.1;
 const SETTLE_MS = 4_000;
 /** A rolling update restarts a program, and then watches it. */

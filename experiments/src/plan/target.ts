@@ -1,4 +1,4 @@
-/** Plans a run on a lasting cluster. See docs/how-to/test-a-deployed-cluster.md. */
+/** Plans a run on a lasting cluster. See docs/how-to/rehearse-a-release.md#test-a-deployed-cluster. */
 
 import {
   type ClusterView,

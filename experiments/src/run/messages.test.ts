@@ -1,4 +1,4 @@
-/** The rules of docs/reference/messages.md, one row each. The times are in seconds. */
+/** The rules of docs/how-to/measure-a-swarm.md, one row each. The times are in seconds. */
 import type { JournalEvent, MessagesPlan, RunRecord, ScenarioPlan } from '@skep/contract';
 import { formatEntry, type MessageEntry } from '@skep/contract/study/entry-log';
 import { describe, expect, it } from 'vitest';

@@ -5,7 +5,7 @@
  *                  └──────────┴──▶ cut-short, if the limit comes before the program has had its time
  *
  * The judges need the phase, and the last phases need their answers. So each sample gives two inputs: `sampled` before the run
- * asks the judges, and `judged` after that. See "The phases of a run" in docs/reference/verdicts.md.
+ * asks the judges, and `judged` after that. See docs/reference/verdicts.md#the-phases-of-a-run.
  */
 import { hasPrograms, isCheck, recoveryOf, type ScenarioPlan } from '@skep/contract';
 

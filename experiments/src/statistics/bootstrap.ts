@@ -1,6 +1,6 @@
 /**
  * Quantiles and differences with 95 % bootstrap intervals. Every value must come from a different run.
- * `Infinity` stands for a time that had not ended when its run did. See docs/explanation/statistics.md.
+ * `Infinity` stands for a time that had not ended when its run did. See docs/how-to/run-a-study.md#what-the-intervals-mean.
  */
 import { RandomStream } from '@skep/host';
 import { interpolate, quantile } from '../basics/quantiles.ts';

@@ -1,4 +1,4 @@
-/** Finds the metrics that became better or worse between two studies. See docs/explanation/statistics.md. */
+/** Finds the metrics that became better or worse between two studies. See docs/how-to/run-a-study.md#what-the-intervals-mean. */
 import {
   formatMetric,
   isOwnMetric,

@@ -1,4 +1,4 @@
-/** Reputation decides which peers get a node's upload first. See docs/explanation/reputation.md. */
+/** Reputation decides which peers get a node's upload first. See docs/how-to/use-reputation.md#the-rule. */
 export type { Ban } from './bans.ts';
 export * from './credit-message.ts';
 export type { Account } from './ledger.ts';

@@ -1,4 +1,4 @@
-/** One node's opinion of its peers, shared by all of its torrents. See docs/explanation/reputation.md. */
+/** One node's opinion of its peers, shared by all of its torrents. See docs/how-to/use-reputation.md#the-rule. */
 import { type Address, addressFamily, type Clock } from '@skep/host';
 import { type Ban, Bans } from './bans.ts';
 import { type Credit, MAX_CREDIT_WEIGHT, MAX_CREDITS } from './credit-message.ts';

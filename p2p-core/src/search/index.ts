@@ -1,4 +1,4 @@
-/** Search for torrents by name. See docs/explanation/index.md. SQLite loads only when a store opens. */
+/** Search for torrents by name. See docs/how-to/search.md#how-the-index-works. SQLite loads only when a store opens. */
 export { type Announcer, startAnnouncer } from './announcer.ts';
 export { type CrawlOptions, type CrawlResult, crawlDht } from './crawler.ts';
 export { IndexError, type IndexErrorCode } from './errors.ts';

@@ -14,7 +14,7 @@ import type { FileFilter } from './storage/selection.ts';
 import type { BlockPolicy } from './upload/block-policy.ts';
 import type { ChokePolicy } from './upload/choke-policy.ts';
 
-/** The decisions of the scheduler. See docs/explanation/scheduler.md. */
+/** The decisions of the scheduler. See docs/explanation/engine.md#the-scheduler. */
 export interface Policies {
   /** Chooses the next piece to download. @default defaultPiecePolicy */
   readonly piecePolicy?: PiecePolicy;

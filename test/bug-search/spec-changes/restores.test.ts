@@ -1,4 +1,4 @@
-/** The rules of docs/how-to/restore-a-backup.md that the control API decides, each with its smallest example. */
+/** The rules of docs/how-to/keep-data.md#restore-a-group that the control API decides, each with its smallest example. */
 import type { NewRestore } from '@skep/contract';
 import { EndUnconfirmed, type Launcher } from '@skep/control-api';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,4 +1,4 @@
-/** Whole runs on a lasting cluster. See docs/how-to/test-a-deployed-cluster.md. */
+/** Whole runs on a lasting cluster. See docs/how-to/rehearse-a-release.md#test-a-deployed-cluster. */
 import type { RunRecord } from '@skep/contract';
 import { ScenarioError } from '@skep/experiments';
 import * as fc from 'fast-check';

@@ -38,7 +38,7 @@ const REQUEST_MS = 300_000;
 
 const FORGOTTEN =
   'Each restored program has forgotten what it has signed or acknowledged since its backup. If it keeps a record of that, as a validator does, ' +
-  'copy the record back before the start: see docs/how-to/restore-a-backup.md#carry-a-file-over.';
+  'copy the record back before the start: see docs/how-to/keep-data.md#carry-a-file-over.';
 
 const RESTORE_HELP = `
 Without --backup, each node gets its newest snapshot. The old disks stay. The programs stay stopped until

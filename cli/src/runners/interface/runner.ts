@@ -45,7 +45,7 @@ export interface Runner {
 
 /** Runs scenarios for `skep run` and `skep hunt`. The caller saves the data that its listener receives. */
 export interface Runs {
-  /** Predicts the cost of one run among `jobs` that go at once. docs/reference/study.md explains the estimates. */
+  /** Predicts the cost of one run among `jobs` that go at once. docs/how-to/run-a-study.md explains the estimates. */
   estimate(size: RunSize, jobs?: number): RunEstimate;
   /** Performs a single run. */
   run: RunWorker['run'];

@@ -1,6 +1,6 @@
 /**
  * An expectation with a fixed time relies on the times of the timeline. If Skep was late, neither a pass nor a failure may say
- * anything about the program. See "Late actions" in docs/reference/verdicts.md.
+ * anything about the program. See docs/reference/verdicts.md#late-actions.
  */
 import {
   type ActionRecord,

@@ -1,4 +1,4 @@
-/** Says from when a node that starts or joins counts for an expectation. See "Who owes evidence?" in docs/reference/verdicts.md. */
+/** Says from when a node that starts or joins counts for an expectation. See docs/reference/verdicts.md#who-owes-evidence. */
 import { isPresent, type Reading } from '../../evidence/nodes.ts';
 import { valueIn } from '../../figures/current-values.ts';
 import { sampledFigure } from '../../figures/figure.ts';

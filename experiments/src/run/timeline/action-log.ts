@@ -1,4 +1,4 @@
-/** Compares the planned time of each action with its real time. See "Late actions" in docs/reference/verdicts.md. */
+/** Compares the planned time of each action with its real time. See docs/reference/verdicts.md#late-actions. */
 import type { ActionRecord } from '@skep/contract';
 import type { FaultLog, LoggedFault } from '../../evidence/fault-log.ts';
 

@@ -1,4 +1,4 @@
-/** The choice of the next piece to download. See docs/explanation/scheduler.md. */
+/** The choice of the next piece to download. See docs/explanation/engine.md#the-scheduler. */
 
 /**
  * What a node knows when a peer can take more requests. Pieces are named by their index. The lists contain only

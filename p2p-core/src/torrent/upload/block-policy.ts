@@ -1,4 +1,4 @@
-/** The choice of the next block to send, and of the pieces that a seed suggests. See docs/explanation/scheduler.md. */
+/** The choice of the next block to send, and of the pieces that a seed suggests. See docs/explanation/engine.md#the-scheduler. */
 import type { ChokePeer } from './choke-policy.ts';
 
 /** The oldest request of a peer that we can send to now. */

@@ -1,4 +1,4 @@
-/** The choice of the peers to upload to. See docs/explanation/scheduler.md. */
+/** The choice of the peers to upload to. See docs/explanation/engine.md#the-scheduler. */
 
 /** A peer that wants our data. The object stays the same for a whole connection, so it can be the key of a map. */
 export interface ChokePeer {
