@@ -59,11 +59,11 @@ function newState() {
 
 /** Puts a copy of this build where npm would install it, with another version. Returns its folder. */
 async function install(project: string, asVersion: string): Promise<string> {
-  const folder = join(project, 'node_modules/skep');
-  rmSync(folder, { recursive: true, force: true });
+  const folder = join(project, 'node_modules/skep/dist/package');
+  rmSync(join(project, 'node_modules'), { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   cpSync(await currentBuild(), folder, { recursive: true });
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  symlinkSync(join(root, 'node_modules'), join(project, 'node_modules/skep/node_modules'));
   for (const name of readdirSync(folder).filter((each) => /\.[cm]js$/.test(each))) {
     const code = readFileSync(join(folder, name), 'utf8');
     writeFileSync(

@@ -39,11 +39,11 @@ export function ownBuild(directory: string): string {
   if (!existsSync(copy)) {
     mkdirSync(copiesIn(directory), { recursive: true, mode: 0o700 });
     const draft = mkdtempSync(`${copy}.`);
-    const dependencies = join(original, 'node_modules');
-    cpSync(original, join(draft, 'skep'), { recursive: true, filter: (path) => path !== dependencies });
-    // Node looks for the packages that a build does not contain in these two folders.
-    symlinkSync(dependencies, join(draft, 'skep/node_modules'));
-    symlinkSync(dirname(original), join(draft, 'node_modules'));
+    cpSync(original, join(draft, 'skep'), { recursive: true });
+    // The build is the folder dist/package of its package. npm puts the dependencies inside that package, or beside it.
+    const ownPackage = join(original, '../..');
+    symlinkSync(join(ownPackage, 'node_modules'), join(draft, 'skep/node_modules'));
+    symlinkSync(dirname(ownPackage), join(draft, 'node_modules'));
     renameSync(draft, copy);
   }
   return join(copy, 'skep');
