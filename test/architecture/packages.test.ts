@@ -35,7 +35,7 @@ it('a release accepts only the tag of the version that all files state', () => {
 });
 
 it('each install script is allowed or denied, and none is telemetry', () => {
-  const withScripts = locked.filter(([, { hasInstallScript }]) => hasInstallScript);
+  const withScripts = locked.filter(([path, { hasInstallScript }]) => path !== '' && hasInstallScript);
   const names = withScripts.map(([path]) => path.split('node_modules/').at(-1));
   expect(new Set(names)).toEqual(new Set(Object.keys(allowScripts)));
   expect(names).not.toContain('@scarf/scarf');

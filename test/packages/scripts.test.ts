@@ -12,7 +12,7 @@ function expectSuccess(program: string, args: string[]): void {
 it('ShellCheck accepts every .sh file in the sources', () => {
   const files = globSync('*/src/**/*.sh', { cwd: root });
   expect(files).not.toEqual([]);
-  expectSuccess('shellcheck', files);
+  expectSuccess('shellcheck', [...files, 'tools/install-from-git']);
 });
 
 // These tools find the files themselves, and skip those that Git ignores.

@@ -1,6 +1,6 @@
 /**
  * Packs the four packages, installs the tarballs into an empty project, and uses them with plain Node.
- * Third-party dependencies come from npm's cache, or from the registry if they are not cached.
+ * The last test installs the repository from its git URL. Third-party dependencies come from npm's cache, or from the registry if they are not cached.
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -173,6 +173,17 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     expect(JSON.parse(output)).toMatchObject({ ok: true });
   });
 
+  it('let the control API load its dependencies from its copy in the state directory', async () => {
+    writeFileSync(join(project, 'idle.yaml'), 'name: idle\ngroups: { app: { command: sleep 1d } }');
+    await skep('up', 'idle.yaml');
+    const [copy] = globSync(join(scratch, 'state/builds/*/skep'));
+    await skep('down', '--delete-disks', '--yes');
+    const names = Object.keys(JSON.parse(read(project, 'node_modules/skep/package.json')).dependencies);
+    expect(names).toContain('dockerode');
+    const script = names.map((name) => `import.meta.resolve('${name}');`).join('');
+    await run('node', ['--input-type=module', '-e', script], copy);
+  });
+
   it('run a study in worker processes', async () => {
     const scenario =
       'name: ab\ncluster: { bootstrap: 1, peers: 1 }\nexpect: { invariants: true }\nrepeats: 2';
@@ -234,4 +245,17 @@ describe('the installed packages', { timeout: 180_000 }, () => {
       }
     },
   );
+});
+
+// npm installs the last commit, so this test does not see uncommitted changes.
+it('an installation from the git URL runs the demo', { timeout: 900_000 }, async () => {
+  const folder = join(scratch, 'from-git');
+  mkdirSync(folder);
+  await run(
+    'npm',
+    ['install', '--prefer-offline', '--no-audit', '--prefix', folder, `git+file://${root}`],
+    folder,
+  );
+  const output = await run('npx', ['--no', '--', 'skep', 'demo', '--peers', '2', '--exit', '--json'], folder);
+  expect(JSON.parse(output)).toMatchObject({ ok: true });
 });
