@@ -86,7 +86,8 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       const { finished, report } = startAcceptance();
       const { code, stdout } = await finished;
       expect(stdout).toContain('npx cdk bootstrap aws://000000000000/eu-central-1');
-      expect(report()).toMatch(/Deploy \| failed.*Destroy, and look for leftovers \| passed/s);
+      expect(report()).toMatch(/Deploy \| failed.*Destroy Bees, and look for leftovers \| passed/s);
+      expect(report()).not.toContain('previous release');
       expect(code).toBe(1);
     },
     STEP_MS,
@@ -122,7 +123,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       const { verification } = user.account.front.instances;
       verification.isPending = true;
       const via = user.account.front.internet.commandPrefix('home').join(' ');
-      acceptance = startAcceptance('--pause', '--base-image', BASE_IMAGE, '--via', via);
+      acceptance = startAcceptance('--only', 'ring', '--pause', '--base-image', BASE_IMAGE, '--via', via);
       const { finished, output, report } = acceptance;
       const isWaiting = () => verification.refusedLaunches > 0 && output().includes(BEING_VERIFIED);
       await Promise.race([finished, expect.poll(isWaiting, { timeout: STEP_MS }).toBe(true)]);

@@ -91,6 +91,8 @@ export class Actions {
         return [{ ...on(input.QueueUrl.split('/').at(-1)), action: action.replace(/Batch$/, '') }];
       case 'secretsmanager':
         return [{ action, resource: this.secretArn(input.SecretId) }];
+      case 'ssm':
+        return [operation === 'GetParameter' ? on(`parameter/${input.Name.replace(/^\//, '')}`) : { action }];
       case 'codebuild':
         return (input.ids ?? [input.id ?? input.projectName]).map((id: string) =>
           on(`project/${id.split(':')[0]}`),
