@@ -17,7 +17,7 @@ and not errors of the model. We did not adjust them for the number of comparison
 
 *We wrote the attackers.* We also changed our policy and its scenario while we watched these attacks, and we measured them
 only in the simulator. Our max-flow and EigenTrust are simplified, and we did not tune them.
-`docs/how-to/use-reputation.md#known-attacks` lists further ways to gain upload.
+`docs/how-to/use-reputation.md` lists further ways to gain upload.
 
 *Bootstrap nodes are trusted.* The ring tolerates crashes and silence, but not lies. A hijacked leader can have healthy
 machines replaced, up to a budget.

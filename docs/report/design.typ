@@ -108,6 +108,10 @@ simulated update at the estimated speeds of EC2 replaced #rolled.launched machin
 the stack, and snapshots can take their place. A _rehearsal_ performs an update and its rollback on a cluster of its own. Its workload
 shows whether either loses acknowledged writes. A group can also open ports to outsiders, at addresses that outlive their machines.
 
+*Quorums and upgrades.* A program such as etcd keeps its own list of members. Skep runs the user's commands to add or remove one
+member at a time, and stores each step, so that the change survives a crash. An upgrade of Skep itself replaces only the control
+API. The programs keep their processes, because the new control API also serves the agents of earlier releases.
+
 *Tests on the nodes.* Every node can test its ring, its DHT, a transfer, its disk and its clock. A user can also send a script
 in shell, Python or TypeScript. The control API gives it to all nodes as a command, and collects one verdict. On AWS, the
 function `run-tests` starts both kinds of test.

@@ -49,8 +49,8 @@
 #heading(numbering: none)[Appendix: the studies]
 
 #let distinct(field) = cited.map(name => studies.at(name).at(field)).dedup()
-`npm run results -- NAME` runs a study again. Its table of runs is in `docs/results/data/`, and its page is in
-`docs/results/` or `tools/bench/RESULTS.md`. #claim(cited.all(name => studies.at(name).passed))[Every study is complete and meets its own expectations.]
+`npm run results -- NAME` runs a study again. Its table of runs is in `docs/results/data/`, and its answer is in
+`docs/results/README.md` or `tools/bench/RESULTS.md`. #claim(cited.all(name => studies.at(name).passed))[Every study is complete and meets its own expectations.]
 Those exclude the goals that this report calls missed or not shown.
 The data are from the commits #distinct("commit").map(raw).join(", ", last: " and "), on #distinct("machine").map(each => each.split(" with ").first()).dedup().join(" and ").
 
