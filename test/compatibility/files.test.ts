@@ -11,7 +11,7 @@ import { renderReport } from '../../experiments/src/report/page.ts';
 import { readResults, StudyFolder } from '../../experiments/src/study/study-folder.ts';
 import { SkepStack } from '../../infra/lib/skep-stack.ts';
 import { newApp } from '../../infra/testing/synthesis.ts';
-import { FORMAT_2, fixture, releases } from './releases.ts';
+import { FORMAT_1, fixture, releases } from './releases.ts';
 import { lastingResources } from './templates.ts';
 
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
@@ -78,11 +78,13 @@ describe.each(releases)('%s', (release) => {
 });
 
 // The migration of format 1 stops its agents.
-it.each(Object.entries({ JoinRequest, Report, ReportAnswer, LeaseRequest }))(
-  'reads each %s of format 2 whole',
-  (kind, schema) => {
-    const messages: unknown[] = readJson(fixture(FORMAT_2, 'messages.json'))[kind];
-    expect(messages).not.toEqual([]);
-    for (const message of messages) expect(schema.parse(message)).toEqual(message);
-  },
-);
+describe.each(releases.filter((release) => release !== FORMAT_1))('the messages of %s', (release) => {
+  it.each(Object.entries({ JoinRequest, Report, ReportAnswer, LeaseRequest }))(
+    'have each %s whole',
+    (kind, schema) => {
+      const messages: unknown[] = readJson(fixture(release, 'messages.json'))[kind];
+      expect(messages).not.toEqual([]);
+      for (const message of messages) expect(schema.parse(message)).toEqual(message);
+    },
+  );
+});

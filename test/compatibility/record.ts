@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { until } from '../setup/waiting.ts';
 import { documentedNames } from './documented-names.ts';
-import { checkoutOf, FORMAT_1, fixture, runRelease } from './releases.ts';
+import { checkoutOf, FORMAT_1, FORMAT_2, fixture, runRelease } from './releases.ts';
 import { lastingResources } from './templates.ts';
 
 const release = process.argv[2]!;
@@ -19,7 +19,8 @@ const checkout = checkoutOf(release);
 /** Fixed, because the fixtures contain this path. */
 const work = '/tmp/skep-fixture';
 const state = join(work, 'state');
-const env = { SKEP_OFFLINE: '1', HOME: work };
+/** A cluster on processes stores its `PATH`. */
+const env = { SKEP_OFFLINE: '1', HOME: work, PATH: '/usr/bin:/bin' };
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
 
 function write(path: string, value: unknown): string {
@@ -40,7 +41,7 @@ async function skep(args: string[], more = {}): Promise<string> {
 }
 
 function dump(path: string) {
-  const database = new DatabaseSync(path, { timeout: 10_000 });
+  using database = new DatabaseSync(path, { timeout: 10_000 });
   const all = (sql: string) => database.prepare(sql).all();
   return {
     userVersion: all('PRAGMA user_version')[0]!.user_version,
@@ -48,6 +49,15 @@ function dump(path: string) {
     rows: all('SELECT * FROM rows').map((row) => ({ ...row, value: JSON.parse(String(row.value)) })),
     events: all('SELECT * FROM events').map((row) => ({ ...row, event: JSON.parse(String(row.event)) })),
   };
+}
+
+/** Ends the control API, which locks its store, and all machines. */
+function cutPower(): void {
+  const machines = globSync('control-api/machines/*/*/*/machine.json', { cwd: state });
+  const pids = ['supervisor.json', 'control-api.json', ...machines].map(
+    (name) => readJson(join(state, name)).pid,
+  );
+  execFileSync('sh', ['-c', `kill -KILL ${pids.join(' ')} 2>/dev/null; true`]);
 }
 
 /** Makes the control API log each JSON text that it reads or writes. */
@@ -88,11 +98,7 @@ async function recordCluster(): Promise<void> {
     const { clusters } = JSON.parse(await skep(['status', '--json']));
     return clusters[0].update?.starting.length > 0 && clusters;
   });
-  const machines = globSync('control-api/machines/*/*/*/machine.json', { cwd: state });
-  const pids = ['supervisor.json', 'control-api.json', ...machines].map(
-    (name) => readJson(join(state, name)).pid,
-  );
-  execFileSync('sh', ['-c', `kill -KILL ${pids.join(' ')} 2>/dev/null; true`]);
+  cutPower();
   save('views.json', views);
   save('store.json', dump(join(state, 'control-api/control-api.sqlite')));
   const data = 'control-api/{machines/*/*,disks/*}/data/**/owner';
@@ -150,6 +156,35 @@ async function recordRestore(): Promise<void> {
   await lab.pass(20);
   save('restoring.json', { rows: await store.list(''), volumes: [...launcher.volumes] });
   await lab.close();
+}
+
+/** Uses what needs the format 3: `members` with an open step, the other new fields, and a revoked `viewer`. */
+async function recordQuorum(): Promise<void> {
+  const spec = (count: number) => {
+    const db = {
+      count,
+      command: 'exec sleep 1d',
+      minReady: '1s',
+      preStop: 'true',
+      leader: '[ $SKEP_SLOT = db-1 ]',
+      members: { join: '[ $SKEP_MEMBER = db-3 ] || sleep 1h', leave: 'true', within: '1h' },
+    };
+    return write(join(work, 'quorum.yaml'), { name: 'quorum', groups: { db } });
+  };
+  await skep(['up', spec(2)]);
+  await skep(['up', spec(3), '--yes']);
+  const secret = (await skep(['tokens', 'create', 'ci', '--role', 'operator'])).trim();
+  await skep(['tokens', 'revoke', 'viewer']);
+  // Only the waiting times out.
+  await runRelease(release, ['up', spec(4), '--yes', '--timeout', '5s'], state, env);
+  const [view] = JSON.parse(await skep(['status', '--json'])).clusters;
+  const tokens = JSON.parse(await skep(['tokens', 'list', '--json']));
+  const audit = JSON.parse(await skep(['audit', '--json']));
+  cutPower();
+  const store = dump(join(state, 'control-api/control-api.sqlite'));
+  await skep(['down', '--delete-disks', '--yes']);
+  save('quorum/store.json', store);
+  save('quorum/views.json', { view, secret, tokens, audit });
 }
 
 /** A study that changes a program's version, with the action that the release has for that. */
@@ -244,4 +279,5 @@ await recordCluster();
 await recordStudy();
 await recordSeedbox();
 if (release !== FORMAT_1) await recordRestore();
+if (![FORMAT_1, FORMAT_2].includes(release)) await recordQuorum();
 rmSync(work, { recursive: true });

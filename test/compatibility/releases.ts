@@ -17,7 +17,9 @@ import { root } from '../../tools/current-build.ts';
 
 export const FORMAT_1 = '4efb16c0';
 export const FORMAT_2 = '0cddb55c';
-export const releases = [FORMAT_1, FORMAT_2];
+/** The release 0.2.0. It gives a cluster the format 3 only if that cluster uses a new field. */
+export const FORMAT_3 = '3742d9a8';
+export const releases = [FORMAT_1, FORMAT_2, FORMAT_3];
 
 /** A path in the files that `record.ts` has saved from a release. */
 export const fixture = (release: string, ...path: string[]): string =>

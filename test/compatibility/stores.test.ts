@@ -14,7 +14,7 @@ import { readDaemonRecord } from 'skep/api/records';
 import { readRunner } from 'skep/operations/daemon/daemon';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Lab } from '../bug-search/spec-changes/lab.ts';
-import { FORMAT_1, FORMAT_2, fixture, releases } from './releases.ts';
+import { FORMAT_1, FORMAT_2, FORMAT_3, fixture, releases } from './releases.ts';
 
 const read = (release: string, name: string) => JSON.parse(readFileSync(fixture(release, name), 'utf8'));
 type Dump = { userVersion: number; schema: string[]; rows: Row[]; events: Record<string, never>[] };
@@ -67,7 +67,7 @@ function restore(release: string, edit: (dump: Dump) => void = () => undefined, 
           `${cluster} ${slot} ${readFileSync(globSync(`${folder}/**/owner`)[0]!, 'utf8').trim()}`,
       ),
     /** A control API that has read the store, but does no work. */
-    async open() {
+    async open(token = ADMIN_TOKEN) {
       const options = {
         adminToken: ADMIN_TOKEN,
         version: '1.2.3',
@@ -77,7 +77,7 @@ function restore(release: string, edit: (dump: Dump) => void = () => undefined, 
       const { handler } = await createControlApi({ host, store, journal: store, launcher }, options);
       const fetch = async (url: string, init: object) =>
         handler(new Request(url, init), { host: '127.0.0.1', port: 1 });
-      return createApiClient({ baseUrl: 'http://api', token: ADMIN_TOKEN, fetch });
+      return createApiClient({ baseUrl: 'http://api', token, fetch });
     },
   };
 }
@@ -172,22 +172,22 @@ describe.each(releases)('the state folder of %s', (release) => {
   ])('stays untouched if a row is %s', async (_, edit, message) => {
     const { migrate, open, store, dump, state } = restore(release, edit);
     const files = globSync('**/owner', { cwd: state });
-    await expect(migrate().then(open)).rejects.toThrow(message);
+    await expect(migrate().then(() => open())).rejects.toThrow(message);
     expect(await store.list('')).toEqual(dump.rows.toSorted((one, other) => (one.key < other.key ? -1 : 1)));
     expect(globSync('**/owner', { cwd: state })).toEqual(files);
   });
 });
 
-describe('format 2', () => {
+describe.each([FORMAT_2, FORMAT_3])('the store of %s', (release) => {
   it('needs no write', async () => {
-    const { migrate, open, values, notes } = restore(FORMAT_2);
+    const { migrate, open, values, notes } = restore(release);
     const before = await values();
-    await migrate().then(open);
+    await migrate().then(() => open());
     expect([await values(), notes]).toEqual([before, []]);
   });
 
   it('finishes the restore that the release has begun', async () => {
-    const { rows, volumes } = read(FORMAT_2, 'restoring.json');
+    const { rows, volumes } = read(release, 'restoring.json');
     const lab = await Lab.open('kubernetes');
     onTestFinished(() => lab.close());
     for (const [id, volume] of volumes) lab.world.launcher.volumes.set(id, volume);
@@ -199,6 +199,25 @@ describe('format 2', () => {
     expect(disks.sort()).toEqual(
       [1, 2, 3].flatMap((number) => [`db-${number} in-use`, `db-${number} replaced`]),
     );
+  });
+});
+
+describe('format 3', () => {
+  const { view, secret, tokens, audit } = read(FORMAT_3, 'quorum/views.json');
+
+  it('has the members of a quorum, with their open step', async () => {
+    const { migrate, open } = restore(FORMAT_3, undefined, 'quorum/store.json');
+    await migrate();
+    const { format, spec, members } = await (await open()).getCluster({ params: { cluster: 'quorum' } });
+    expect({ format, spec, members }).toEqual({ format: 3, spec: view.spec, members: view.members });
+    expect(members!.db!.change).toContain('db-4');
+  });
+
+  it('has its named token, the revocation of `viewer` and the audit record', async () => {
+    const { migrate, open } = restore(FORMAT_3, undefined, 'quorum/store.json');
+    await migrate();
+    expect(await (await open()).listTokens({})).toEqual(tokens);
+    expect(await (await open(secret)).listAudit({ query: {} })).toEqual(audit);
   });
 });
 
