@@ -13,7 +13,7 @@ import { parse } from 'yaml';
 import { checkoutOf, FORMAT_2 } from '../../test/compatibility/releases.ts';
 import { root } from '../current-build.ts';
 import { flags, instanceType } from './options.ts';
-import { CLUSTER, type Part, TrialStack, TTL_HOURS } from './stack.ts';
+import { CLUSTER, type Connection, type Part, TrialStack, TTL_HOURS } from './stack.ts';
 import { step } from './steps.ts';
 
 const DOCKERFILE = `FROM ${flags['base-image']}
@@ -37,7 +37,15 @@ function writeSpec(db: object): void {
   writeFileSync(stack.spec, JSON.stringify({ name: CLUSTER, groups: { db }, placement }));
 }
 
-const exec = async (slot: string, command: string) => (await stack.skep(['exec', slot, command])).trim();
+let connection: Connection;
+
+/** The control API refuses a command while the node's report is overdue, as on a busy instance. */
+async function exec(slot: string, command: string): Promise<string> {
+  await connection.until(`a report of ${slot}`, ({ nodes }) =>
+    nodes.some((node) => node.slot === slot && node.health === 'healthy'),
+  );
+  return (await stack.skep(['exec', slot, command])).trim();
+}
 
 async function requireKey(slot: string): Promise<void> {
   const value = await exec(slot, 'etcdctl get colour --print-value-only');
@@ -54,7 +62,7 @@ const startOfEtcd = () =>
 async function deployPreviousRelease(): Promise<void> {
   writeSpec(oneMember);
   await stack.deploy(join(checkoutOf(FORMAT_2), 'cli/bin/skep.js'));
-  await stack.connect();
+  connection = await stack.connect();
   await exec('db-1', 'etcdctl put colour blue');
 }
 
@@ -62,8 +70,7 @@ async function upgrade(): Promise<void> {
   const before = await startOfEtcd();
   await stack.deploy();
   // The control API has a new instance.
-  const { until } = await stack.connect();
-  await until('a report of db-1', ({ nodes }) => nodes[0]?.health === 'healthy');
+  connection = await stack.connect();
   const status = JSON.parse(await stack.skep(['status', '--json'], { quiet: true }));
   if (status.version !== version)
     throw new Error(`The control API runs ${status.version} instead of ${version}.`);
