@@ -131,6 +131,12 @@ it('the commands and their options exist', { tags: ['slow'] }, async () => {
   expect(unknown(pattern, (line) => isCommand(program, line))).toEqual([]);
 });
 
+it('the versions of the CDK are those with which Skep is tested', () => {
+  const { dependencies } = JSON.parse(read('package.json'));
+  const tested = ['aws-cdk', 'aws-cdk-lib'].map((name) => `${name}@${dependencies[name]}`);
+  expect(unknown(/\b(aws-cdk[a-z-]*@\d+\.[\d.]*\d)/g, (name) => tested.includes(name))).toEqual([]);
+});
+
 it('the npm scripts exist', () => {
   const scripts = ['package.json', 'site/package.json'].flatMap((path) =>
     Object.keys(JSON.parse(read(path)).scripts),

@@ -13,6 +13,7 @@ import { programTarget, refuseGroup } from './program-node.ts';
 
 const HELP = `
 The command gets the network, the variables and the files of the node's program. Faults of processes do not reach it.
+It also gets your standard input, as with ssh. In a loop that reads lines, add </dev/null.
 It also reaches a local run that is in progress, whose result then says so.
 Exits with the exit code of the command. Write Skep's options before the node, because all later words belong to the command.
 On AWS, keep \`skep aws connect\` running. The command passes through the control API, and its background processes end with it.
