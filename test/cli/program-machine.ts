@@ -111,10 +111,9 @@ export function describeMachine(title: string, runner: MachineRunner): void {
         code: 0,
         stderr: expect.stringContaining('The run has ended.'),
       });
-      expect(recordOf('web').warnings).toContainEqual(
-        expect.stringMatching(
-          /skep exec .*: touch on gate-1 at [^ ]+ m?s(,| and) echo on web-2 at [^ ]+ m?s\.$/,
-        ),
+      const visits = /skep exec .*: touch on gate-1 at [^ ]+ m?s(,| and) echo on web-2 at [^ ]+ m?s /;
+      expect(recordOf('web').expectations).toContainEqual(
+        expect.objectContaining({ outcome: 'not-judged', detail: expect.stringMatching(visits) }),
       );
       expect((await skep('nodes')).stderr).toContain('No control API is running');
     });
