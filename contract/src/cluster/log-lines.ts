@@ -22,7 +22,7 @@ export function factsOf(data: object): string[] {
  */
 export function agentLinesOf(log: string, nowMs: number): (LogLine & { readonly number?: number })[] {
   let atMs = nowMs;
-  return (log.match(/[^\n]+/g) ?? []).map((text) => {
+  return (log.match(/[^\r\n]+/g) ?? []).map((text) => {
     const { time, level: _, number, message, line, ...facts } = Object(jsonOf(text));
     if (typeof message !== 'string' || Number.isNaN(Date.parse(time))) return { atMs, text };
     atMs = Date.parse(time);
