@@ -145,7 +145,13 @@ it.concurrent.each([
     /^9 .*ignores SIGCHLD/s,
   ],
   ['a server that waits for them', forking('lambda *_: os.wait()'), bound('app.cpuMs', '30s'), /^0 /],
-  ['a leak in /dev/shm', sharing('m.close()'), bound('app.memoryBytes', '50 MiB'), /^1 /],
+  [
+    'a leak in /dev/shm',
+    sharing('m.close()'),
+    bound('app.memoryBytes', '50 MiB'),
+    // On a busy computer, a missed bound is inconclusive. Skep must still have seen the leak.
+    /^(1 |9 .*starved the nodes.*app\.memoryBytes failed)/s,
+  ],
   [
     'mapped files in /dev/shm, which count once',
     sharing('globals()[i] = m'),

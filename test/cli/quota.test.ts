@@ -3,12 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNodeHost } from '@skep/host/node';
+import { version } from '@skep/host/version';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { ADMIN_TOKEN, createWorld, FakeAgent } from '../../control-api/src/testing/world.ts';
 
 it('fails with the reason at a full quota, and succeeds once there is room', async () => {
-  const world = await createWorld();
+  const world = await createWorld(1, { version });
   const host = createNodeHost();
   const state = mkdtempSync(join(tmpdir(), 'skep-quota-'));
   onTestFinished(async () => {

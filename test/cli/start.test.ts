@@ -1,6 +1,6 @@
 /** Tests when cli/bin/skep.js builds, in a small clone whose build copies one file. */
 import { execFileSync } from 'node:child_process';
-import { cpSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -17,6 +17,7 @@ it('builds again only after a source has changed', () => {
   for (const path of ['cli/bin/skep.js', 'tools/current-build.ts'])
     cpSync(join(root, path), join(clone, path));
   mkdirSync(join(clone, 'cli/src'));
+  symlinkSync(join(root, 'node_modules'), join(clone, 'node_modules'));
   writeFileSync(join(clone, 'package.json'), '{ "type": "module" }');
   writeFileSync(join(clone, 'tools/build.ts'), BUILD);
   const source = join(clone, 'cli/src/say.js');

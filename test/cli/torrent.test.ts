@@ -247,7 +247,7 @@ describe('usage', () => {
   it.each([
     [['frobnicate'], /unknown command/],
     [['get', '.', '-o', '.'], /is a folder\. Use a \.torrent file/],
-    [['seed', '.', '--upload-limit', 'fast'], /a size such as/],
+    [['seed', '.', '--upload-limit', 'fast'], /a rate such as/],
     [['get', 'x.torrent', '-o', '.', '--peer', 'here'], /HOST:PORT/],
     [['status', 'one', 'two'], /too many arguments/],
   ])('%j exits with 2', async (args, message) => {
