@@ -203,7 +203,9 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
       add: 'echo $SKEP_VALUE >$SKEP_DATA/$SKEP_VALUE; true',
       read: 'cat $SKEP_DATA/*',
     };
-    const result = await runWith('sleep 999', { workload });
+    // An add must meet the full disk. On a busy computer, adds can be seconds apart.
+    const timeline = [{ at: '1s', fault: { ...full, for: '10s' } }];
+    const result = await runWith('sleep 999', { workload, timeline });
     expect(result).toMatchObject({ code: 1, said: expect.stringContaining('No node has them') });
   });
 
