@@ -151,12 +151,13 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
     expect(user.controlInstance()!.instanceId).toBe(instanceId);
   });
 
-  it('leaves only the disks after cdk destroy, and the guide’s command deletes them', async () => {
+  it('leaves only the disks and the results after cdk destroy, and the guide’s command deletes the disks', async () => {
     await cdk('destroy --force');
     expect([user.machines(), user.account.front.volumes.all().length]).toEqual([[], 3]);
     const args = /^npx skep (disks delete .*)/m.exec(guide)![1]!.split(' ');
     expect(await runCli(args, user.state, user.environment)).toMatchObject({ code: 0 });
     expect(user.account.front.volumes.all()).toEqual([]);
-    await expect.poll(() => cluster.resources()).toEqual([]);
+    // The bucket has the results of the run, so it stays.
+    await expect.poll(() => cluster.resources()).toEqual([expect.stringMatching(/^arn:aws:s3:::/)]);
   });
 });

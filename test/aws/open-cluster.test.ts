@@ -278,6 +278,8 @@ describe('an open cluster', { timeout: STEP_MS }, () => {
     const warning = `This releases the Elastic IPs bootstrap=${elasticIps()}.`;
     const result = await start('aws', 'destroy', '--stack', STACK, '--yes', '--discard-results').finished;
     expect(result).toMatchObject({ code: 0, stderr: expect.stringContaining(warning) });
-    expect([elasticIps(), await cluster.resources()]).toEqual([[], []]);
+    expect(elasticIps()).toEqual([]);
+    // The bucket has the shared file, so it stays.
+    expect(await cluster.resources()).toEqual([expect.stringMatching(/^arn:aws:s3:::/)]);
   });
 });

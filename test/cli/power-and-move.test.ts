@@ -200,12 +200,10 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
   it.concurrent('fails a store that ignores its write errors', async () => {
     const workload = {
       nodes: 'store',
-      add: 'echo $SKEP_VALUE >$SKEP_DATA/$SKEP_VALUE; true',
+      add: 'echo $SKEP_VALUE >$SKEP_DATA/$SKEP_VALUE || true',
       read: 'cat $SKEP_DATA/*',
     };
-    // An add must meet the full disk. On a busy computer, adds can be seconds apart.
-    const timeline = [{ at: '1s', fault: { ...full, for: '10s' } }];
-    const result = await runWith('sleep 999', { workload, timeline });
+    const result = await runWith('sleep 999', { workload });
     expect(result).toMatchObject({ code: 1, said: expect.stringContaining('No node has them') });
   });
 
