@@ -41,14 +41,17 @@ async function skep(args: string[], more = {}): Promise<string> {
 }
 
 function dump(path: string) {
-  using database = new DatabaseSync(path, { timeout: 10_000 });
+  const database = new DatabaseSync(path, { timeout: 10_000 });
   const all = (sql: string) => database.prepare(sql).all();
-  return {
+  const content = {
     userVersion: all('PRAGMA user_version')[0]!.user_version,
     schema: all('SELECT sql FROM sqlite_schema WHERE sql NOT NULL').map(({ sql }) => sql),
     rows: all('SELECT * FROM rows').map((row) => ({ ...row, value: JSON.parse(String(row.value)) })),
     events: all('SELECT * FROM events').map((row) => ({ ...row, event: JSON.parse(String(row.event)) })),
   };
+  // An open connection would keep the next control API from locking the file.
+  database.close();
+  return content;
 }
 
 /** Ends the control API, which locks its store, and all machines. */
