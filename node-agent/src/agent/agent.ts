@@ -160,6 +160,7 @@ class Machine implements Agent {
         outlastsStore: config.diskDirectory !== undefined,
         onEnd: (end, why) => this.#end(end, why),
         onError: (what, error) => log.warn(`${what}; retrying`, { error }),
+        onRecovery: (failures) => log.info('reporting to the control API again', { failures }),
       },
     );
   }

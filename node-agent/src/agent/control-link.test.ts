@@ -30,6 +30,7 @@ describe('the link to the control API', () => {
   let applyFailures: number;
   let applyMs: number;
   let errors: string[];
+  let recoveries: number[];
   let onRequest: (request: Request) => void;
   let onJoin: () => Response | Promise<Response>;
   let onReport: (report: Report) => Response | Promise<Response>;
@@ -80,6 +81,7 @@ describe('the link to the control API', () => {
         orphanMs: ORPHAN_MS,
         onEnd: (end) => ends.push(end),
         onError: (what, message) => errors.push(`${what}: ${message}`),
+        onRecovery: (failures) => recoveries.push(failures),
       },
     );
 
@@ -95,6 +97,7 @@ describe('the link to the control API', () => {
     applyFailures = 0;
     applyMs = 0;
     errors = [];
+    recoveries = [];
     onRequest = () => undefined;
     onJoin = () => Response.json({ machine: { slot: 'peer-1', generation: 1 } });
     onReport = held;
@@ -171,6 +174,14 @@ describe('the link to the control API', () => {
     await world.run({ untilMs: 3 * ORPHAN_MS });
     expect(errors).toHaveLength(1);
     expect(ends).toEqual([]);
+  });
+
+  it('says once that its reports work again after an outage', async () => {
+    onReport = (report) => ([3, 4, 5].includes(reports.length) ? problem(503, 'unavailable') : held(report));
+    link.start();
+    await world.run({ untilMs: 15_000 });
+    expect(errors).toHaveLength(1);
+    expect(recoveries).toEqual([3]);
   });
 
   it('applies each revision of the commands once', async () => {

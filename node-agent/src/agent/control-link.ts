@@ -52,6 +52,8 @@ export interface ControlLinkOptions {
   readonly onEnd: (end: LinkEnd, why: string) => void;
   /** Called for the first failure in a series of retries. `what` is a summary and `message` is the cause. */
   readonly onError: (what: string, message: string) => void;
+  /** Called when a report succeeds after a series of failed ones. */
+  readonly onRecovery?: (failures: number) => void;
 }
 
 const retry: Backoff = { firstMs: 50, maxMs: 1_000 };
@@ -211,6 +213,7 @@ export class ControlLink {
       });
       this.#longPoll = undefined;
       this.#lastResponseMs = this.#host.clock.now();
+      if (this.#failures > 0) this.#options.onRecovery?.(this.#failures);
       this.#failures = 0;
       this.#reportIntervalMs = answer.reportIntervalMs ?? this.#options.reportIntervalMs;
       this.#delayMs = answer.delayMs ?? 0;
