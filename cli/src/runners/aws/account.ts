@@ -5,6 +5,7 @@ import { jsonOf } from '@skep/contract/unknown-values';
 import type * as z from 'zod';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError, notFoundError } from '../../basics/failure.ts';
+import { formatDuration } from '../../basics/terminal/format.ts';
 import { callAws } from './aws-failure.ts';
 import {
   type ControlAccess,
@@ -54,6 +55,14 @@ export interface InvokeOptions<T> {
   readonly stack: string;
   readonly answer: z.ZodType<T>;
   readonly timeoutMs: number;
+}
+
+function noAnswer(functionName: string, timeoutMs: number): CliError {
+  return new CliError(
+    'unreachable',
+    exitCodes.unreachable,
+    `The function ${functionName} has not answered within ${formatDuration(timeoutMs)}, and may still be running. Check your network connection, and try again.`,
+  );
 }
 
 /** All methods reject with CliError. */
@@ -149,15 +158,13 @@ export class AwsAccount {
     { stack, answer, timeoutMs }: InvokeOptions<T>,
   ): Promise<T> {
     const { LambdaClient, InvokeCommand } = await import('@aws-sdk/client-lambda');
-    const lambda = new LambdaClient({ ...this.settings, requestHandler: { requestTimeout: timeoutMs } });
-    const { FunctionError, Payload } = await this.ask((abortSignal) =>
-      lambda.send(
-        new InvokeCommand({
-          FunctionName: functionName,
-          Payload: new TextEncoder().encode(JSON.stringify(request)),
-        }),
-        { abortSignal },
-      ),
+    const command = new InvokeCommand({ FunctionName: functionName, Payload: JSON.stringify(request) });
+    // After its own timeout, the SDK would call the function again, and a user's script would run twice.
+    const late = AbortSignal.timeout(Math.ceil(timeoutMs));
+    const { FunctionError, Payload } = await this.ask((signal) =>
+      new LambdaClient(this.settings)
+        .send(command, { abortSignal: AbortSignal.any([signal, late]) })
+        .catch((error) => Promise.reject(late.aborted ? noAnswer(functionName, timeoutMs) : error)),
     );
     const value = jsonOf(new TextDecoder().decode(Payload));
     if (FunctionError !== undefined) {

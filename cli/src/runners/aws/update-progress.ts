@@ -7,6 +7,7 @@ import { printable } from '../../basics/terminal/format.ts';
 import type { TargetDeployment } from './deployment.ts';
 
 const POLL_MS = 10_000;
+const INVOCATION_MS = 60_000;
 
 /** Passes each change of the progress to `note`, until `signal` is aborted. Never rejects, because the deployment does not need it. */
 export async function watchUpdate(
@@ -23,7 +24,7 @@ export async function watchUpdate(
   for (let isLastPoll = false; !isLastPoll; ) {
     isLastPoll = signal.aborted;
     const update = await account
-      .invoke(outputs.DeployFunction, request, { stack, answer: UpdateView, timeoutMs: POLL_MS })
+      .invoke(outputs.DeployFunction, request, { stack, answer: UpdateView, timeoutMs: INVOCATION_MS })
       .catch(() => undefined);
     // At first, a complete update is that of an earlier deployment. Later, it may be a rollback that no poll saw running.
     if (update && (isUpdating(update) || (last !== undefined && update.state === 'complete'))) {
