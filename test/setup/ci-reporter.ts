@@ -4,12 +4,27 @@
  * file. Unlike vitest's JSON, it has the errors outside of tests, and an interrupted run keeps its finished files.
  */
 import { appendFileSync } from 'node:fs';
+import { stripVTControlCharacters } from 'node:util';
 import type { Reporter, SerializedError, TestModule, Vitest } from 'vitest/node';
 
-const MAX_ERROR_LENGTH = 1_500;
+const KEPT_LENGTH = 1_000;
+
+/** Keeps both ends, because the output of a command often ends with the cause. */
+function shortened(text: string): string {
+  if (text.length <= 2 * KEPT_LENGTH) return text;
+  return `${text.slice(0, KEPT_LENGTH)}\n…\n${text.slice(-KEPT_LENGTH)}`;
+}
+
+function textOf({ message, diff = '', stacks = [] }: SerializedError): string {
+  const places = stacks.slice(0, 3).map(({ file, line }) => `at ${file}:${line}`);
+  return [message, stripVTControlCharacters(String(diff)), ...places]
+    .filter(Boolean)
+    .map(shortened)
+    .join('\n');
+}
 
 function failure(name: string, errors: readonly SerializedError[]): string[] {
-  const texts = errors.map(({ stack, message }) => (stack || message).slice(0, MAX_ERROR_LENGTH));
+  const texts = errors.map(textOf);
   return texts.length === 0 ? [] : [`FAILED ${name}`, texts.join('\n').replace(/^/gm, '  ')];
 }
 
