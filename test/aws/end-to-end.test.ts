@@ -16,12 +16,11 @@ import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/e
 import { runRumours } from '../cli/rumours.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
-import { endAtFirstFailure } from './open-account.ts';
+import { endAtFirstFailure, STEP_MS } from './open-account.ts';
 
 const STACK = 'Bees';
 const ACCEPTANCE = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
 const SET_UP_MS = 600_000;
-const STEP_MS = 600_000;
 const SCENARIO = `name: small
 cluster: { bootstrap: 1, peers: 2 }
 network: { latency: 5ms }
@@ -130,7 +129,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       verification.isPending = false;
       await Promise.race([
         finished,
-        expect.poll(() => output().includes('Press Enter'), { timeout: 3 * STEP_MS }).toBe(true),
+        expect.poll(() => output().includes('Press Enter'), { timeout: 2 * STEP_MS }).toBe(true),
       ]);
       expect(report(), output()).toMatch(
         /Extend the time to live \| passed.*Let it expire \| passed.*replaced leader \| passed.*rolling update \| passed.*Run a study \| passed.*with a topology \| passed.*find the file again \| passed/s,
@@ -139,7 +138,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);
       expect(user.machines()).toEqual([]);
     },
-    3 * STEP_MS,
+    2 * STEP_MS,
   );
 
   it(

@@ -59,7 +59,7 @@ const { connect } = useAccount(async (opened) => {
   user = opened;
   source = new SourceCopy(user);
   // The update must outlast several invocations, and a control API that never starts must not cost 14 minutes.
-  source.replace('infra/lib/functions.ts', /^ {4}timeout: maxTimeout/m, '    timeout: Duration.minutes(4)');
+  source.shortenInvocations(195_000);
   expect(await succeeding(deploy())).toMatch(
     /add +bootstrap-1, bootstrap-2, bootstrap-3, index-1, peer-1\n +control API +starts\n/,
   );

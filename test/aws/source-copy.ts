@@ -54,6 +54,16 @@ export class SourceCopy {
     this.replace(`${workspace}/src/main.ts`, /^#!.*\n/, `$&${statement}\n`);
   }
 
+  /** Shortens each invocation of the stack's function from 14 minutes. A build keeps its time, which a busy computer needs. */
+  shortenInvocations(limitMs: number): void {
+    const limit = `event.ResourceProperties.Kind === 'image' ? Infinity : ${limitMs}`;
+    this.replace(
+      'lambdas/src/lifecycle/handler.ts',
+      /(?<=const withinMs = )(.*);/,
+      `Math.min($1, ${limit});`,
+    );
+  }
+
   /** Copies a file from the checkout, which undoes all changes to it. */
   restore(path: string): void {
     cpSync(join(root, path), join(this.root, path), { recursive: true, verbatimSymlinks: true });

@@ -45,8 +45,7 @@ it('a refused upgrade, and one whose control API crashes, leave the old release 
   writeSpec();
   const source = new SourceCopy(user);
   source.runAtStart('control-api', "throw new Error('The control API is broken.');");
-  // The stack would otherwise wait for 14 minutes.
-  source.replace('infra/lib/functions.ts', /^ {4}timeout: maxTimeout/m, '    timeout: Duration.minutes(3)');
+  source.shortenInvocations(135_000);
 
   const failed = await source.skep('aws', 'deploy', spec, '--yes', ...user.settings);
   expect(failed).toMatchObject({

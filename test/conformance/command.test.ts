@@ -116,7 +116,7 @@ it('uses only what the client has shown that it can do', async () => {
   expect(idsWith(stdout, 'skipped')).toEqual(['torrent/deep-nesting']);
 });
 
-it('fails at any difference from the expected failures', async () => {
+it('fails at any difference from the expected failures', { timeout: 240_000 }, async () => {
   const file = join(folder, 'expected.txt');
   const against = (bug: string, only: string) =>
     check(buggy(bug), '--loopback', '--case', only, '--expected-failures', file);
