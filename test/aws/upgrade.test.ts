@@ -1,9 +1,10 @@
-/** A stack of the real 0cddb55c gets this version, on an emulated account (see README.md). The tests share that stack. */
+/** A stack of the real previous release gets this version, on an emulated account (see README.md). The tests share that stack. */
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { version } from '@skep/host/version';
 import { expect, it, vi } from 'vitest';
 import type { EmulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
-import { FORMAT_2, runRelease } from '../compatibility/releases.ts';
+import { PREVIOUS, PREVIOUS_VERSION, runRelease } from '../compatibility/releases.ts';
 import {
   expectProgramsToOutlastUpgrades,
   expectSuccess,
@@ -16,33 +17,23 @@ import { SourceCopy } from './source-copy.ts';
 vi.setConfig({ testTimeout: STEP_MS });
 
 let user: EmulatedUser;
-const { skep, deploy, cdkDeploy, connect } = useAccount((opened) => {
+const { skep, deploy, connect } = useAccount((opened) => {
   user = opened;
 });
 
-const skepOld = (...args: string[]) => runRelease(FORMAT_2, args, user.state, user.environment);
+const skepOld = (...args: string[]) => runRelease(PREVIOUS, args, user.state, user.environment);
 
-async function deployOld(spec: string) {
-  const finished = await skepOld('aws', 'deploy', spec, '--yes', ...user.settings);
+async function deployOld(spec: string, ...options: string[]) {
+  const finished = await skepOld('aws', 'deploy', spec, '--yes', ...user.settings, ...options);
   if (finished.code === 0) await connect();
   return finished;
 }
 
 const oldRunner = () => ({ skep, skepOld, deploy, deployOld, image: etcdImage() });
 
-it('a refused upgrade, and one whose control API crashes, leave the old release and restart no program', async () => {
-  const { spec, writeSpec, inspect } = await startOldEtcd(oldRunner());
+it('an upgrade whose control API crashes leaves the old release, and restarts no program', async () => {
+  const { spec, inspect } = await startOldEtcd(oldRunner());
   const before = [await inspect(skepOld), user.machines()];
-  const { instanceId } = user.controlInstance()!;
-  writeSpec({ preStop: 'true' });
-  expect(await deploy(spec, '--yes')).toMatchObject({
-    code: 5,
-    stderr: expect.stringContaining('Deploy twice'),
-  });
-  await expect(cdkDeploy(`spec=${spec}`)).rejects.toThrow('Deploy twice');
-  expect(user.controlInstance()!.instanceId).toBe(instanceId);
-
-  writeSpec();
   const source = new SourceCopy(user);
   source.runAtStart('control-api', "throw new Error('The control API is broken.');");
   source.shortenInvocations(135_000);
@@ -54,7 +45,7 @@ it('a refused upgrade, and one whose control API crashes, leave the old release 
   });
   await connect();
   expect([await inspect(skepOld), user.machines()]).toEqual(before);
-  expect(JSON.parse((await skep('status', '--json')).stdout).version).toBe('0.1.0');
+  expect(JSON.parse((await skep('status', '--json')).stdout).version).toBe(PREVIOUS_VERSION);
 });
 
 it('etcd keeps its processes and its keys through an upgrade, the way back and another upgrade', async () => {
@@ -66,14 +57,16 @@ it('etcd keeps its processes and its keys through an upgrade, the way back and a
       const machines = user.machines();
       const finished = await deploy(spec, '--yes');
       expect(expectSuccess(finished)).toMatch(
-        /upgrade +Skep from 0\.1\.0 .*No node needs a change.*programs keep running.*: db-1, db-2, db-3/s,
+        new RegExp(
+          `upgrade +Skep from ${PREVIOUS_VERSION} .*No node needs a change.*programs keep running.*: db-1, db-2, db-3`,
+          's',
+        ),
       );
       expect(user.machines()).toEqual(machines);
       return finished;
     },
-    goBack: deployOld,
+    goBack: (spec) => deployOld(spec, '--set', `downgradeFrom=${version}`),
     killMachine: ({ machine }) => user.account.front.instances.terminate([machine!], true),
-    replacesOnWayBack: true,
   });
 
   // The root service of an old instance pulls an image only with a valid grant of the new control API.

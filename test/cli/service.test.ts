@@ -15,7 +15,7 @@ import { runCli, startCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { root as clone, currentBuild } from '../../tools/current-build.ts';
 import { processesWith } from '../bug-search/process-faults/processes.ts';
-import { FORMAT_2, runRelease } from '../compatibility/releases.ts';
+import { PREVIOUS, PREVIOUS_VERSION, runRelease } from '../compatibility/releases.ts';
 import { expectSuccess } from '../compatibility/upgrade-journey.ts';
 
 const TIMEOUT = 240_000;
@@ -126,11 +126,11 @@ it('a seedbox continues its torrents after a power cut', { timeout: TIMEOUT }, a
   expect(await exited).toEqual([0, null]);
 });
 
-/** Starts the unit that the real 0cddb55c writes. A `systemctl` on the PATH restarts the unit that it has last loaded. */
+/** Starts the unit that the real previous release writes. A `systemctl` on the PATH restarts the unit that it has last loaded. */
 async function installOld(kind: 'ring' | 'seedbox', ...options: string[]) {
   const ports = ['--port', `${port}`, '--api-port', `${port - 1}`];
   const install = ['service', 'install', kind, ...options, ...ports, '--dry-run', '--json'];
-  const { unit } = JSON.parse((await runRelease(FORMAT_2, install, root)).stdout);
+  const { unit } = JSON.parse((await runRelease(PREVIOUS, install, root)).stdout);
   const isUser = options.includes('--user');
   const units = join(root, 'systemd', isUser ? 'user' : 'system');
   const path = join(units, `skep-${kind}.service`);
@@ -190,7 +190,7 @@ it('`skep upgrade` restarts a user unit with its options, or else restores it', 
   const upgrade = (...args: string[]) => runCli(['upgrade', ...args], root, env);
   const params = { cluster: 'ring' };
   const { uid } = await api.getCluster({ params });
-  expect(expectSuccess(await upgrade('--dry-run'))).toMatch(/ring +from 0\.1\.0/);
+  expect(expectSuccess(await upgrade('--dry-run'))).toMatch(new RegExp(`ring +from ${PREVIOUS_VERSION}`));
   expect(expectSuccess(await runCli(['upgrade'], join(root, 'other'), env))).toContain(
     'Nothing of another version',
   );
@@ -203,7 +203,9 @@ it('`skep upgrade` restarts a user unit with its options, or else restores it', 
     await startCli(['upgrade'], root, env, [], { script: join(broken, 'skep.mjs') }).finished,
   ).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/upgrade has failed.*earlier unit is back, and runs Skep 0\.1\.0/),
+    stderr: expect.stringMatching(
+      new RegExp(`upgrade has failed.*earlier unit is back, and runs Skep ${PREVIOUS_VERSION}`),
+    ),
   });
   expect(readFileSync(path, 'utf8')).toBe(unit);
 
@@ -234,9 +236,11 @@ it('`skep upgrade` needs root for a system unit', { timeout: TIMEOUT }, async ()
   expect(await upgrade('unshare', '--user')).toMatchObject({
     code: 1,
     stdout: '',
-    stderr: expect.stringMatching(/still runs Skep 0\.1\.0.*Run `sudo \S+ \S+ upgrade`/),
+    stderr: expect.stringMatching(
+      new RegExp(`still runs Skep ${PREVIOUS_VERSION}.*Run \`sudo \\S+ \\S+ upgrade\``),
+    ),
   });
-  expect(await running()).toBe('0.1.0');
+  expect(await running()).toBe(PREVIOUS_VERSION);
   expectSuccess(await upgrade());
   expect(await running()).toBe(version);
 });

@@ -1,4 +1,4 @@
-/** A user of the real 0cddb55c pulls this version, on the process runner. */
+/** A user of the real previous release pulls this version, on the process runner. */
 import {
   cpSync,
   mkdirSync,
@@ -16,7 +16,13 @@ import { version } from '@skep/host/version';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { currentBuild, root } from '../../tools/current-build.ts';
-import { checkoutOf, FORMAT_2, runRelease, startRelease } from '../compatibility/releases.ts';
+import {
+  checkoutOf,
+  PREVIOUS,
+  PREVIOUS_VERSION,
+  runRelease,
+  startRelease,
+} from '../compatibility/releases.ts';
 import {
   expectProgramsToOutlastUpgrades,
   expectSuccess,
@@ -30,7 +36,7 @@ function newState() {
   const folder = mkdtempSync(join(tmpdir(), 'skep-upgrade-'));
   const state = join(folder, 'state');
   const skep = (...args: string[]) => runCli(args, state);
-  const skepOld = (...args: string[]) => runRelease(FORMAT_2, args, state);
+  const skepOld = (...args: string[]) => runRelease(PREVIOUS, args, state);
   onTestFinished(async () => {
     await skep('ui', '--stop');
     await skep('down', '--delete-disks', '--yes');
@@ -102,7 +108,7 @@ it.each(['stops', 'starts'])(
     });
     child.kill('SIGKILL');
     await finished;
-    // Without another command, one of the two must answer before the old agents give up.
+    // Without another command, one of the two must answer again.
     const answers = () => fetch(`${old.url}/healthz`).then(({ ok }) => ok);
     await expect.poll(answers, { timeout: 50_000 }).toBe(true);
     expectSuccess(await skep('upgrade'));
@@ -116,7 +122,7 @@ it('a rolling update goes on through an upgrade, and restarts each member once',
   const { spec, writeSpec, inspect, clusterBy } = await startOldEtcd(runner);
   const before = await inspect(skepOld);
   writeSpec({ env: { RELEASE: 'second' }, minReady: '6s' });
-  const updating = startRelease(FORMAT_2, ['up', spec], state);
+  const updating = startRelease(PREVIOUS, ['up', spec], state);
   await expect.poll(async () => (await clusterBy(skepOld))?.update?.starting, patiently).toHaveLength(1);
   expectSuccess(await skep('upgrade'));
   expect((await clusterBy(skep))?.update).toMatchObject({ state: 'running' });
@@ -125,21 +131,19 @@ it('a rolling update goes on through an upgrade, and restarts each member once',
   expect(await inspect(skep)).toEqual(before.map((starts) => expect.stringMatching(`^${starts} 2 \\d+$`)));
 });
 
-it('a revoked viewer ends the way back, and a named token does not', async () => {
-  const { skep, skepOld, state, writeSpec } = newState();
-  expectSuccess(await skepOld('up', writeSpec()));
-  expect((await skep('exec', 'db-1', 'true')).code).toBe(0);
+it('each release changes the members of etcd, with the agents of both', async () => {
+  const { runner, skep, skepOld } = newState();
+  const { spec, writeSpec, inspect } = await startOldEtcd(runner);
+  const before = await inspect(skepOld);
+  const voters = async () => (await skep('exec', 'db-1', 'etcdctl member list | grep -c false$')).stdout;
   expectSuccess(await skep('upgrade'));
-  expectSuccess(await skep('tokens', 'create', 'alice', '--role', 'operator'));
-  expectSuccess(await skep('tokens', 'rotate', 'admin'));
+  writeSpec({ count: 4 });
+  expectSuccess(await skep('up', spec));
+  expect(await voters()).toBe('4\n');
   expectSuccess(await skep('upgrade', '--back'));
-  expectSuccess(await skepOld('status'));
-  expectSuccess(await skep('upgrade'));
-  expect((await skep('tokens', 'revoke', 'viewer')).stderr).toContain('can no longer go back');
-  expect((await skep('upgrade', '--back')).stderr).toContain('would accept a token that you have revoked');
-  expectSuccess(await skep('down', '--yes'));
-  expect((await skepOld('up', writeSpec())).stderr).toContain('exited during startup');
-  expect(readFileSync(join(state, 'control-api.log'), 'utf8')).toMatch(/name\/\.store has the format 3/);
+  writeSpec();
+  expectSuccess(await skepOld('up', spec, '--yes'));
+  expect([await voters(), await inspect(skepOld)]).toEqual(['3\n', before]);
 });
 
 it('`skep up` upgrades first, and Skep’s own nodes follow in turn', async () => {
@@ -148,44 +152,20 @@ it('`skep up` upgrades first, and Skep’s own nodes follow in turn', async () =
   expectSuccess(await skepOld('up', spec));
   const before = await starts();
   const { url } = record('control-api');
-  expect(expectSuccess(await skep('up', spec, '--dry-run'))).toMatch(/control API +from 0\.1\.0\n +to +0\.2/);
-  expect((await status()).version).toBe('0.1.0');
+  expect(expectSuccess(await skep('up', spec, '--dry-run'))).toMatch(
+    new RegExp(`control API +from ${PREVIOUS_VERSION}\n +to +${version}`),
+  );
+  expect((await status()).version).toBe(PREVIOUS_VERSION);
   expect(expectSuccess(await skep('up', spec))).toMatch(
     /replace +bootstrap-1, bootstrap-2, bootstrap-3, peer-1 /,
   );
   expect(await status()).toMatchObject({ version, api: url, clusters: [{ olderAgents: ['db-1'] }] });
 
-  expectSuccess(await skep('upgrade', '--back', checkoutOf(FORMAT_2)));
+  expectSuccess(await skep('upgrade', '--back', checkoutOf(PREVIOUS)));
   expect(expectSuccess(await skep('upgrade', '--back'))).toContain('already has the earlier version');
   expectSuccess(await skepOld('nodes', 'redeploy', 'bootstrap-1'));
   expect(JSON.parse((await skep('upgrade', '--json')).stdout)).toMatchObject({ replaced: ['bootstrap-1'] });
   expect(await starts()).toBe(before);
-});
-
-it('a field that the old release lacks replaces the old agents, and ends the way back', async () => {
-  const { skep, skepOld, state, writeSpec, record } = newState();
-  expectSuccess(await skepOld('up', writeSpec()));
-  const [uid] = readdirSync(join(state, 'control-api/machines'));
-  const oldAgents = record(`control-api/machines/${uid}/network/agents`);
-  expect(isAlive(oldAgents)).toBe(true);
-  const spec = writeSpec({ preStop: 'echo drained >>$SKEP_DATA/hook' });
-  expect((await skep('up', spec, '--dry-run')).stderr).toMatch(/cannot go back.*run `skep upgrade` first/);
-  expect(await skep('up', spec)).toMatchObject({ code: 2, stderr: expect.stringContaining('--yes') });
-  const plan = expectSuccess(await skep('up', spec, '--yes'));
-  expect(plan).toMatch(/replace +db-1 .*too old for the spec: db-1.*format 3.*before 0\.2\.0/s);
-  await expect.poll(() => isAlive(oldAgents)).toBe(false);
-  expectSuccess(await skep('nodes', 'stop', 'db-1'));
-  expect((await skep('exec', 'db-1', 'cat $SKEP_DATA/hook')).stdout).toBe('drained\n');
-
-  expect(await skep('upgrade', '--back')).toMatchObject({
-    code: 5,
-    stderr: expect.stringContaining('has the format 3'),
-  });
-  for (const name of ['supervisor', 'control-api']) process.kill(record(name).pid, 'SIGKILL');
-  await expect.poll(() => isAlive(record('control-api'))).toBe(false);
-  expect((await skepOld('status')).stderr).toContain('exited during startup');
-  expect(readFileSync(join(state, 'control-api.log'), 'utf8')).toMatch(/name\/lab has the format 3/);
-  expectSuccess(await skep('down'));
 });
 
 it('an installed package survives npm, returns if its successor fails, and never downgrades by itself', async () => {
@@ -238,7 +218,7 @@ it('asks before it ends a study, and upgrades the seedbox too', async () => {
 
   const refused = await skep('upgrade');
   expect(refused).toMatchObject({ code: 2, stdout: expect.stringMatching(/unfinished studies end.*: long/) });
-  expect((await status()).version).toBe('0.1.0');
+  expect((await status()).version).toBe(PREVIOUS_VERSION);
   const seedbox = record('ui/control-api').url;
   expect(expectSuccess(await skep('upgrade', '--yes'))).toContain('The seedbox now runs Skep');
   expect(record('ui/control-api')).toMatchObject({ version, url: seedbox });

@@ -1,117 +1,126 @@
-/** Compares the messages and the defaults of this version with those of the real 0cddb55c. */
+/** Compares the messages, the specs and the defaults of this version with those of the real previous release. */
 import { join } from 'node:path';
 import * as current from '@skep/contract';
 import { agentEndpoints } from '@skep/contract/api/agent-endpoints';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import * as z from 'zod';
-import { checkoutOf, FORMAT_2 } from './releases.ts';
+import { checkoutOf, PREVIOUS } from './releases.ts';
+import { changesBetween, partsOf, pathOf } from './schema-parts.ts';
 
-const importOld = (path: string) => import(join(checkoutOf(FORMAT_2), 'contract/src', path));
-
-/** Lists each field, each fixed value and each strict object of a JSON Schema. */
-function partsOf(schema: z.ZodType): string[] {
-  const whole = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
-  function walk(given: z.core.JSONSchema._JSONSchema | undefined, path: string): string[] {
-    if (typeof given !== 'object') return [];
-    if (given.$ref) return walk(whole.$defs![given.$ref.split('/').at(-1)!], path);
-    const { properties = {}, anyOf = [], oneOf = [], allOf = [], additionalProperties, items } = given;
-    const at = path + (Object(properties.kind).const ? `(${Object(properties.kind).const})` : '');
-    return [
-      ...(given.enum ?? [given.const ?? []].flat()).map((value) => `${at}=${value}`),
-      ...(additionalProperties === false ? [`${at} is strict`] : []),
-      ...Object.entries(properties).flatMap(([name, field]) => [
-        `${at}.${name}`,
-        ...walk(field, `${at}.${name}`),
-      ]),
-      ...[...anyOf, ...oneOf, ...allOf, additionalProperties, items].flat().flatMap((each) => walk(each, at)),
-    ];
-  }
-  return walk(whole, '');
-}
+const importOld = (path: string) => import(join(checkoutOf(PREVIOUS), 'contract/src', path));
 
 function messageParts(endpoints: Record<string, current.Endpoint>, side: 'body' | 'response'): Set<string> {
   const parts = Object.entries(endpoints).flatMap(([name, { [side]: schema }]) =>
-    typeof schema === 'object' ? partsOf(schema).map((part) => name + part) : [],
+    typeof schema === 'object' ? [...partsOf(schema, name)] : [],
   );
   return new Set(parts);
 }
 
-/** The new parts, without those inside a new field. */
-function addedParts(parts: Iterable<string>, old: ReadonlySet<string>): Set<string> {
-  const added = [...parts].filter((part) => !old.has(part));
-  const isInside = (part: string, field: string) =>
-    ['.', '=', ' is strict'].some((mark) => part.startsWith(field + mark));
-  return new Set(added.filter((part) => !added.some((field) => isInside(part, field))));
+const oldMessageParts = async (side: 'body' | 'response') =>
+  messageParts((await importOld('api/agent-endpoints.ts')).agentEndpoints, side);
+
+/** The parts that the table does not declare. Only an entry with a format beyond the previous release counts. */
+async function undeclared(parts: readonly string[], root: string): Promise<string[]> {
+  const { LATEST_FORMAT } = await importOld('index.ts');
+  const declared = Object.entries(current.addedFields)
+    .filter(([, { format }]) => format > LATEST_FORMAT)
+    .map(([path]) => `${root}.${path}.`);
+  return parts.filter((part) => !declared.some((start) => `${pathOf(part)}.`.startsWith(start)));
 }
 
-it('an agent sends nothing that the old control API would reject', { tags: ['slow'] }, async () => {
-  const old = messageParts((await importOld('api/agent-endpoints.ts')).agentEndpoints, 'body');
-  expect(old).toContain('report.program.state=ready');
-  // It ignores a new field, but would reject a new value of a field that it knows.
-  expect(old).not.toContain('report.program is strict');
-  expect(addedParts(messageParts(agentEndpoints, 'body'), old)).toEqual(
-    new Set(
-      ['imageDigest', 'membership', 'leader', 'overdue', 'scriptNames', 'lacksCpuTime'].map(
-        (name) => `report.program.${name}`,
-      ),
-    ),
-  );
+it('the comparison finds each kind of change, also deep inside a field', () => {
+  const schemaWith = (shape: z.ZodRawShape) => partsOf(z.object({ nodes: z.array(z.object(shape)) }));
+  const old = {
+    step: z.enum(['join']),
+    name: z.string().max(9),
+    port: z.string(),
+    gone: z.object({ x: z.int() }),
+  };
+  const changed = {
+    step: z.enum(['join', 'leave']),
+    name: z.string().max(5),
+    port: z.union([z.string(), z.strictObject({ number: z.string().optional() })]),
+    needed: z.object({ x: z.int() }),
+  };
+  expect(changesBetween(schemaWith(old), schemaWith(changed))).toEqual({
+    added: [
+      '.nodes.*.step can be leave',
+      '.nodes.*.name has the maxLength 5',
+      '.nodes.*.port has the type object',
+      '.nodes.*.port is strict',
+      '.nodes.*.port.number exists',
+      '.nodes.*.needed exists',
+      '.nodes.*.needed is required',
+    ],
+    removed: ['.nodes.*.name has the maxLength 9', '.nodes.*.gone exists', '.nodes.*.gone is required'],
+  });
 });
 
 it('the control API ignores each unknown field of an agent', () => {
   expect([...messageParts(agentEndpoints, 'body')].filter((part) => part.endsWith('is strict'))).toEqual([]);
 });
 
-it('each new part of a command is in the table, so an old agent never gets it', {
-  tags: ['slow'],
-}, async () => {
-  const old = messageParts((await importOld('api/agent-endpoints.ts')).agentEndpoints, 'response');
-  // `volumes` and `serviceAccount` belong to the launch of a machine.
-  const commandFieldsOf: Record<string, string[]> = {
-    members: ['membership', 'memberRun', 'isLeaving'],
-    volumes: [],
-    serviceAccount: [],
-  };
-  const withheld = Object.keys(current.addedFields)
-    .flatMap((name) => commandFieldsOf[name] ?? name)
-    .map((name) => `report.commands(run-program).${name}`);
-  expect(addedParts(messageParts(agentEndpoints, 'response'), old)).toEqual(
-    new Set([
-      'health.build',
-      // An old agent never calls this endpoint.
-      ...Object.keys(current.RoleCredentials.shape).map((name) => `getRoleCredentials.${name}`),
-      // An old agent ignores this, and keeps the PATH that it has always had.
-      'report.commands(run-program).searchPath',
-      ...withheld,
-    ]),
-  );
-});
+describe('compared with the previous release', { tags: ['slow'] }, () => {
+  it('each change of an agent’s requests is listed here, with the reason why it is safe', async () => {
+    const old = await oldMessageParts('body');
+    expect(old).toContain('report.program.membership.record.step.phase can be leave');
+    expect(changesBetween(old, messageParts(agentEndpoints, 'body'))).toEqual({ added: [], removed: [] });
+  });
 
-it('each new field of a spec is in the table, so it raises the format', { tags: ['slow'] }, async () => {
-  const old = new Set(partsOf((await importOld('index.ts')).ClusterSpec));
-  expect(addedParts(partsOf(current.ClusterSpec), old)).toEqual(
-    new Set(Object.keys(current.addedFields).map((name) => `.groups.${name}`)),
-  );
-});
+  it('each new part of a command is in `addedFields`, so an older agent never gets it', async () => {
+    const old = await oldMessageParts('response');
+    const command = 'report.commands.*(run-program)';
+    expect(old).toContain(`${command}.membership.step.phase can be leave`);
+    const { added, removed } = changesBetween(old, messageParts(agentEndpoints, 'response'));
+    expect(await undeclared([...added, ...removed], command)).toEqual([]);
+  });
 
-it('no new default changes a spec, its nodes or its stored settings', { tags: ['slow'] }, async () => {
-  const old: typeof current = await importOld('index.ts');
-  const groups = {
-    db: { command: 'db', ready: { tcp: 1 } },
-    web: { image: 'web', secrets: { key: 'key.pem' } },
-  };
-  const resolvedBy = ({
-    ClusterSpec,
-    resolveGroups,
-    runnerSettingsOf,
-    rulesOf,
-    runnerAbilities,
-  }: typeof current) => {
-    const spec = ClusterSpec.parse({ name: 'lab', bootstrap: 3, peers: 1, groups });
-    const settings = Object.values(runnerAbilities).map((runner) =>
-      runnerSettingsOf(spec, rulesOf({}), runner),
-    );
-    return { spec, groups: resolveGroups(spec), settings };
-  };
-  expect(resolvedBy(current)).toEqual(resolvedBy(old));
+  it('each new part of a spec is in `addedFields`, so it raises the format', async () => {
+    const old = partsOf((await importOld('index.ts')).ClusterSpec);
+    expect(old).toContain('.groups.*.members.withinMs has the minimum 2000');
+    const { added, removed } = changesBetween(old, partsOf(current.ClusterSpec));
+    expect(await undeclared([...added, ...removed], '.groups.*')).toEqual([]);
+  });
+
+  it('an agent has all abilities for which that control API asks', async () => {
+    const { currentAgent }: typeof current = await importOld('index.ts');
+    expect(current.currentAgent).toMatchObject({
+      protocol: currentAgent.protocol,
+      abilities: expect.arrayContaining(currentAgent.abilities),
+    });
+  });
+
+  it('each old form of a field is stored as before, and gives its nodes the same settings', async () => {
+    const old: typeof current = await importOld('index.ts');
+    const groups = {
+      plain: { command: 'db', ready: { tcp: 1 } },
+      web: { image: 'web', secrets: { key: 'key.pem' }, volumes: ['/var/web'], ready: { http: ':80/up' } },
+      job: {
+        command: ['job', 1],
+        env: { PORT: 80, MODE: 'a' },
+        disk: '2Gi',
+        ready: { log: 'up', withinMs: 9_000 },
+      },
+      db: {
+        command: 'db',
+        ready: { command: ['ask'] },
+        preStop: 'drain',
+        leader: 'leads',
+        members: { join: 'add', leave: ['remove'], withinMs: 5_000 },
+        scrape: ':2379/metrics',
+        metrics: { up: 'up' },
+        maxUnavailable: '50%',
+      },
+    };
+    const resolvedBy = (contract: typeof current) => {
+      const { ClusterSpec, resolveGroups, runnerSettingsOf, rulesOf, runnerAbilities } = contract;
+      const spec = ClusterSpec.parse({ name: 'lab', bootstrap: 3, peers: 1, groups });
+      const settings = Object.values(runnerAbilities).map((runner) =>
+        runnerSettingsOf(spec, rulesOf({}), runner),
+      );
+      const nodes = [...resolveGroups(spec).values()].map(({ template, policy }) => ({ template, policy }));
+      return { spec, nodes, settings, format: contract.raisedFormat(spec)?.format };
+    };
+    expect(resolvedBy(current)).toEqual(resolvedBy(old));
+  });
 });

@@ -1,8 +1,9 @@
 /**
  * Lets a release write its fixtures. Run it once for each release, as root, and commit the result:
  *
- *   npx node test/compatibility/record.ts COMMIT
+ *   npx node test/compatibility/record.ts COMMIT [PART...]
  *
+ * The parts are listed at the end of this file. Name one to add a new kind of fixture to an earlier release.
  * Only the release's own code produces the data. This script saves it, with a SQLite file as JSON.
  */
 import { execFileSync } from 'node:child_process';
@@ -11,16 +12,17 @@ import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { until } from '../setup/waiting.ts';
 import { documentedNames } from './documented-names.ts';
-import { checkoutOf, FORMAT_1, FORMAT_2, fixture, runRelease } from './releases.ts';
+import { checkoutOf, FORMAT_1, fixture, runRelease } from './releases.ts';
 import { lastingResources } from './templates.ts';
 
-const release = process.argv[2]!;
+const [release = '', ...chosenParts] = process.argv.slice(2);
 const checkout = checkoutOf(release);
 /** Fixed, because the fixtures contain this path. */
 const work = '/tmp/skep-fixture';
 const state = join(work, 'state');
 /** A cluster on processes stores its `PATH`. */
 const env = { SKEP_OFFLINE: '1', HOME: work, PATH: '/usr/bin:/bin' };
+const bundleFiles = ['run.json', 'scenario.yaml', 'events.ndjson', 'samples.ndjson'];
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
 
 function write(path: string, value: unknown): string {
@@ -38,6 +40,19 @@ async function skep(args: string[], more = {}): Promise<string> {
   const { code, stdout, stderr } = await runRelease(release, args, state, { ...env, ...more });
   if (code !== 0) throw new Error(`skep ${args.join(' ')} has failed: ${stdout}${stderr}`);
   return stdout;
+}
+
+/** Calls the control API of a state folder as its admin. */
+async function request(folder: string, path: string, body?: object, method = body ? 'POST' : 'GET') {
+  const { url } = readJson(join(folder, 'control-api.json'));
+  const headers = {
+    authorization: `Bearer ${readFileSync(join(folder, 'admin-token'), 'utf8').trim()}`,
+    'content-type': 'application/json',
+  };
+  const response = await fetch(url + path, { method, headers, body: JSON.stringify(body) });
+  const text = await response.text();
+  if (!response.ok) throw new Error(text);
+  return JSON.parse(text);
 }
 
 function dump(path: string) {
@@ -221,11 +236,79 @@ async function recordStudy(): Promise<void> {
     join(work, 'runs'),
   ]);
   const [study] = globSync('**/study.json', { cwd: join(work, 'runs') });
-  const files = [
-    '{study.json,summary.json,scenario.yaml}',
-    'runs/*/{run.json,scenario.yaml,events.ndjson,samples.ndjson}',
-  ];
+  const files = ['{study.json,summary.json,scenario.yaml}', `runs/*/{${bundleFiles}}`];
   saveFiles(join(work, 'runs', dirname(study!)), files, 'study');
+}
+
+/** A hunt that finds its bug: the program does not start again after a crash. */
+async function recordHunt(): Promise<void> {
+  const app = {
+    count: 1,
+    command:
+      'mkdir $SKEP_DATA/lock || exit 1; trap "rmdir $SKEP_DATA/lock" TERM; echo ready; sleep 1d & wait $!',
+    ready: { log: 'ready' },
+  };
+  const scenario = {
+    name: 'lock',
+    cluster: { groups: { app } },
+    hunt: { nodes: 'app', faults: ['crash'] },
+    recovery: '2s',
+  };
+  const [file, out] = [write(join(work, 'lock.yaml'), scenario), join(work, 'hunts')];
+  const { stdout, stderr } = await runRelease(release, ['hunt', file, '--out', out], state, env);
+  const [report] = globSync('**/finding.md', { cwd: out });
+  if (report === undefined) throw new Error(`The hunt has found nothing: ${stdout}${stderr}`);
+  saveFiles(work, ['lock.found-1.yaml'], 'hunt');
+  saveFiles(join(out, dirname(report)), [`{${bundleFiles},finding.md}`], 'hunt/bundle');
+}
+
+/** The queue of a control API, with a finished study and an open one. */
+async function recordJobs(): Promise<void> {
+  await skep(['up', write(join(work, 'idle.yaml'), { name: 'idle', bootstrap: 1, peers: 0 })]);
+  for (const [id, duration] of Object.entries({ finished: '1s', open: '5m' })) {
+    const scenario = { name: id, cluster: { groups: { app: { command: 'exec sleep 1d' } } }, for: duration };
+    await request(state, '/v1/studies', { id, scenario: JSON.stringify(scenario), repeats: 2 });
+  }
+  await until('the studies', async () => (await request(state, '/v1/studies/finished')).state === 'finished');
+  await until('the open run', async () => (await request(state, '/v1/studies/open')).state === 'running');
+  const files = [
+    'jobs/*.json',
+    'results/*/{study.json,scenario.yaml}',
+    `results/finished/runs/*/{${bundleFiles}}`,
+  ];
+  saveFiles(join(state, 'control-api/studies'), files, 'queue');
+  await request(state, '/v1/studies/open', undefined, 'DELETE');
+  await until(
+    'the cancellation',
+    async () => (await request(state, '/v1/studies/open')).state === 'cancelled',
+  );
+  await skep(['down', '--yes']);
+}
+
+/** The resume file and the reputation of a node that has downloaded a file, and an index with that torrent. */
+async function recordEngine(): Promise<void> {
+  const { createNodeHost } = await import(join(checkout, 'host/src/node/index.ts'));
+  const { createNode } = await import(join(checkout, 'p2p-core/src/index.ts'));
+  const { createMetainfo } = await import(join(checkout, 'p2p-core/src/metainfo/index.ts'));
+  const { openIndexStore } = await import(join(checkout, 'p2p-core/src/search/index.ts'));
+  const host = createNodeHost();
+  const folder = join(work, 'engine');
+  const path = write(join(work, 'seed/field notes.txt'), 'notes\n'.repeat(10_000));
+  const metainfo = await createMetainfo(host, path);
+  const options = { listen: { host: '127.0.0.1', port: 0 }, dht: false };
+  const seed = await createNode({ host }, options);
+  const leech = await createNode({ host }, { ...options, dataDirectory: folder });
+  const isSeeding = (status: { state: string }) => status.state === 'seeding';
+  const seeding = await seed.add({ metainfo, contentRoot: dirname(path), mode: 'seed' });
+  await seeding.waitFor(isSeeding);
+  const download = await leech.add({ metainfo, contentRoot: work, mode: 'download', peers: [seed.listen] });
+  await download.waitFor(isSeeding);
+  for (const node of [leech, seed]) await node.close();
+  const index = await openIndexStore(host, join(folder, 'index.sqlite'));
+  await index.add([metainfo.info]);
+  await index.close();
+  await host.close();
+  saveFiles(folder, ['torrents/*', 'reputation', 'index.sqlite'], 'engine');
 }
 
 async function recordSeedbox(): Promise<void> {
@@ -243,19 +326,9 @@ async function recordSeedbox(): Promise<void> {
     '--ratio',
     '2',
   ]);
-  const { url } = readJson(join(state, 'ui/control-api.json'));
-  const headers = {
-    authorization: `Bearer ${readFileSync(join(state, 'ui/admin-token'), 'utf8').trim()}`,
-    'content-type': 'application/json',
-  };
-  const response = await fetch(`${url}/v1/downloads`, {
-    method: 'POST',
-    headers,
-    body: JSON.stringify({ kind: 'path', path }),
-  });
-  if (!response.ok) throw new Error(await response.text());
-  const list = async () => (await fetch(`${url}/v1/downloads`, { headers })).text();
-  await until('the seedbox', async () => (await list()).includes('seeding'));
+  const downloads = (body?: object) => request(join(state, 'ui'), '/v1/downloads', body);
+  await downloads({ kind: 'path', path });
+  await until('the seedbox', async () => JSON.stringify(await downloads()).includes('seeding'));
   await skep(['ui', '--stop']);
   saveFiles(
     join(state, 'ui/control-api'),
@@ -275,12 +348,22 @@ function recordStack(): void {
   save('stack.json', lastingResources(readJson(globSync(`${output}/*.template.json`)[0]!)));
 }
 
-for (const folder of [work, fixture(release)]) rmSync(folder, { recursive: true, force: true });
-save('names.txt', `${documentedNames(checkout).join('\n')}\n`);
-recordStack();
-await recordCluster();
-await recordStudy();
-await recordSeedbox();
-if (release !== FORMAT_1) await recordRestore();
-if (![FORMAT_1, FORMAT_2].includes(release)) await recordQuorum();
-rmSync(work, { recursive: true });
+const parts: Record<string, () => unknown> = {
+  names: () => save('names.txt', `${documentedNames(checkout).join('\n')}\n`),
+  stack: recordStack,
+  cluster: recordCluster,
+  study: recordStudy,
+  hunt: recordHunt,
+  jobs: recordJobs,
+  engine: recordEngine,
+  seedbox: recordSeedbox,
+  restore: recordRestore,
+  quorum: recordQuorum,
+};
+
+if (chosenParts.length === 0) rmSync(fixture(release), { recursive: true, force: true });
+for (const name of chosenParts.length > 0 ? chosenParts : Object.keys(parts)) {
+  rmSync(work, { recursive: true, force: true });
+  await parts[name]!();
+}
+rmSync(work, { recursive: true, force: true });

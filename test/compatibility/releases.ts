@@ -1,5 +1,6 @@
 /** The earlier releases, and real copies of them. A copy needs the repository's history. */
 import { execFileSync } from 'node:child_process';
+import { hash } from 'node:crypto';
 import {
   cpSync,
   existsSync,
@@ -18,8 +19,12 @@ import { root } from '../../tools/current-build.ts';
 export const FORMAT_1 = '4efb16c0';
 export const FORMAT_2 = '0cddb55c';
 /** The release 0.2.0. It gives a cluster the format 3 only if that cluster uses a new field. */
-export const FORMAT_3 = '3742d9a8';
+export const FORMAT_3 = 'dd45cee8';
+/** Their stored data must open. */
 export const releases = [FORMAT_1, FORMAT_2, FORMAT_3];
+/** The only release whose running software must work with this version. */
+export const PREVIOUS = FORMAT_3;
+export const PREVIOUS_VERSION = '0.2.0';
 
 /** A path in the files that `record.ts` has saved from a release. */
 export const fixture = (release: string, ...path: string[]): string =>
@@ -30,7 +35,7 @@ export const fixture = (release: string, ...path: string[]): string =>
  * it.
  */
 export function checkoutOf(release: string): string {
-  const folder = join(tmpdir(), `skep-release-${release}-${root.replace(/\W+/g, '-')}`);
+  const folder = join(tmpdir(), `skep-release-${release}-${hash('sha256', root).slice(0, 8)}`);
   if (existsSync(folder)) return folder;
   const draft = mkdtempSync(`${folder}.`);
   execFileSync('bash', ['-o', 'pipefail', '-c', 'git archive "$0" | tar -xC "$1"', release, draft], {

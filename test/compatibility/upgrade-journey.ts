@@ -1,14 +1,17 @@
 /**
- * The real 0cddb55c runs three members of etcd under a writer. This version takes over, heals a machine, hands the cluster back,
+ * The real previous release runs the README's etcd under a writer. This version takes over, heals a machine, hands the cluster back,
  * and takes over again. The tests of all runners share this.
  */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterView, NodeView } from '@skep/contract';
 import { version } from '@skep/host/version';
 import type { Finished } from 'skep/testing';
 import { expect } from 'vitest';
-import { type DiskRunner, ETCD, openProject, patiently } from '../cli/kept-data.ts';
+import { parse } from 'yaml';
+import { root } from '../../tools/current-build.ts';
+import { type DiskRunner, openProject, patiently } from '../cli/kept-data.ts';
+import { PREVIOUS_VERSION } from './releases.ts';
 
 type Skep = (...args: string[]) => Promise<Finished>;
 
@@ -27,16 +30,15 @@ export interface JourneyRunner extends OldRunner {
   goBack(spec: string): Promise<Finished>;
   /** Ends the node's machine without warning, and without Skep. */
   killMachine(node: NodeView): unknown;
-  /** Set if the way back is a deployment, in which the old release replaces the machine that has the new agent. */
-  readonly replacesOnWayBack?: boolean;
 }
 
 const members = ['db-1', 'db-2', 'db-3'];
+const example = parse(readFileSync(join(root, 'examples/members/store.yaml'), 'utf8')).groups.db;
 
 /** Each member writes its own keys, and lists the acknowledged ones durably. `starts` has a line for each start of etcd. */
 const WRITER = `n=0; while sleep 0.5; do n=$((n + 1)); key=key-$SKEP_SLOT-$SKEP_INCARNATION-$n
 etcdctl put $key x >/dev/null 2>&1 && echo $key >>$SKEP_DATA/acknowledged && sync $SKEP_DATA/acknowledged; done`;
-const COMMAND = `echo $SKEP_INCARNATION $$ >>$SKEP_DATA/starts; (${WRITER}) & ${ETCD}`;
+const COMMAND = `echo $SKEP_INCARNATION $$ >>$SKEP_DATA/starts; (${WRITER}) & ${example.command}`;
 /**
  * Prints the lost keys, and whether the etcd of the last start runs. The list is read first, so the store must have all of it.
  * A power cut can leave zeros in place of the list's last line.
@@ -66,9 +68,11 @@ export async function startOldEtcd(runner: OldRunner) {
     count: 3,
     disk: '1GiB',
     command: COMMAND,
-    // The old release stores these as numbers.
+    // A spec stores these as numbers.
     env: { PORT: 2379, SHARE: 0.5 },
-    ready: { command: 'test -s $SKEP_DATA/acknowledged && etcdctl endpoint health', within: '3m' },
+    ready: { command: `${example.ready.command}test -s $SKEP_DATA/acknowledged`, within: '3m' },
+    members: example.members,
+    leader: example.leader,
     minReady: '1s',
   };
   const writeSpec = (changes: object = {}) =>
@@ -108,21 +112,22 @@ export async function expectProgramsToOutlastUpgrades(runner: JourneyRunner): Pr
   const { spec, clusterBy, inspect } = await startOldEtcd(runner);
   const agents = async () => (await clusterBy(skep))!.nodes.map(({ agent }) => agent?.version);
   const controlApiVersion = async () => JSON.parse((await skep('status', '--json')).stdout).version;
+  const old = PREVIOUS_VERSION;
   const first = await inspect(skepOld);
   // This command must work with the old control API, and say that it is old.
-  expect(expectSuccess(await skep('status'))).toMatch(/control API runs 0\.1\.0.*skep upgrade/);
+  expect(expectSuccess(await skep('status'))).toContain(`control API runs ${old}. To upgrade it`);
 
   expectSuccess(await runner.upgrade(spec));
   expect(await controlApiVersion()).toBe(version);
   expect(expectSuccess(await runner.deploy(spec, '--yes'))).toContain('No node needs a change.');
   expectSuccess(await skep('nodes', 'redeploy', '--outdated'));
   expect(await inspect(skep)).toEqual(first);
-  expect(await agents()).toEqual(['0.1.0', '0.1.0', '0.1.0']);
-  expect(expectSuccess(await skep('status'))).toContain('db-1, db-2, db-3 have older agents (0.1.0)');
+  expect(await agents()).toEqual([old, old, old]);
+  expect(expectSuccess(await skep('status'))).toContain(`db-1, db-2, db-3 have older agents (${old})`);
 
   runner.tag?.move();
   await runner.killMachine((await clusterBy(skep))!.nodes[1]!);
-  await expect.poll(agents, patiently).toEqual(['0.1.0', version, '0.1.0']);
+  await expect.poll(agents, patiently).toEqual([old, version, old]);
   const healed = await inspect(skep);
   runner.tag?.moveBack();
   expect(healed).toEqual([first[0], expect.stringMatching(`^${first[1]} \\d+ \\d+$`), first[2]]);
@@ -131,12 +136,11 @@ export async function expectProgramsToOutlastUpgrades(runner: JourneyRunner): Pr
   expect(expectSuccess(await skepOld('nodes'))).toContain('db-2');
 
   expectSuccess(await runner.goBack(spec));
-  expect(await controlApiVersion()).toBe('0.1.0');
-  const back = await inspect(skepOld);
-  expect(back).toEqual(runner.replacesOnWayBack ? healed.with(1, back[1]!) : healed);
+  expect(await controlApiVersion()).toBe(old);
+  expect(await inspect(skepOld)).toEqual(healed);
 
   expectSuccess(await runner.upgrade(spec));
   expect(await controlApiVersion()).toBe(version);
-  expect(await inspect(skep)).toEqual(back);
-  expect(await agents()).toEqual(['0.1.0', runner.replacesOnWayBack ? '0.1.0' : version, '0.1.0']);
+  expect(await inspect(skep)).toEqual(healed);
+  expect(await agents()).toEqual([old, version, old]);
 }

@@ -11,7 +11,7 @@ import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { expectToKeepVolumes } from '../cli/image-volumes.ts';
 import { rehearseRelease } from '../cli/releases.ts';
 import { expectSecretsAndAccess } from '../cli/secrets-and-access.ts';
-import { FORMAT_2, runRelease } from '../compatibility/releases.ts';
+import { PREVIOUS, runRelease } from '../compatibility/releases.ts';
 import { expectSuccess } from '../compatibility/upgrade-journey.ts';
 import { BASE_IMAGE, imageExists, PUBLIC_BASE_IMAGE } from '../containers/image.ts';
 import { expectWholeLife } from '../containers/journey.ts';
@@ -106,10 +106,10 @@ describe('a lasting cluster', { timeout: 1_200_000 }, () => {
   });
 
   it('gets a new image of Skep from `skep upgrade`, also for its bootstrap node', async () => {
-    const [{ name, skep }, oldImage] = await Promise.all([openCluster(0), labImageOf(FORMAT_2)]);
+    const [{ name, skep }, oldImage] = await Promise.all([openCluster(0), labImageOf(PREVIOUS)]);
     const options = ['--runner', 'kubernetes', '--namespace', name, '--image', oldImage];
     const up = ['up', '--bootstrap', '1', '--peers', '0', ...options];
-    expectSuccess(await runRelease(FORMAT_2, up, join(folder, name)));
+    expectSuccess(await runRelease(PREVIOUS, up, join(folder, name)));
     expectSuccess(await skep('upgrade', '--registry', `${REGISTRY}/lab`));
     expect(JSON.parse((await skep('status', '--json')).stdout)).toMatchObject({
       version,

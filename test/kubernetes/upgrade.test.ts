@@ -1,10 +1,10 @@
-/** A user of the real 0cddb55c pulls this version, on Kubernetes. */
+/** A user of the real previous release pulls this version, on Kubernetes. */
 import { existsSync } from 'node:fs';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { version } from '@skep/host/version';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { checkoutOf, FORMAT_2, runRelease } from '../compatibility/releases.ts';
+import { checkoutOf, PREVIOUS, PREVIOUS_VERSION, runRelease } from '../compatibility/releases.ts';
 import { expectProgramsToOutlastUpgrades, expectSuccess } from '../compatibility/upgrade-journey.ts';
 import { loadImage, type Namespace, run } from './cluster.ts';
 import { labImageOf, openLab, patiently } from './lab.ts';
@@ -12,10 +12,10 @@ import { labImageOf, openLab, patiently } from './lab.ts';
 vi.setConfig({ testTimeout: 1_200_000 });
 
 async function openOldLab() {
-  const [lab, oldImage] = await Promise.all([openLab(), labImageOf(FORMAT_2)]);
+  const [lab, oldImage] = await Promise.all([openLab(), labImageOf(PREVIOUS)]);
   onTestFinished(() => lab.skep('down', '--delete-disks', '--yes').then(() => undefined), 300_000);
   const place = ['--runner', 'kubernetes', '--namespace', lab.name];
-  const skepOld = (...args: string[]) => runRelease(FORMAT_2, args, lab.at('state'));
+  const skepOld = (...args: string[]) => runRelease(PREVIOUS, args, lab.at('state'));
   const deployOld = (...args: string[]) => skepOld('up', ...args, ...place, '--image', oldImage);
   return { ...lab, oldImage, place, skepOld, deployOld };
 }
@@ -73,23 +73,27 @@ it('a failed, an interrupted and a killed upgrade end with a control API, and re
 
   expect(await skep('upgrade')).toMatchObject({ code: 2, stderr: expect.stringContaining('--image IMAGE') });
   expect(expectSuccess(await skep('up', spec, ...lab.flags, '--dry-run'))).toMatch(
-    /from 0\.1\.0.*\n +to +0\.2/,
+    new RegExp(`from ${PREVIOUS_VERSION}.*\n +to +${version}`),
   );
-  await expectVersion('0.1.0');
+  await expectVersion(PREVIOUS_VERSION);
   expect(await skep('upgrade', '--image', oldImage)).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/has Skep 0\.1\.0, not .*runs Skep 0\.1\.0 again/),
+    stderr: expect.stringMatching(
+      new RegExp(`has Skep ${PREVIOUS_VERSION}, not .*runs Skep ${PREVIOUS_VERSION} again`),
+    ),
   });
   expect(await skep('upgrade', '--image', crashing)).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/upgrade has failed.*Cannot find module.*runs Skep 0\.1\.0 again/s),
+    stderr: expect.stringMatching(
+      new RegExp(`upgrade has failed.*Cannot find module.*runs Skep ${PREVIOUS_VERSION} again`, 's'),
+    ),
   });
 
   const interrupted = await startBrokenUpgrade();
   interrupted.child.kill('SIGINT');
   expect(await interrupted.finished).toMatchObject({
     code: 130,
-    stderr: expect.stringContaining('0.1.0 again'),
+    stderr: expect.stringContaining(`${PREVIOUS_VERSION} again`),
   });
 
   const killed = await startBrokenUpgrade();
@@ -102,18 +106,18 @@ it('a failed, an interrupted and a killed upgrade end with a control API, and re
   expect(await skep('upgrade')).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(
-      /upgrade has failed.*(ErrImagePull|ImagePullBackOff).*runs Skep 0\.1\.0 again/,
+      new RegExp(`upgrade has failed.*(ErrImagePull|ImagePullBackOff).*runs Skep ${PREVIOUS_VERSION} again`),
     ),
   });
-  await expectVersion('0.1.0');
+  await expectVersion(PREVIOUS_VERSION);
 
   expect(expectSuccess(await skep('up', spec, ...lab.flags))).toContain('The programs of lab keep running.');
   await expectVersion(version);
   expect(expectSuccess(await skep('upgrade'))).toContain('already has this version');
 
   const elsewhere = (...args: string[]) => runCli(['upgrade', ...place, ...args], lab.at('other'));
-  expectSuccess(await elsewhere('--back', checkoutOf(FORMAT_2), '--image', oldImage));
-  await expectVersion('0.1.0');
+  expectSuccess(await elsewhere('--back', checkoutOf(PREVIOUS), '--image', oldImage));
+  await expectVersion(PREVIOUS_VERSION);
   expectSuccess(await elsewhere('--image', image));
   expect(existsSync(lab.at('other/runner.json'))).toBe(false);
   await expectVersion(version);

@@ -10,7 +10,7 @@ import { shellCommand } from '@skep/experiments';
 import { version } from '@skep/host/version';
 import { build } from 'esbuild';
 import { parse } from 'yaml';
-import { checkoutOf, FORMAT_2 } from '../../test/compatibility/releases.ts';
+import { checkoutOf, PREVIOUS } from '../../test/compatibility/releases.ts';
 import { root } from '../current-build.ts';
 import { flags, instanceType } from './options.ts';
 import { CLUSTER, type Connection, type Part, TrialStack, TTL_HOURS } from './stack.ts';
@@ -24,13 +24,7 @@ COPY read-parameter.cjs /
 const stack = new TrialStack(`${flags.stack}-store`);
 const example = parse(readFileSync(join(root, 'examples/members/store.yaml'), 'utf8')).groups.db;
 const threeMembers = { ...example, count: 3, disk: '1GiB' };
-/** The previous release has neither `members` nor its variables. */
-const oneMember = {
-  build: example.build,
-  disk: '1GiB',
-  command: example.command.replaceAll('$SKEP_MEMBERS', '$SKEP_SLOT').replaceAll('$SKEP_FOUNDING', '1'),
-  ready: { command: 'etcdctl endpoint health' },
-};
+const oneMember = { ...threeMembers, count: 1 };
 
 function writeSpec(db: object): void {
   const placement = { instanceTypes: [instanceType] };
@@ -61,7 +55,7 @@ const startOfEtcd = () =>
 
 async function deployPreviousRelease(): Promise<void> {
   writeSpec(oneMember);
-  await stack.deploy(join(checkoutOf(FORMAT_2), 'cli/bin/skep.js'));
+  await stack.deploy(join(checkoutOf(PREVIOUS), 'cli/bin/skep.js'));
   connection = await stack.connect();
   await exec('db-1', 'etcdctl put colour blue');
 }
@@ -102,7 +96,7 @@ export const store: Part = {
   async prepare() {
     try {
       execFileSync('docker', ['version'], { stdio: 'pipe' });
-      checkoutOf(FORMAT_2);
+      checkoutOf(PREVIOUS);
     } catch (cause) {
       const advice =
         'The part "store" needs Docker, and a clone with its history. To skip it, add --only ring.';

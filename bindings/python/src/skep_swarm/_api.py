@@ -8,7 +8,7 @@ from urllib.parse import quote, urlencode, urlsplit
 from ._errors import SkepError
 from ._json import to_json
 
-VERSION = "0.2.0"
+VERSION = "0.3.0"
 
 
 class Api:
