@@ -5,7 +5,7 @@
  * that the examples of the OpenAPI document name.
  */
 
-import { type ApiClient, createApiClient } from '@skep/contract';
+import { AGENT_HEADER, type ApiClient, createApiClient, currentAgent } from '@skep/contract';
 import { examples, parameterExamples } from '@skep/contract/openapi/examples';
 import * as the from '@skep/contract/openapi/schema-examples';
 import {
@@ -203,6 +203,13 @@ function clientOf(handler: HttpHandler): ApiClient {
     baseUrl: 'http://control-api.invalid',
     token: ADMIN_TOKEN,
     fetch: async (url, { method, headers, body }) =>
-      handler(new Request(url, { method, headers, body }), remote),
+      handler(
+        new Request(url, {
+          method,
+          headers: { ...headers, [AGENT_HEADER]: JSON.stringify(currentAgent) },
+          body,
+        }),
+        remote,
+      ),
   });
 }

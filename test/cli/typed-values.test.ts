@@ -6,7 +6,6 @@ import { programVariables } from '@skep/contract';
 import fc from 'fast-check';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { FORMAT_2, runRelease } from '../compatibility/releases.ts';
 import { expectSuccess } from '../compatibility/upgrade-journey.ts';
 
 vi.setConfig({ testTimeout: 200_000 });
@@ -78,21 +77,6 @@ groups:
   expect(ofSkep.sort()).toEqual(
     programVariables({ groups: { app: { count: 1, command: 'app' } } }, {}).sort(),
   );
-});
-
-it('asks before it corrects a value that the previous release has respelled', async () => {
-  const group = (env: string) =>
-    `{ command: 'echo $A >$SKEP_GROUP; exec sleep 1d', minReady: 1s, env: { A: ${env} } }`;
-  const { skep, spec, state, read } = newProject({
-    'lab.yaml': `name: lab\ngroups:\n  exact: ${group('0.5')}\n  respelled: ${group('1.10')}\n`,
-  });
-  expectSuccess(await runRelease(FORMAT_2, ['up', spec], state));
-  const asked = await skep('up', spec);
-  expect(asked).toMatchObject({ code: 2, stderr: expect.stringContaining('--yes') });
-  expect(asked.stdout).toMatch(/restart +respelled-1 \(.*A changes from 1\.1 to 1\.10/s);
-  expect(read('respelled')).toBe('1.1\n');
-  expectSuccess(await skep('up', spec, '--yes'));
-  expect([read('exact'), read('respelled')]).toEqual(['0.5\n', '1.10\n']);
 });
 
 it('names the cause for an empty file and for a script with CRLF, and counts the lines of a log', async () => {

@@ -64,7 +64,11 @@ describe('compared with the previous release', { tags: ['slow'] }, () => {
   it('each change of an agent’s requests is listed here, with the reason why it is safe', async () => {
     const old = await oldMessageParts('body');
     expect(old).toContain('report.program.membership.record.step.phase can be leave');
-    expect(changesBetween(old, messageParts(agentEndpoints, 'body'))).toEqual({ added: [], removed: [] });
+    expect(changesBetween(old, messageParts(agentEndpoints, 'body'))).toEqual({
+      added: [],
+      // Only an agent of 0.1.0 has set this.
+      removed: ['report.program.disk.emptyData.imageVolume exists'],
+    });
   });
 
   it('each new part of a command is in `addedFields`, so an older agent never gets it', async () => {

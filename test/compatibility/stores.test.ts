@@ -51,6 +51,7 @@ function restore(release: string, edit: (dump: Dump) => void = () => undefined, 
     dump,
     store,
     notes,
+    launcher,
     migrate: (through: Store = store) =>
       migrateStore({
         clock: host.clock,
@@ -177,6 +178,26 @@ describe.each(releases)('the state folder of %s', (release) => {
     expect(globSync('**/owner', { cwd: state })).toEqual(files);
   });
 });
+
+it.each([
+  [FORMAT_1, true],
+  [FORMAT_2, true],
+  [FORMAT_3, false],
+])(
+  'a machine that %s has started still runs, so the control API refuses to start: %s',
+  async (release, refuses) => {
+    const { migrate, launcher, values } = restore(release);
+    const [{ uid }] = read(release, 'views.json');
+    const running = [
+      { machine: { clusterUid: uid, slot: 'db-2', generation: 1, attempt: 1, token: '' }, name: '' },
+    ];
+    launcher.list = async (asked) => running.filter(() => asked === uid);
+    const before = await values();
+    const outcome = await migrate().then(() => 'starts', String);
+    expect(outcome).toMatch(refuses ? /runs db-2 of lab. First upgrade to 0.2.0/ : 'starts');
+    expect(await values()).toEqual(before);
+  },
+);
 
 describe.each([FORMAT_2, FORMAT_3])('the store of %s', (release) => {
   it('needs no write', async () => {

@@ -1,34 +1,34 @@
-/** A user of the real 4efb16c0 pulls this version, on Docker. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { runCli } from 'skep/testing';
+/** A volume of format 1, with the name and the labels that its release gave it. */
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { adoptDockerDisks } from '@skep/control-api/migrations/format-1/docker-disks';
+import { createNodeHost } from '@skep/host/node';
 import { expect, it, onTestFinished } from 'vitest';
-import { etcdImage } from '../aws/redis-image.ts';
-import { expectEtcdToSurviveUpgrade } from '../compatibility/etcd-upgrade.ts';
-import { FORMAT_1, imageOf, runRelease } from '../compatibility/releases.ts';
+import { DockerDisks } from '../../control-api/src/launchers/docker/disks.ts';
+import { DockerEngine } from '../../control-api/src/launchers/docker/engine.ts';
 import { productImage } from './image.ts';
 
-it('`skep up` brings all keys of etcd along, once it has the new image', { timeout: 1_200_000 }, async () => {
-  const [image, oldImage] = [productImage(), imageOf(FORMAT_1)];
-  const state = mkdtempSync(join(tmpdir(), 'skep-format-'));
-  const skep = (...args: string[]) => runCli(args, state);
-  const skepOld = (...args: string[]) => runRelease(FORMAT_1, args, state);
+const docker = (...args: string[]) => execFileSync('docker', args, { encoding: 'utf8' }).trim();
+
+it('becomes the disk of its node, with its files and their owner', { timeout: 900_000 }, async () => {
+  const [host, engine, image] = [createNodeHost(), new DockerEngine(), productImage()];
+  const uid = randomBytes(16).toString('hex');
+  const owner = `format-1-${uid}`;
   onTestFinished(async () => {
-    await skep('down', '--delete-disks', '--yes');
-    rmSync(state, { recursive: true });
+    for (const { name } of await engine.volumes({ 'skep.control-api': owner }))
+      await engine.removeVolume(name);
+    await host.close();
   });
-  await expectEtcdToSurviveUpgrade({
-    skep,
-    skepOld,
-    image: etcdImage(),
-    deploy: (...args) => skep('up', ...args, '--runner', 'docker', '--image', image),
-    deployOld: (spec) => skepOld('up', spec, '--runner', 'docker', '--image', oldImage),
-    async prepare() {
-      expect((await skep('up', '--runner', 'docker', '--image', 'skep:missing')).stderr).toContain(
-        'needs the image skep:missing',
-      );
-      expect((await skepOld('status')).stdout).toContain('3 ready');
-    },
-  });
+  const inVolume = (volume: string, script: string) =>
+    docker('run', '--rm', '--user=0', '--network=none', `--volume=${volume}:/v`, image, 'sh', '-c', script);
+  const old = `skep-${uid.slice(0, 12)}-db-1`;
+  await engine.createVolume(old, { 'skep.control-api': owner, 'skep.cluster': uid, 'skep.slot': 'db-1' });
+  inVolume(old, 'mkdir /v/program && echo blue >/v/program/colour && chown 999 /v/program/colour');
+
+  const adopt = adoptDockerDisks({ clock: host.clock, engine }, { owner, image });
+  const cluster = { name: 'lab', uid, createdAtMs: 0, disks: [{ slot: 'db-1', address: undefined }] };
+  for (const _ of ['first', 'repeated']) await adopt(cluster);
+  const disks = await new DockerDisks({ engine }, { owner }).list();
+  expect(disks).toMatchObject([{ cluster: 'lab', slot: 'db-1', state: 'unused' }]);
+  expect(inVolume(disks[0]!.id, 'cd /v/program && cat colour && stat -c %u colour')).toBe('blue\n999');
 });

@@ -163,22 +163,14 @@ describe('KubernetesLauncher', { timeout: 120_000 }, () => {
       .toEqual([`pod/${running!.name}`, 'secret/skep', `secret/${running!.name}`]);
   });
 
-  it('keeps the budgets of a cluster up to date, and gives an earlier pod its controller', async () => {
+  it('keeps the budgets of a cluster up to date', async () => {
     const world = await worldOfTest();
-    // Like those of Skep 0.1.0, the pod of a run has no controller.
-    const request = { ...(await requestFor(world)), rules: rulesOf({ owner: 'run' }) };
-    const { name } = await world.launcher.launch(request);
-    const controller = () =>
-      namespace.kubectl('get', 'pod', name, '--output=jsonpath={.metadata.ownerReferences[0].controller}');
     const apply = async (minimums: Record<string, number>) => {
       await world.launcher.limitEvictions(clusterUid, new Map(Object.entries(minimums)));
       return namespace.kubectl('get', 'pdb', '--output=jsonpath={.items[*].spec.minAvailable}');
     };
-    expect(await controller()).toBe('');
     expect(await apply({ db: 2, web: 7 })).toBe('2 7');
     expect(await apply({ db: 4 })).toBe('4');
-    expect(await controller()).toBe('true');
-    expect(await world.isRunning(request.machine)).toBe(true);
   });
 
   it('spreads a lasting group over zones before hosts', async () => {

@@ -9,7 +9,7 @@ export interface DaemonRecord {
   readonly url: string;
   readonly token: string;
   readonly process: ProcessIdentity;
-  /** The version of the control API. Missing for a tunnel, and for version 0.1.0. */
+  /** The version of the control API. Missing for a tunnel, and in the records of 0.1.0. */
   readonly version?: string | undefined;
 }
 

@@ -1,4 +1,5 @@
 /** Compares this command with the control API that it calls. */
+import { describeTooOld, isTooOld, PREVIOUS_RELEASE } from '@skep/contract/cluster/compatibility';
 import { isEarlier } from '@skep/contract/versions';
 import { version } from '@skep/host/version';
 import * as z from 'zod';
@@ -9,6 +10,8 @@ import { printable } from '../basics/terminal/format.ts';
 /** Names both versions, and the remedy. */
 export function explainVersion(theirs: string): string {
   const both = `This command is Skep ${version}, but the control API runs ${printable(theirs)}.`;
+  if (isTooOld(theirs))
+    return `${both} Upgrade it to ${PREVIOUS_RELEASE} first. See docs/how-to/upgrade-skep.md.`;
   return isEarlier(theirs, version)
     ? `${both} To upgrade it, run \`skep upgrade\`, or on AWS deploy its stack again.`
     : `${both} Install that version of the command.`;
@@ -20,6 +23,15 @@ export function downgradeRefusal(theirs: string): CliError {
     exitCodes.refused,
     `This command is Skep ${version}, but the control API has the later version ${printable(theirs)}. Nothing was changed. ` +
       'Use that version of the command, or run `skep upgrade --downgrade`.',
+  );
+}
+
+/** `running` has the parts that are too old. */
+export function tooOldRefusal(running: string): CliError {
+  return new CliError(
+    'older-format',
+    exitCodes.refused,
+    `${printable(describeTooOld(running))} Nothing was changed.`,
   );
 }
 

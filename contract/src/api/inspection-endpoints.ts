@@ -21,7 +21,6 @@ export const Session = z
   .object({
     role: z.enum(tokenRoles),
     name: z.string().optional().describe('The name of the caller’s token.'),
-    oldestVersion: z.string().optional().describe('Set if earlier versions would revive a revoked token.'),
     hasSeedbox: z.boolean().describe('True for `skep ui`, which has downloads instead of clusters.'),
     hasStudies: z.boolean(),
     runner: RunnerName.optional().describe('The runner of this server’s clusters.'),

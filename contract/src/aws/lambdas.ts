@@ -268,7 +268,7 @@ export const DescribeAnswer = z.object({
 /** `revision` names the image and the instance's settings of the control API that has answered. */
 export const PingAnswer = z.object({ serving: z.boolean(), revision: z.string().optional() });
 export const ClustersAnswer = z.object({
-  /** `format` is that of the cluster's rows. The function of 0cddb55c does not report it. */
+  /** `format` is that of the cluster's rows. */
   clusters: z.array(z.object({ name: ClusterName, uid: ClusterUid, format: z.int().optional() })),
 });
 export const DisksAnswer = z.object({ disks: z.array(Disk) });

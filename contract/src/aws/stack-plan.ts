@@ -81,11 +81,7 @@ export function planStackUpdate(
   };
   const planned = planChange(running, declaration, { base, abilities: runnerAbilities.aws });
   if ('refusal' in planned) return planned;
-  const { plan, obstacle } = planned;
-  if (obstacle !== undefined)
-    return {
-      refusal: `${obstacle} That brings the new version only if you first deploy with \`--set rollingUpdate=false\`, or with that property of the construct.`,
-    };
+  const { plan } = planned;
   const estimatedMs = estimatedUpdateMs(running, planned);
   // Only the control API asks the registry, and it does so during the deployment.
   const onTags = movableImagesOf(declaration.spec)

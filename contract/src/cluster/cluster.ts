@@ -275,8 +275,7 @@ export const NodeView = z
     health: NodeHealth,
     status: z
       .object({ state: z.enum(statusNames), reason: z.string().optional() })
-      .meta({ id: 'NodeStatus', description: 'What the commands and the dashboard say about a node.' })
-      .optional(),
+      .meta({ id: 'NodeStatus', description: 'What the commands and the dashboard say about a node.' }),
     /** Missing if each machine gets its own address, and this one has not joined yet or has exited. */
     address: Address.optional(),
     publicAddress: z

@@ -1,54 +1,91 @@
 /**
- * The table of all that a spec can use beyond the release 0cddb55c. Each entry has two consequences:
- *
- * - An agent of an earlier release lacks its *ability*. The control API withholds the field from such an agent, and a plan
- *   replaces its machine.
- * - An earlier control API would ignore the field, and run the cluster without it. So its first use raises the cluster's
- *   *format*, which makes that control API refuse the store.
- *
+ * Running software works with the release before it, and stored data opens from every release.
  * docs/explanation/control-api.md#stored-formats has the rules.
+ *
+ * `addedFields` lists all that a spec could not use in the format 2. Each entry has two consequences:
+ *
+ * - An agent of an earlier release lacks its *ability*. The control API withholds the setting from such an agent, and a
+ *   plan replaces its machine.
+ * - An earlier control API would ignore or misread the setting. So its first use raises the cluster's *format*, which
+ *   makes that control API refuse the store.
  */
+import type * as z from 'zod';
+import { isEarlier, version } from '../versions.ts';
+
+/** The oldest control API and agent that work with this version, and so the end of the way back. */
+export const PREVIOUS_RELEASE = '0.2.0';
+
+export const isTooOld = (other: string): boolean => isEarlier(other, PREVIOUS_RELEASE);
+
+/** Explains why an upgrade must wait. `running` has the parts that are too old, such as `the control API`. */
+export function describeTooOld(running: string): string {
+  return (
+    `Skep ${version} works only with running software from ${PREVIOUS_RELEASE} on, and an earlier release runs ${running}. ` +
+    `First upgrade to ${PREVIOUS_RELEASE}, and run \`skep nodes redeploy GROUP\` there for each group. See docs/how-to/upgrade-skep.md.`
+  );
+}
 
 interface AddedField {
   readonly ability: string;
   readonly format: number;
+  /** Set if the field is older than this entry. It accepts the new forms of the value, and none of the old ones. */
+  readonly form?: z.ZodType;
 }
 
-/** By the name of the field in a group. A setting of the program has the same name in the command `run-program`. */
-export const addedFields = {
+/**
+ * By the path of the field in a group, such as `preStop` or `ready.tcp`. A `*` stands for each entry of a list or a
+ * record. A setting that the agent reads has the same path in the command `run-program`.
+ */
+export const addedFields: Readonly<Record<string, AddedField>> = {
   preStop: { ability: 'pre-stop', format: 3 },
   members: { ability: 'members', format: 3 },
   leader: { ability: 'members', format: 3 },
   volumes: { ability: 'volumes', format: 3 },
   iamRole: { ability: 'iam-role', format: 3 },
   serviceAccount: { ability: 'service-account', format: 3 },
-} as const satisfies Record<string, AddedField>;
+};
 
-type FieldName = keyof typeof addedFields;
-type Settings = { readonly [Name in FieldName]?: unknown };
-type Spec = { readonly groups?: Readonly<Record<string, Settings>> | undefined };
+type Spec = { readonly groups?: Readonly<Record<string, object>> | undefined };
 
 /** The format of a cluster that uses no added field. */
 export const BASE_FORMAT = 2;
 /** The highest format that this release reads. */
-export const LATEST_FORMAT = 3;
+export const LATEST_FORMAT = 4;
 /** By format, the first version of Skep that reads it. */
-const firstReaders: Readonly<Record<number, string>> = { 2: '0.1.0', 3: '0.2.0' };
+const firstReaders: Readonly<Record<number, string>> = { 2: '0.1.0', 3: '0.2.0', 4: '0.3.0' };
 
 export const firstReaderOf = (format = BASE_FORMAT): string => firstReaders[format]!;
 
-const fieldsIn = (settings: Settings): FieldName[] =>
-  (Object.keys(addedFields) as FieldName[]).filter((name) => settings[name] !== undefined);
-
-/** The fields of these settings that an agent with these abilities does not understand. */
-export function fieldsBeyond(abilities: readonly string[], settings: Settings): FieldName[] {
-  return fieldsIn(settings).filter((name) => !abilities.includes(addedFields[name].ability));
+/** Returns `value` without the parts at this path that have the form. If there are none, it returns `value` itself. */
+function without(value: unknown, [step, ...rest]: readonly string[], form: z.ZodType | undefined): unknown {
+  if (step === undefined) return form === undefined || form.safeParse(value).success ? undefined : value;
+  if (typeof value !== 'object' || value === null) return value;
+  const before = Object.entries(value);
+  const after = before.map(([key, part]) => [
+    key,
+    step === '*' || step === key ? without(part, rest, form) : part,
+  ]);
+  if (after.every(([, part], at) => part === before[at]![1])) return value;
+  const kept = after.filter(([, part]) => part !== undefined);
+  return Array.isArray(value) ? kept.map(([, part]) => part) : Object.fromEntries(kept);
 }
 
-/** The settings without the fields that such an agent does not understand. */
-export function withinAbilities<T extends Settings>(abilities: readonly string[], settings: T): T {
-  const withheld: string[] = fieldsBeyond(abilities, settings);
-  return Object.fromEntries(Object.entries(settings).filter(([name]) => !withheld.includes(name))) as T;
+const withoutField = (settings: unknown, path: string) =>
+  without(settings, path.split('.'), addedFields[path]!.form);
+
+/** The entries of `addedFields` that a group's spec uses. */
+export function addedFieldsIn(group: object): string[] {
+  return Object.keys(addedFields).filter((path) => withoutField(group, path) !== group);
+}
+
+/** Those of these entries that an agent with these abilities does not understand. */
+export function fieldsBeyond(abilities: readonly string[], paths: readonly string[]): string[] {
+  return paths.filter((path) => !abilities.includes(addedFields[path]!.ability));
+}
+
+/** The settings without the parts that such an agent does not understand. */
+export function withinAbilities<T extends object>(abilities: readonly string[], settings: T): T {
+  return fieldsBeyond(abilities, Object.keys(addedFields)).reduce(withoutField, settings) as T;
 }
 
 /** The format that a cluster needs for this spec, if that is higher than its own. A format never falls. */
@@ -56,12 +93,20 @@ export function raisedFormat(
   spec: Spec,
   current = BASE_FORMAT,
 ): { readonly format: number; readonly note: string } | undefined {
-  const used = new Set(Object.values(spec.groups ?? {}).flatMap(fieldsIn));
-  const fields = [...used].filter((name) => addedFields[name].format > current);
-  if (fields.length === 0) return undefined;
-  const format = Math.max(...fields.map((name) => addedFields[name].format));
+  const used = [...new Set(Object.values(spec.groups ?? {}).flatMap(addedFieldsIn))];
+  const format = Math.max(current, ...used.map((path) => addedFields[path]!.format));
+  if (format === current) return undefined;
+  const causes = used
+    .filter((path) => addedFields[path]!.format === format)
+    .map((path) => (addedFields[path]!.form ? `this form of ${path.replaceAll('.*', '')}` : path));
   const note =
-    `With ${fields.join(', ')}, the cluster gets the format ${format}. ` +
+    `With ${causes.join(', ')}, the cluster gets the format ${format}. ` +
     `While it exists, Skep cannot go back to a version before ${firstReaderOf(format)}.`;
   return { format, note };
+}
+
+/** Like `raisedFormat`, but only if the previous release cannot read the new format. */
+export function endOfWayBack(spec: Spec, current?: number): ReturnType<typeof raisedFormat> {
+  const raised = raisedFormat(spec, current);
+  return raised && isEarlier(PREVIOUS_RELEASE, firstReaderOf(raised.format)) ? raised : undefined;
 }

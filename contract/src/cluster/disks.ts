@@ -11,7 +11,7 @@ const DISK_HINT = 'Write a size from 1GiB to 16TiB, or none.';
 export const DiskSetting = z
   .string(DISK_HINT)
   .refine((text) => text === 'none' || (sizes.parse(text) >= 1e9 && sizes.parse(text) <= 2 ** 44), DISK_HINT)
-  // The store keeps this text, and 0cddb55c would misread another spelling.
+  // The store keeps this text, so `20Gi` and `20GiB` would otherwise count as a change.
   .overwrite((text) =>
     text === 'none' || standardSizes.pattern.test(text) ? text : `${diskGiBOf({ disk: text })}GiB`,
   );
@@ -116,15 +116,8 @@ export function describeCandidates(disks: readonly Disk[]): string {
   );
 }
 
-export const EmptyData = z.object({
-  imageVolume: z
-    .string()
-    .max(300)
-    .optional()
-    .describe(
-      'A `VOLUME` to which the program has written instead. Only a machine of 0.1.0 has that outside its disk.',
-    ),
-});
+/** Only the presence of this object counts. */
+export const EmptyData = z.object({});
 export type EmptyData = z.infer<typeof EmptyData>;
 
 export const DiskUsage = z
@@ -140,19 +133,6 @@ export type DiskUsage = z.infer<typeof DiskUsage>;
 /** Whether at least 90 % of a disk is in use. */
 export function isNearlyFull(usage: DiskUsage | undefined): boolean {
   return usage !== undefined && usage.totalBytes > 0 && usage.usedBytes >= 0.9 * usage.totalBytes;
-}
-
-/** The warning for a machine of 0cddb55c whose program keeps its data in a `VOLUME`. */
-export function describeMisplacedData(slot: string, imageVolume: string): string {
-  return (
-    `${slot} has written to ${imageVolume}, a VOLUME of its image. Skep 0.1.0 has started its machine, so that folder is not on the disk, ` +
-    'and a new machine or image would lose it. Move it as in docs/how-to/upgrade-skep.md#data-in-a-volume.'
-  );
-}
-
-/** Explains why an update does not replace such a program. */
-export function misplacedDataRefusal(slot: string, imageVolume: string): string {
-  return `${describeMisplacedData(slot, imageVolume)} To give up the data, run \`skep nodes redeploy ${slot} --force\`.`;
 }
 
 /** The reason why a node stays down. `problem` is a sentence. */

@@ -8,6 +8,7 @@
 import { type AttackConfig, attacksWithoutEnd } from './attackers.ts';
 import { type BuiltImage, builtImageOf } from './builds.ts';
 import type { ClusterSpec } from './cluster.ts';
+import { addedFieldsIn } from './compatibility.ts';
 import { diskGiBOf } from './disks.ts';
 import { packWith } from './group-files.ts';
 import { addressCounts, type GroupSpec, groupFields } from './group-spec.ts';
@@ -106,6 +107,8 @@ export interface Group {
   readonly count: number;
   readonly template: NodeTemplate;
   readonly policy: GroupPolicy;
+  /** The entries of `addedFields` that its spec uses. */
+  readonly addedFields: readonly string[];
 }
 
 /** A spec, also that of a scenario, which has no name. */
@@ -122,7 +125,14 @@ export function resolveGroups(spec: GroupsSpec, pins?: ImagePins): ReadonlyMap<s
     const policy = policyOf(spec, role, declared);
     const template = templateOf(spec, role, declared, policy, pinOf(pins, declared.image));
     const machine = { ...template.machine, ...networkOf(spec, name, publicAccessOf(spec, name)) };
-    return { name, role, count, policy, template: { ...template, machine } };
+    return {
+      name,
+      role,
+      count,
+      policy,
+      template: { ...template, machine },
+      addedFields: addedFieldsIn(declared),
+    };
   });
   return new Map(groups.map((group) => [group.name, group]));
 }

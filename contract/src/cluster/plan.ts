@@ -6,15 +6,14 @@
 import * as z from 'zod';
 import { countOf, shortList } from '../words.ts';
 import { ClusterSpec, ClusterView } from './cluster.ts';
-import { fieldsBeyond, raisedFormat } from './compatibility.ts';
+import { endOfWayBack, fieldsBeyond } from './compatibility.ts';
 import { type DiskPlan, Risk } from './disk-plan.ts';
-import { EmptyData, misplacedDataRefusal } from './disks.ts';
+import { EmptyData } from './disks.ts';
 import { type Group, type NodeTemplate, resolveGroups } from './groups.ts';
 import { GroupName, SlotName } from './identity.ts';
 import { describeMove, type ImagePins, isFixedImage, movedImages, PinsByVersion } from './image-pins.ts';
 import { hasPrograms, membersOf, Numbering, programGroups } from './layout.ts';
 import { Owner, type Ownership, rulesOf } from './owner.ts';
-import { respellings } from './program-texts.ts';
 import { canRepeat } from './programs.ts';
 import { isNarrower, isOpen, OPENS_NOTHING, openGroups, publicAccessOf } from './public-access.ts';
 import { formatPortRange } from './public-fields.ts';
@@ -82,7 +81,7 @@ export const Declaration = z.object({
   rollingUpdate: z.boolean().optional(),
   /** Updates only this many outdated nodes of each group, and leaves the sizes for a later update. */
   maxNodes: z.int().optional(),
-  /** Set in a rollback of CloudFormation, which no program's misplaced data may block. */
+  /** Set in a rollback of CloudFormation, which no check of the plan's safety may block. */
   isRollback: z.boolean().optional(),
   /** Accepts that only some nodes of a new cluster's group find their disks. */
   allowEmptyMembers: z.boolean().optional(),
@@ -115,7 +114,7 @@ export const ClusterPlan = z
     format: z
       .int()
       .optional()
-      .describe('Set if the plan raises the cluster’s format, so that earlier releases of Skep refuse it.'),
+      .describe('Set if the plan raises the cluster’s format, so that the previous release refuses it.'),
     provenImages: z
       .record(z.string(), z.string())
       .optional()
@@ -142,10 +141,6 @@ export interface PlannedChange {
   readonly rollingUpdate: boolean;
   /** With `maxNodes`: the slots that the update may restart or replace. */
   readonly only?: readonly string[] | undefined;
-  /** The slots that a rollback replaces although they have data in a `VOLUME`. */
-  readonly givenUp: readonly string[];
-  /** Why the update will stop before its first step. */
-  readonly obstacle?: string | undefined;
   /** The slots of `plan.add`, by group. */
   readonly additions: Readonly<Record<string, readonly string[]>>;
 }
@@ -180,9 +175,9 @@ export function planCreation(spec: ClusterSpec, { owner }: Ownership = {}): Clus
   return owner === 'run' ? plan : withFormat(plan, spec);
 }
 
-/** Adds that the spec ends the way back to an earlier release, if it does. */
+/** Adds that the spec ends the way back to the previous release, if it does. */
 function withFormat(plan: ClusterPlan, spec: ClusterSpec, current?: number): ClusterPlan {
-  const raised = raisedFormat(spec, current);
+  const raised = endOfWayBack(spec, current);
   return raised ? { ...plan, format: raised.format, notes: [...plan.notes, raised.note] } : plan;
 }
 
@@ -295,29 +290,18 @@ export function planChange(
     spareMachines: Math.min(add.length, remove.length),
     risks: [],
   };
-  const leaveContainers = new Set(slotsLeavingContainers(work));
-  const misplaced = running.nodes.filter(
-    ({ slot, emptyData }) => leaveContainers.has(slot) && emptyData?.imageVolume,
-  );
-  const givenUp = misplaced.filter((node) => isRollback || goesBack(running, spec, node));
-  const blocking = misplaced.find((node) => !givenUp.includes(node));
-  const obstacle = blocking && misplacedDataRefusal(blocking.slot, blocking.emptyData!.imageVolume!);
   const notes = [
     ...notesOn(plan, running, spec, abilities),
-    ...respellings(running.spec, spec),
     ...moves.notes,
     ...notesOnMembers(plan, running, spec),
     ...notesOnData(plan, running),
     ...notesOnAccess(spec, declaration.owner, running.spec),
   ];
-  if (obstacle !== undefined) notes.push(`The update will stop at once. ${obstacle}`);
   return {
     spec,
     rollingUpdate,
     only: maxNodes === undefined ? undefined : plan.restart.concat(plan.replace).map(({ slot }) => slot),
     additions,
-    givenUp: givenUp.map(({ slot }) => slot),
-    obstacle,
     plan: withFormat({ ...plan, notes }, spec, running.format),
   };
 }
@@ -425,10 +409,6 @@ export function dataLossRefusal(
   return undefined;
 }
 
-/** Whether these changes leave the program in its container, so that it keeps the files outside `SKEP_DATA`. */
-export const keepsContainer = (changes: readonly NodeChange[]): boolean =>
-  remedyFor(changes) === 'restart' && !partsOf(changes).includes('groupImage');
-
 function slotsLeavingContainers({ restart, replace }: Pick<ClusterPlan, 'restart' | 'replace'>): string[] {
   return [...replace, ...restart.filter(({ parts }) => parts.includes('groupImage'))].map(({ slot }) => slot);
 }
@@ -478,23 +458,6 @@ function planSizes(running: RunningCluster, spec: ClusterSpec) {
   };
 }
 
-/**
- * Whether the spec is the one before the node's own. The node must have left that spec. Otherwise the second attempt of a refused
- * update would count as the way back from its rollback.
- */
-function goesBack(
-  { spec: current, earlierSpecs }: RunningCluster,
-  spec: ClusterSpec,
-  node: RunningNode,
-): boolean {
-  const own = earlierSpecs[node.specVersion] ?? current;
-  const [, before] =
-    Object.entries(earlierSpecs).findLast(
-      ([version, each]) => Number(version) < node.specVersion && specChanges(each, own).length > 0,
-    ) ?? [];
-  return before !== undefined && specChanges(before, spec).length === 0;
-}
-
 /** The state that the nodes should reach. */
 interface Wanted {
   readonly spec: ClusterSpec;
@@ -527,7 +490,7 @@ export function changesOf(
   // Such a machine follows the image of its slot by itself, like the other settings of its program.
   const followsImage = pullsImages && runsProgram(node.slot) && own.machine.image !== undefined;
   const differences = wanted === undefined ? [] : outdatedParts(node.revision, wanted);
-  // An upgrade of Skep must not stop a user's program. The control API serves the agents of earlier releases instead.
+  // An upgrade of Skep must not stop a user's program. The control API serves the agents of the previous release instead.
   const ofRunner = differences.filter((part) => part !== 'image' || !runsProgram(node.slot));
   // A machine that has not joined may be unable to pull its first image, and its launch must repeat with the same one.
   const canPull = followsImage && node.machine === 'up' && group?.template.machine.image !== undefined;
@@ -544,10 +507,7 @@ export function changesOf(
   ];
   if (node.diskGiB !== undefined && node.diskGiB < (group?.policy.diskGiB ?? 0))
     changes.push({ part: 'disk', effect: 'replace' });
-  if (
-    node.abilities &&
-    fieldsBeyond(node.abilities, { ...(group?.template ?? own).program, ...group?.policy }).length > 0
-  )
+  if (node.abilities && group && fieldsBeyond(node.abilities, group.addedFields).length > 0)
     changes.push({ part: 'agent', effect: 'replace' });
   if (node.hasOldSecrets) changes.push({ part: 'secretValue', effect: 'replace' });
   return changes;
@@ -608,9 +568,7 @@ function notesOnMembers(
 function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster): string[] {
   const disks = new Set(running.disks);
   const hasDisk = (slot: string) => disks.has(slot);
-  const empty = new Set(
-    running.nodes.filter(({ emptyData }) => emptyData && !emptyData.imageVolume).map(({ slot }) => slot),
-  );
+  const empty = new Set(running.nodes.filter(({ emptyData }) => emptyData).map(({ slot }) => slot));
   const ending = [...plan.replace.map(({ slot }) => slot), ...plan.remove].filter(runsProgram);
   return [
     ...noteOn('These nodes keep their disks until `skep disks delete`', plan.remove.filter(hasDisk)),

@@ -4,7 +4,6 @@ import {
   ClusterSpec,
   clusterRefusal,
   resolveGroups,
-  respellings,
   runnerAbilities,
   specChanges,
   templateChanges,
@@ -53,21 +52,7 @@ it('sees no change where the program gets the same text', () => {
     }),
   );
   const [old, next] = [before!, after!].map((spec) => resolveGroups(spec).get('db')!.template);
-  expect([
-    specChanges(before!, after!),
-    templateChanges(old!, next!, 'program'),
-    respellings(before!, after!),
-  ]).toEqual([[], [], []]);
-});
-
-it('shows each number that a running cluster has in another spelling, and no other value', () => {
-  const before = specWith({ env: { A: 1.1, B: 1, C: true, D: 'secret' }, command: ['db', 27] });
-  const after = specWith({ env: { A: '1.10', B: '2.0', C: 'True', D: 'other' }, command: ['db', '0027'] });
-  expect(respellings(before, after).map((line) => line.split(', as')[0])).toEqual([
-    'In env of db, A changes from 1.1 to 1.10',
-    'In env of db, C changes from true to True',
-    'In command of db, word 2 changes from 27 to 0027',
-  ]);
+  expect([specChanges(before!, after!), templateChanges(old!, next!, 'program')]).toEqual([[], []]);
 });
 
 it.each([

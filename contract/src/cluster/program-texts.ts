@@ -6,7 +6,6 @@ import { MemberCommand } from './membership.ts';
 type Word = string | number | boolean;
 type Texts = Pick<GroupSpec, 'env' | 'command' | 'preStop' | 'ready' | 'members' | 'leader'>;
 type Field = keyof Texts;
-type Spec = { readonly groups?: Readonly<Record<string, GroupSpec>> | undefined };
 
 /** The commands of a field. Only `members` has several. */
 function commandsOf(group: Texts, field: Exclude<Field, 'env'>) {
@@ -34,26 +33,6 @@ export function withTexts<G extends Texts>(group: G): G {
     ...(Array.isArray(preStop) && { preStop: preStop.map(String) }),
     ...(Array.isArray(ready?.command) && { ready: { ...ready, command: ready.command.map(String) } }),
   };
-}
-
-/**
- * Describes each value that a running cluster has as a number, and the new spec as another spelling of that number. Skep 0.1.0 has
- * turned `1.10` into `1.1`, so an unchanged file can mean that.
- */
-export function respellings(before: Spec, after: Spec): string[] {
-  const fields = ['env', 'command', 'preStop', 'ready'] as const;
-  return Object.entries(after.groups ?? {}).flatMap(([name, group]) =>
-    fields.flatMap((field) => {
-      const old = new Map(wordsOf(before.groups?.[name] ?? {}, field));
-      return wordsOf(group, field).flatMap(([place, word]) => {
-        const was = old.get(place);
-        const isSameValue =
-          typeof was === 'boolean' ? String(was) === String(word).toLowerCase() : was === Number(word);
-        if (typeof word !== 'string' || word === '' || !isSameValue || String(was) === word) return [];
-        return `In ${field} of ${name}, ${place} changes from ${was} to ${word}, as the file spells it. To keep ${was}, write that.`;
-      });
-    }),
-  );
 }
 
 /** A double has only so many decimal digits for certain. */

@@ -254,7 +254,7 @@ export const RunProgram = z.object({
   seed: z.string(),
   /** See `ClusterSpec.directory`. */
   directory: z.string().optional(),
-  /** Replaces the agent's PATH for the user's commands. An agent of 0cddb55c ignores it, and keeps its own. */
+  /** Replaces the agent's PATH for the user's commands. */
   searchPath: z.string().optional(),
   /** The ids of the packs that hold the `files` of the group. */
   packs: z.array(Sha256).optional(),

@@ -4,7 +4,6 @@ import type { ClusterView } from './cluster.ts';
 import { resolveGroups } from './groups.ts';
 import { prefixOf } from './slot-names.ts';
 import { batchSize } from './update.ts';
-import { statusOfView } from './view-status.ts';
 
 /** One warning for each group of programs that would have too many nodes down. A whole group gets none. */
 export function quorumWarnings(
@@ -18,8 +17,7 @@ export function quorumWarnings(
     const going = members.filter(({ slot }) => chosen.has(slot)).map(({ slot }) => slot);
     const size = members.length + missing.filter((slot) => prefixOf(slot) === name).length;
     const staying = members.filter(
-      (node) =>
-        !chosen.has(node.slot) && !node.stop && ['serving', 'finished'].includes(statusOfView(node).state),
+      (node) => !chosen.has(node.slot) && !node.stop && ['serving', 'finished'].includes(node.status.state),
     );
     const down = size - staying.length;
     if (group?.role !== 'program' || going.length === 0 || going.length === size) return [];

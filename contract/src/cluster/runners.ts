@@ -272,7 +272,7 @@ export function runnerSettingsOf(
 
 /**
  * How long the agent of a new machine runs without its control API. The programs of a lasting cluster have data to serve, so only
- * their spec can set a limit. This is not stored, because 0cddb55c refuses each spec for a cluster whose `orphanMs` is not its default.
+ * their spec can set a limit. This is not stored, because a plan refuses each change of a cluster's `orphanMs`.
  */
 export function agentOrphanMs(
   cluster: Ownership & { readonly spec: Pick<ClusterSpec, 'orphanMs'>; readonly orphanMs: number },

@@ -5,6 +5,8 @@ import type { NodeView } from './cluster.ts';
 import { type NodeFacts, type NodeStatus, statusOf } from './node-status.ts';
 import { runsProgram } from './roles.ts';
 
+type View = Omit<NodeView, 'status'>;
+
 /** The facts that only the control API has. */
 export interface ViewContext {
   readonly faults: readonly FaultFields[];
@@ -26,9 +28,7 @@ const machineFacts: Record<NodeView['state'], NodeFacts['machine']> = {
   stopped: 'removed',
 };
 
-/** A control API of 0.1.0 sends no status. The result then knows nothing of faults on the network. */
-export function statusOfView(node: NodeView, context: ViewContext = { faults: [] }): NodeStatus {
-  if (node.status !== undefined) return node.status;
+export function statusOfView(node: View, context: ViewContext): NodeStatus {
   const { slot, state, held, health, stop, program, reason } = node;
   const machine = held ? 'dead' : machineFacts[state];
   return statusOf({
@@ -44,12 +44,12 @@ export function statusOfView(node: NodeView, context: ViewContext = { faults: []
 }
 
 /** Whether a start has failed before it was ready, and none has been ready since. */
-function failsToStart({ program }: NodeView): boolean {
+function failsToStart({ program }: View): boolean {
   const { failures, downMs = 0, crashesAgoMs = [] } = program ?? {};
   return failures !== undefined && failures.lastAgoMs < downMs && !crashesAgoMs.includes(failures.lastAgoMs);
 }
 
-function programFact(node: NodeView, { restartsByFault, awaitsKill }: ViewContext): NodeFacts['program'] {
+function programFact(node: View, { restartsByFault, awaitsKill }: ViewContext): NodeFacts['program'] {
   const { state = 'starting', desired } = node.program ?? {};
   // The agent may not know of the operator's start yet.
   if (state === 'stopped' && desired?.isStopped) return 'starting';

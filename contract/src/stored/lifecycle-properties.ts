@@ -11,7 +11,7 @@ export const lifecycleFormat: Format<LifecycleProperties> = {
   schema: LifecycleProperties,
   version: LIFECYCLE_FORMAT,
   versionOf: ({ Format }) => Format,
-  // The cluster of 4efb16c0 lacks these two. Only its deletion can reach a later release, and that needs no
+  // The cluster of format 1 lacks these two. Only its deletion can reach a later release, and that needs no
   // bucket.
   migrations: { 1: (properties) => ({ DiskPolicy: 'Retain', Bucket: '', ...properties }) },
   remedy: 'Deploy the stack again with the version of Skep that has created it.',

@@ -4,7 +4,7 @@ import { StudyManifest } from '../study/study.ts';
 import type { Fields, Format } from './format.ts';
 
 /**
- * Both 4efb16c0 and 0cddb55c wrote this version and the format 1, although only the first had the action
+ * The first two releases both wrote this version and the format 1, although only the first had the action
  * `upgrade`.
  */
 const FIRST_VERSION = '0.1.0';

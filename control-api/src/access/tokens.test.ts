@@ -216,7 +216,7 @@ describe('the tokens admin and viewer', () => {
     await world.restart();
     expect(await nameOf(VIEWER_TOKEN)).toContain('was revoked');
     expect(await admin.getViewerToken({})).toEqual({});
-    expect(await admin.getSession({})).toMatchObject({ oldestVersion: '0.2.0' });
+    expect((await world.store.get('name/.store'))?.value).toEqual({ format: 3 });
     expect(await admin.listClusters({})).toHaveLength(1);
     expect({ token: await create('viewer', 'viewer') }).toEqual(await admin.getViewerToken({}));
   });

@@ -1,12 +1,5 @@
 /** Knows the valid tokens, changes them, and ends the work of a token that is no longer valid. */
-import {
-  firstReaderOf,
-  type IssuedToken,
-  readStored,
-  type TokenRole,
-  type TokenView,
-  tableKeys,
-} from '@skep/contract';
+import { type IssuedToken, readStored, type TokenRole, type TokenView, tableKeys } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
@@ -152,11 +145,6 @@ export class Tokens {
   get viewerToken(): string | undefined {
     const token = this.#list.tokens.find(({ name }) => name === 'viewer');
     return token?.salt === undefined ? token && this.#secrets.viewer : this.#viewerSecret(token.salt);
-  }
-
-  /** Set if earlier versions of Skep refuse the store. */
-  get oldestVersion(): string | undefined {
-    return this.#hasStoreFormat ? firstReaderOf(REVOCATION_FORMAT) : undefined;
   }
 
   list(): TokenView[] {

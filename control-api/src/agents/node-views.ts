@@ -14,7 +14,6 @@ import {
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { addressOf } from '../decisions/addresses.ts';
-import { agentOf } from '../decisions/agent-versions.ts';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
 import { missingSlots } from '../decisions/programs.ts';
 import { openHostOf } from '../decisions/public-addresses.ts';
@@ -40,7 +39,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     shouldReport && silentMs > maxReportGapMs(state, slot.role) + liveness.delayOf(state, slot);
   const program = report?.program;
   const health = healthOf({ ...machine, heardAgoMs, silent: isSilent || undefined, program });
-  const view: NodeView = {
+  const view: Omit<NodeView, 'status'> = {
     slot: slot.slot,
     role: slot.role,
     group: slot.group,
@@ -79,8 +78,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report?.tally && { tally: report.tally }),
     torrents: report?.torrents ?? [],
   };
-  view.status = defined(statusOfView(view, faultContextOf(state, { slot, machine, program }, now)));
-  return view;
+  const status = statusOfView(view, faultContextOf(state, { slot, machine, program }, now));
+  return Object.assign(view, { status: defined(status) });
 }
 
 function stopOf({ desired }: SlotRow, program: NodeView['program']): Pick<NodeView, 'stop'> {
@@ -108,7 +107,7 @@ function revisionOf(
   if (slot.held) return {};
   const outdated = partsOf(slotChanges(state, slot));
   return {
-    ...defined({ revision: machine.revision, agent: agentOf(machine) }),
+    ...defined({ revision: machine.revision, agent: machine.agent }),
     ...(slot.specVersion !== state.about.specVersion && { specVersion: slot.specVersion }),
     ...(outdated.length > 0 && { outdated }),
   };

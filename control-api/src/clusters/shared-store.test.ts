@@ -1,6 +1,6 @@
 /** Two control APIs share a store, as when the watchdog Lambda takes over from an unreachable control API. */
 
-import { ClusterSpec } from '@skep/contract';
+import { ClusterSpec, currentAgent } from '@skep/contract';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
 import { type ClusterState, type Decision, put, refuse } from '../decisions/decision.ts';
@@ -135,7 +135,13 @@ it.each([
   const { clusters, record } = await open(true);
   await virtual.advance(2_000);
   const list = vi.spyOn(store, 'list');
-  const request = { machine: { slot, generation }, attempt, joinSecret: '', tokenSha256: '' };
+  const request = {
+    machine: { slot, generation },
+    attempt,
+    joinSecret: '',
+    tokenSha256: '',
+    agent: currentAgent,
+  };
   await clusters.transact(record, (state, now) => decideJoin(state, request, true, now)).catch(() => {});
   expect(list).toHaveBeenCalledOnce();
 });

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { ClusterSpec, Fault } from '@skep/contract';
+import { ClusterSpec, currentAgent, Fault } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { slotPorts } from '../ports/launcher.ts';
@@ -25,7 +25,13 @@ function create(overrides: object = {}) {
   };
   const join = (slot: string) => {
     const { generation, attempt } = machineIn(slot);
-    const request = { machine: { slot, generation }, attempt, joinSecret: '', tokenSha256: slot };
+    const request = {
+      machine: { slot, generation },
+      attempt,
+      joinSecret: '',
+      tokenSha256: slot,
+      agent: currentAgent,
+    };
     apply(state, decideJoin(state, request, true, T0));
   };
   const commands = (slot: string) => commandsFor(state, machineIn(slot), networkContext, T0);

@@ -1,33 +1,41 @@
 /** Which version of Skep the agent of each machine runs. */
-import { type AgentVersion, currentAgent, firstAgent, runsProgram } from '@skep/contract';
+import {
+  type AgentVersion,
+  currentAgent,
+  fieldsBeyond,
+  isTooOld,
+  PREVIOUS_RELEASE,
+  runsProgram,
+} from '@skep/contract';
 import { isEarlier } from '@skep/contract/versions';
-import { type ClusterState, currentMachine, type Decided, inSlotOrder, put } from './decision.ts';
-import { type MachineRow, machineKey } from './rows.ts';
+import { type ClusterState, currentMachine, inSlotOrder } from './decision.ts';
+import { ownGroupOf } from './groups.ts';
+import type { MachineRow, SlotRow } from './rows.ts';
 
-/** Undefined until the machine has joined. */
-export function agentOf({ agent, tokenSha256 }: MachineRow): AgentVersion | undefined {
-  return tokenSha256 === undefined ? undefined : (agent ?? firstAgent);
-}
-
-/** Records the version of an agent that has joined under a control API of 0cddb55c. */
-export function decideAgentVersion(
-  { machines }: ClusterState,
-  { slot, generation, attempt }: MachineRow,
-  agent: AgentVersion,
-): Decided<undefined> {
-  const machine = machines.get(machineKey(slot, generation));
-  if (machine?.attempt !== attempt || machine.agent !== undefined) return { answer: undefined };
-  return { answer: undefined, changes: [put.machine({ ...machine, agent })] };
+/**
+ * Explains why this agent may not join. It would run the node without a part of its spec, and the node would still
+ * look well. An agent from before the previous release may not name its version.
+ */
+export function agentRefusal(
+  state: ClusterState,
+  slot: SlotRow,
+  agent: AgentVersion | undefined,
+): string | undefined {
+  const advice = `Give the nodes the image of Skep ${currentAgent.version}.`;
+  if (agent === undefined || isTooOld(agent.version))
+    return `The agent of ${slot.slot} is older than Skep ${PREVIOUS_RELEASE}. ${advice}`;
+  const unknown = fieldsBeyond(agent.abilities, ownGroupOf(state, slot).addedFields);
+  if (unknown.length === 0) return undefined;
+  return `The agent of ${slot.slot} is from Skep ${agent.version}, and does not know ${unknown.join(', ')}. ${advice}`;
 }
 
 /** See `ClusterView.olderAgents`. */
 export function slotsWithOlderAgents(state: ClusterState): string[] {
   const newest = state.baseRevision?.image;
-  const isOlder = (machine: MachineRow) => {
-    const agent = agentOf(machine);
-    if (agent === undefined || machine.state === 'dead' || isEarlier(currentAgent.version, agent.version))
+  const isOlder = ({ agent, state, revision }: MachineRow) => {
+    if (agent === undefined || state === 'dead' || isEarlier(currentAgent.version, agent.version))
       return false;
-    const hasOtherImage = newest !== undefined && (machine.revision?.image ?? newest) !== newest;
+    const hasOtherImage = newest !== undefined && (revision?.image ?? newest) !== newest;
     return hasOtherImage || isEarlier(agent.version, currentAgent.version);
   };
   return [...state.slots.values()]

@@ -49,14 +49,17 @@ function ownGroups({ about, earlierSpecs }: Specs, { specVersion }: Versioned): 
   return earlier ? groupsIn(earlier, about.imagePins?.[specVersion]) : targetGroups(about);
 }
 
+/** The slot's group in the slot's own version. */
+export const ownGroupOf = (state: Specs, slot: Versioned): Group => ownGroups(state, slot).get(slot.group)!;
+
 /** The template that the slot's machines get. Healing keeps it, and only an update or an operator gives the slot a later one. */
 export function templateOf(state: Specs, slot: Versioned): NodeTemplate {
-  return ownGroups(state, slot).get(slot.group)!.template;
+  return ownGroupOf(state, slot).template;
 }
 
 /** The slot's group in the latest spec. A group that has left the spec stays as it was in the slot's version. */
 export function groupOf(state: Specs, slot: Versioned): CurrentGroup {
-  return targetGroups(state.about).get(slot.group) ?? ownGroups(state, slot).get(slot.group)!;
+  return targetGroups(state.about).get(slot.group) ?? ownGroupOf(state, slot);
 }
 
 export const policyOf = (state: Specs, slot: Versioned): GroupPolicy => groupOf(state, slot).policy;

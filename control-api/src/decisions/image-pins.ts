@@ -101,7 +101,7 @@ export interface UnpinnedImage {
   readonly machines: readonly MachineRow[];
 }
 
-/** The images that machines run without a pin. An earlier release has started them, or only the nodes can reach the registry. */
+/** The images that machines run without a pin. The store is older than the pins, or only the nodes can reach the registry. */
 export function unpinnedImages(state: ClusterState): UnpinnedImage[] {
   const versions = new Map([...state.earlierSpecs, [String(state.about.specVersion), state.about.spec]]);
   return [...versions].flatMap(([version, spec]) =>

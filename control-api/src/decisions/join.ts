@@ -12,12 +12,13 @@ import {
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { completeRing } from './addresses.ts';
+import { agentRefusal } from './agent-versions.ts';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import { reached } from './healing/redeployment-progress.ts';
 import { type MachineRow, machineKey } from './rows.ts';
 
 /** The body of the request, with the version from its header. */
-type Joining = JoinRequest & { readonly agent?: AgentVersion | undefined };
+type Joining = JoinRequest & { readonly agent: AgentVersion | undefined };
 
 /** `secretMatches`: whether the join secret is valid for this slot, generation and attempt. */
 export function decideJoin(
@@ -80,6 +81,8 @@ function admit(
   if (machine.tokenSha256 !== undefined) {
     return refuse('join-refused', `${name} has already joined with another token`);
   }
+  const unfit = agentRefusal(state, row, request.agent);
+  if (unfit !== undefined) return refuse('generation-over', unfit);
   const acceptedMs = state.redeployments.get(machineKey(slot, generation))?.times.acceptedMs ?? now;
   const bootedMs = Math.max(acceptedMs, now - Math.round(request.runningMs ?? 0));
   const { changes } = reached(state, slot, generation, { bootedMs, joinedMs: now }, now);

@@ -145,16 +145,6 @@ export function decideExit(
   };
 }
 
-/** Records where an adopted machine runs. An earlier release has not stored that. */
-export function decideAdopted(
-  state: ClusterState,
-  { machine: { slot, generation, attempt }, kubernetesNode }: LaunchedMachine,
-): Decided<undefined> {
-  const machine = state.machines.get(machineKey(slot, generation));
-  if (machine?.attempt !== attempt || machine.kubernetesNode === kubernetesNode) return nothing;
-  return { answer: undefined, changes: [put.machine({ ...machine, kubernetesNode })] };
-}
-
 /** Abandons a launch attempt, unless it has joined or been superseded in the meantime. */
 export function decideGivenUp(
   state: ClusterState,

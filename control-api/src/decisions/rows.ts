@@ -196,7 +196,7 @@ export const MachineRow = z.object({
   reason: z.string().optional(),
   /** Hash of the agent's token. Missing until the current attempt joins. */
   tokenSha256: z.string().optional(),
-  /** Read it with `agentOf`. Missing for an agent of 0cddb55c. */
+  /** Missing until the current attempt joins. */
   agent: AgentVersion.optional(),
   /** The name that the launcher assigned to the machine. */
   name: z.string().optional(),
@@ -256,8 +256,6 @@ export const NodeFacts = z.object({
   diedOnce: z.literal(true).optional(),
   /** Its program must stay down, because its group stops together. See updates/together.ts. */
   isHeld: z.literal(true).optional(),
-  /** See `PlannedChange`. */
-  givenUp: z.literal(true).optional(),
   /** An operator has added the node, and the spec now counts it. */
   toAdopt: z.literal(true).optional(),
   /**

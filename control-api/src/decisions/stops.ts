@@ -1,5 +1,5 @@
 /** Decisions about an operator's stop of a program. It lasts until the operator starts the program again. */
-import { keepsContainer, remedyFor, rulesOf, runsProgram } from '@skep/contract';
+import { remedyFor, rulesOf, runsProgram } from '@skep/contract';
 import { type ClusterState, currentMachine, type Decision, put, type Refused, refuse } from './decision.ts';
 import { type RedeploymentInput, replace } from './healing/redeployment.ts';
 import { withCurrentSpec } from './programs.ts';
@@ -36,14 +36,13 @@ export function decideStopNode(state: ClusterState, name: string, now: number): 
 
 /**
  * How a stopped node gets the current version when it starts. Undefined if it keeps its own: that is safer while an update has not
- * proven the current one, and while a new container would lose the data in a `VOLUME`.
+ * proven the current one.
  */
 export function remedyAtStart(state: ClusterState, slot: SlotRow): 'restart' | 'replace' | undefined {
   const machine = currentMachine(state, slot);
   if (staysEmpty(state, slot, machine)) return 'replace';
   if (!slot.desired?.isStopped || (state.update?.state ?? 'complete') !== 'complete') return undefined;
-  const changes = slotChanges(state, slot);
-  return machine.emptyData?.imageVolume && !keepsContainer(changes) ? undefined : remedyFor(changes);
+  return remedyFor(slotChanges(state, slot));
 }
 
 export interface StartInput extends Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'> {

@@ -51,7 +51,7 @@ async function imageOn(
 ): Promise<string | undefined> {
   const launched = machine.revision?.groupImage ?? '';
   if (launcher.imageOf !== undefined) {
-    // An earlier release drops the pins from the store, but the machines still have theirs.
+    // A store can have lost its pins, while its machines still have theirs.
     if (launched !== name) return isFixedImage(launched) ? launched : undefined;
     return launcher.imageOf(machineRef(host.compute, { ...machine, clusterUid: uid }));
   }

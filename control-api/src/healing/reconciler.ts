@@ -26,7 +26,6 @@ import { decideDone } from '../decisions/faults.ts';
 import { stopGraceOf, templateOf } from '../decisions/groups.ts';
 import { waitsForHealing } from '../decisions/growth.ts';
 import {
-  decideAdopted,
   decideExit,
   decideGivenUp,
   decideLaunchError,
@@ -172,9 +171,6 @@ export class Reconciler {
       );
     }
     for (const record of clusters.all()) {
-      for (const each of living)
-        if (each.kubernetesNode && each.machine.clusterUid === record.uid)
-          await this.#transact(record, (state) => decideAdopted(state, each));
       for (const slot of record.slots.values()) {
         const machine = currentMachine(record, slot);
         const ref = this.#ref(record, machine);

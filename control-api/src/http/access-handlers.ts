@@ -19,8 +19,7 @@ export function createAccessHandlers({
   features,
 }: HandlerComponents): Pick<Handlers, Names> {
   return {
-    getSession: async ({ caller: { name, role } }) =>
-      defined({ role, name, oldestVersion: tokens.oldestVersion, ...features }),
+    getSession: async ({ caller: { name, role } }) => defined({ role, name, ...features }),
     createSignInCode: async ({ caller }) => ({ code: signIns.createCode(caller) }),
     async signIn({ body }) {
       const { token, grant } = signIns.redeem(body.code);

@@ -4,46 +4,46 @@
  * A cluster does not fit into one commit, so the steps are ordered such that a crash at any point only
  * repeats them:
  * 1. Copy its rows to `copy/format-1/`. The copy of the name row comes last, and says that the copy is whole.
- * 2. Stop its machines, whose agents could not talk to this control API.
- * 3. Let the runner adopt its disks.
- * 4. Write the new rows, which depend only on the copy. They give each slot a new machine.
- * 5. Raise the format in the name row.
+ * 2. Let the runner adopt its disks.
+ * 3. Write the new rows, which depend only on the copy. They give each slot a new machine.
+ * 4. Raise the format in the name row.
  */
 import { type Address, BASE_FORMAT, type Fields, tableKeys, UnreadableData } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { countOf } from '@skep/contract/words';
 import type { Clock } from '@skep/host';
-import { mapLimit } from '@skep/host/timing';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { listNameRows, readNameRow } from '../clusters/stored-rows.ts';
 import { currentMachine } from '../decisions/decision.ts';
-import { stopGraceOf } from '../decisions/groups.ts';
 import { replace } from '../decisions/healing/redeployment.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import { commitLimits, type Json, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import type { AdoptDisks } from './format-1/old-disks.ts';
 import { fromFormat1, slotsWithDisks } from './format-1/rows.ts';
+import { refuseOldMachines } from './old-machines.ts';
 
 export interface MigrationComponents {
   readonly clock: Clock;
   readonly store: Store;
-  readonly launcher: Pick<Launcher, 'abilities' | 'list' | 'stop'>;
+  readonly launcher: Pick<Launcher, 'abilities' | 'list'>;
   readonly adoptDisks: AdoptDisks;
-  /** Gets a line before each cluster, because its programs may need minutes to stop, and another line after it. */
+  /** Gets a line before each cluster, because its disks may need minutes for a copy, and another line after it. */
   readonly onNote: (line: string) => void;
 }
 
 const COPY = 'copy/format-1/';
-/** The time that an agent needs to stop, in addition to that of its program. */
-const AGENT_STOP_MS = 5_000;
-const PARALLEL_STOPS = 32;
 
-/** Rejects with `UnreadableData` before it has changed anything, or with the error of the store or the runner. */
+/**
+ * Before it has changed anything, it rejects for unreadable data, and for a running machine whose agent is too old. Later
+ * it rejects with the error of the store or the runner.
+ */
 export async function migrateStore(components: MigrationComponents): Promise<void> {
   const names = await listNameRows(components.store);
   const migrations = [];
-  for (const row of names)
+  for (const row of names) {
+    await refuseOldMachines(components, row);
     if (readNameRow(row).format < BASE_FORMAT) migrations.push(await prepare(components, row));
+  }
   await migrateVolumeRows(components.store);
   for (const migrate of migrations) await migrate();
 }
@@ -76,15 +76,11 @@ async function prepare(components: MigrationComponents, nameRow: Row): Promise<(
   const { name } = record.about;
 
   return async () => {
-    onNote(`Cluster ${name} has the format 1 of an earlier Skep. Stopping its machines for the migration.`);
+    onNote(`Cluster ${name} has the format 1 of an earlier Skep. Migrating it.`);
     if (!hasCopy) {
       await replaceRows(store, COPY + prefix, old);
       await commit(store, [{ key: COPY + nameRow.key, expectedVersion: 0, put: nameRow.value }]);
     }
-    await mapLimit(await launcher.list(uid), PARALLEL_STOPS, ({ machine }) => {
-      const slot = record.slots.get(machine.slot);
-      return launcher.stop(machine, { graceMs: AGENT_STOP_MS + (slot ? stopGraceOf(record, slot) : 0) });
-    });
     const disks = slotsWithDisks(old).map((slot) => {
       const listen = (record.slots.get(slot) ?? record.removedSlots.get(slot))?.addresses?.listen;
       return { slot, address: listen?.host === undefined ? undefined : (listen as Address) };
@@ -116,7 +112,7 @@ function convert(uid: string, newRows: () => ReadonlyMap<string, Fields>, now: n
       reportedTerm: term,
       heard: false,
       drainMs: 0,
-      // Step 2 has stopped the machine. A launcher could not prove that again after a restart.
+      // The runner no longer lists the machine, but a launcher has no other proof of its end.
       isForced: true,
     } as const;
     const slots = record.about.state === 'active' ? [...record.slots.values()] : [];

@@ -127,7 +127,6 @@ export class FakeAgent {
   readonly token: string;
   readonly #world: World;
   revision = '';
-  /** Undefined for an agent of 0cddb55c. */
   version: AgentVersion | undefined = currentAgent;
 
   constructor(world: World, launched: LaunchRequest) {

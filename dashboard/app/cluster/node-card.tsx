@@ -24,7 +24,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
   const sources = detail?.links.filter(({ to }) => to === slot).slice(0, 3) ?? [];
   const current = player.isFollowing.value ? recording.nodes.get(slot) : undefined;
   // A reason can change while the state stays.
-  const { reason } = current?.status?.state === state ? current.status : node;
+  const { reason } = current?.status.state === state ? current.status : node;
   const facts = {
     State: node.leads && state === 'serving' ? `leads, term ${term}` : statuses[state].word,
     Machine: `no. ${generation}`,

@@ -16,7 +16,6 @@ import type { NodeStatus } from '@skep/contract/cluster/node-status';
 import { orphanMsOf, peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
 import { type ClusterKind, clusterKinds, runsProgram } from '@skep/contract/cluster/roles';
 import { numberOf, prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
-import { statusOfView } from '@skep/contract/cluster/view-status';
 import { type StatusChange, type Statuses, statusAt, statusesOf } from '@skep/contract/events/node-statuses';
 import { isForPeople } from '@skep/contract/events/raw-data';
 import { type Story, type StoryEvent, storyOf } from '@skep/contract/events/story';
@@ -216,7 +215,7 @@ export class Recording {
     for (const slot of missing) report(slot, { state: 'missing', reason: 'The spec declares it.' });
     this.#missing = missing;
     for (const node of changed) {
-      if (!missing.includes(node.slot)) report(node.slot, statusOfView(node), node.generation);
+      if (!missing.includes(node.slot)) report(node.slot, node.status, node.generation);
       this.nodes.set(node.slot, node);
       for (const { infoHash, name, lengthBytes } of node.torrents)
         if (name && lengthBytes > 0 && !this.torrents.get(infoHash)?.lengthBytes)

@@ -35,6 +35,7 @@ function node(slot: string, fields: Partial<NodeView> = {}): NodeView {
     attempt: 1,
     state: 'serving',
     health: 'healthy',
+    status: { state: 'serving' },
     address: { host: '10.0.0.9', port: 1 },
     heardAgoMs: 100,
     torrents: [],

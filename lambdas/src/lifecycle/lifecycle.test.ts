@@ -361,9 +361,6 @@ describe('a rolling update', () => {
     [3, {}, { ami: 'ami-2' }, 'true', 'SUCCESS'],
     [3, { image: 'store:2' }, {}, 'true', 'SUCCESS'],
     [3, { disk: 'none' }, {}, 'true', 'groups.store.disk'],
-    // A single node keeps its data in a VOLUME.
-    [1, { image: 'store:2' }, {}, 'true', 'skep nodes redeploy store-1 --force'],
-    [1, { image: 'store:2' }, {}, 'false', 'SUCCESS'],
     [3, { scrape: ':80/metrics', metrics: { up: 'up' } }, {}, 'true', 'SUCCESS'],
     [30, {}, {}, 'true', 'SUCCESS'],
     [30, {}, { ami: 'ami-2' }, 'true', 'about 90 minutes'],
@@ -381,6 +378,7 @@ describe('a rolling update', () => {
       const check = (Declared: object) => ({
         Kind: 'update-check',
         Cluster: 'bees',
+        Version: version,
         Fixed: { deploymentName: 'Bees' },
         Declared: { ...properties, ...Declared },
       });
@@ -393,7 +391,6 @@ describe('a rolling update', () => {
         isDeclared: true,
         specVersion: 1,
         machine: 'up',
-        ...(count === 1 && { emptyData: { imageVolume: '/data' } }),
         revision: { ...baseRevision, groupImage: 'store:1' },
       }));
       const after = {
@@ -539,6 +536,30 @@ describe('the check of Skep’s version', () => {
     };
     expect([await change(true), logged]).toEqual(['SUCCESS', []]);
     expect(await change(false)).toMatch(expected);
+  });
+
+  const instances = (state: string) => [{ instanceId: 'i-1', state }];
+  const nodes = (machine: string, abilities: string[]) => ({ nodes: [{ slot: 'db-1', machine, abilities }] });
+  it.each([
+    [undefined, { serving: true }, 'runs the control API. First upgrade to 0.2.0'],
+    [undefined, { serving: false, instances: instances('running') }, 'runs i-1. First upgrade'],
+    [undefined, { serving: false, instances: instances('terminated') }, 'SUCCESS'],
+    ['0.2.0', { cluster: nodes('up', []) }, 'runs db-1 of wasps. First upgrade'],
+    ['0.2.0', { cluster: nodes('none', []) }, 'SUCCESS'],
+    ['0.2.0', { cluster: nodes('up', ['members']) }, 'SUCCESS'],
+  ])('answers an upgrade from %s, where the function says %j, by "%s"', async (Version, said, expected) => {
+    const check = { Kind: 'update-check', Fixed: { deploymentName: 'Bees' } };
+    const event = {
+      RequestType: 'Update',
+      OldResourceProperties: { ...check, Version },
+      ResourceProperties: { ...check, Version: version },
+    } as const;
+    const parts = {
+      isRollingBack: async () => false,
+      outputs: async () => new Map([['The deploy function of Bees', 'deploy-function']]),
+    };
+    const { answer } = await serve(event, () => said, { parts });
+    expect(answer.Reason ?? answer.Status).toContain(expected);
   });
 });
 

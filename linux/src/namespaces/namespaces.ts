@@ -93,13 +93,8 @@ interface SharedProcess extends ProcessIdentity {
   readonly nameServer?: string | undefined;
 }
 
-/** The two processes of agents of 0cddb55c, whose records have no address. */
-const firstNameServers: Readonly<Record<string, string>> = {
-  agents: `${NAMESPACE_NETWORK}.0.1`,
-  'root-agents': `${NAMESPACE_NETWORK}.0.2`,
-};
-/** Lower addresses stay free for 0cddb55c, which may take over again. */
-const FIRST_NAME_SERVER = 4;
+/** The first address after that of the router. */
+const FIRST_NAME_SERVER = 2;
 
 /** Keeps the shared processes of several networks. Each network is named by a private folder for its files. */
 export class Namespaces {
@@ -158,21 +153,16 @@ export class Namespaces {
     });
   }
 
-  /** Kills each process of agents of another build that has no nodes left, and deletes their files after the last one. `nodeFolders` lists the working directories of all nodes that run. */
+  /** Kills each process of agents of another build that has no nodes left, and deletes its files. `nodeFolders` lists the working directories of all nodes that run. */
   endUnusedBuilds(folder: string, nodeFolders: () => readonly string[]): void {
     const ofOtherBuilds = runningProcesses(folder).filter(
       ({ name, nameServer }) => nameServer !== undefined && !name.endsWith(`-${this.#build()}`),
     );
     const used = new Set(ofOtherBuilds.length === 0 ? [] : nodeFolders().map(nameServerOf));
-    const { needed = [], unused = [] } = Object.groupBy(ofOtherBuilds, ({ nameServer }) =>
-      used.has(nameServer) ? 'needed' : 'unused',
-    );
-    for (const running of unused) signalProcess(running, 'SIGKILL');
-    // The processes of 0cddb55c share their copies, which have no name of a process.
-    if (needed.length > 0) return;
-    for (const copies of globSync('files-*', { cwd: folder }))
-      if (!copies.endsWith(`agents-${this.#build()}`))
-        rmSync(join(folder, copies), { recursive: true, force: true });
+    for (const running of ofOtherBuilds.filter(({ nameServer }) => !used.has(nameServer))) {
+      signalProcess(running, 'SIGKILL');
+      rmSync(join(folder, `files-${running.name}`), { recursive: true, force: true });
+    }
   }
 
   /** The shared processes keep running as long as they have nodes. */
@@ -231,7 +221,7 @@ export class Namespaces {
 function runningProcess(folder: string, name: string): SharedProcess | undefined {
   const record = join(folder, `${name}.json`);
   const known = existsSync(record) && JSON.parse(readFileSync(record, 'utf8') || 'false');
-  return known && isAlive(known) ? { name, nameServer: firstNameServers[name], ...known } : undefined;
+  return known && isAlive(known) ? { name, ...known } : undefined;
 }
 
 function runningProcesses(folder: string): SharedProcess[] {

@@ -333,9 +333,8 @@ export class ControlLink {
       ...init.headers,
       [LAMPORT_HEADER]: String(this.#lamport.tick()),
     };
-    // The control API records this at the join. After an outage, it may have replaced one of 0cddb55c, which has not.
-    if (init.headers.authorization === undefined || this.#failures > 0)
-      headers[AGENT_HEADER] = JSON.stringify(currentAgent);
+    // Only the join has no token.
+    if (init.headers.authorization === undefined) headers[AGENT_HEADER] = JSON.stringify(currentAgent);
     const response = await this.#host.http.fetch(url, { ...init, headers });
     this.#takeLamport(lamportOf(response.headers));
     return response;

@@ -3,7 +3,7 @@
  * late, twice or after its death. Launches may complete late. Performing an effect and recording it are
  * separate steps, because the control API can crash between them.
  */
-import type { MachineId, Report } from '@skep/contract';
+import { currentAgent, type MachineId, type Report } from '@skep/contract';
 import {
   type Attempt,
   type Change,
@@ -262,7 +262,13 @@ export class Steps {
       for (const hasSecret of [true, false]) {
         const decision = decisions.decideJoin(
           this.#state,
-          { machine: { slot, generation }, attempt, joinSecret: '', tokenSha256: credential } as never,
+          {
+            machine: { slot, generation },
+            attempt,
+            joinSecret: '',
+            tokenSha256: credential,
+            agent: currentAgent,
+          } as never,
           hasSecret,
           NOW,
         );

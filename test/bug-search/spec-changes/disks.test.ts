@@ -356,53 +356,12 @@ it('needs no such request in a rehearsal, whose disks end with it', async () => 
   expect(await api.injectFault({ params, body })).toMatchObject({ fault: body });
 });
 
-describe('a program with data in a VOLUME', () => {
-  /** Only the programs of this image write to their VOLUME. */
-  async function startWith(image: string) {
-    const started = await start();
-    started.lab.usageOf = ({ agent }) => ({
-      usedBytes: 0,
-      totalBytes: 100,
-      emptyData: agent.launched.config.image === image ? { imageVolume: '/data' } : {},
-    });
-    await started.lab.pass(2);
-    return started;
-  }
-  const refusal = { state: 'failed', message: expect.stringMatching(/\/data.*redeploy db-\d --force/) };
-
-  it('is not replaced by any update, also after a rollback, but may restart', async () => {
-    const { lab, api, apply, machines } = await startWith('one');
-    for (const _ of [1, 2]) {
-      expect(await apply({ image: 'two' })).toMatchObject(refusal);
-      expect(await apply({})).toMatchObject({ state: 'complete' });
-    }
-    await api.startUpdate({ params, body: { nodes: 'db' } });
-    expect(await lab.finish()).toMatchObject(refusal);
-    expect(await apply({ env: { A: 1 } })).toMatchObject({ state: 'complete' });
-    expect(await machines()).toBe('db-1@1 db-2@1');
-  });
-
-  it('gets the new image with --force', async () => {
-    const { lab, api, apply, put } = await startWith('one');
-    await apply({ image: 'two' });
-    for (const node of [first, second]) await api.redeployNode(node);
-    await lab.pass(20);
-    expect((await put({ image: 'two' })).plan.replace).toEqual([]);
-  });
-
-  it('never blocks the way back', async () => {
-    const { lab, put, apply, machines } = await startWith('two');
-    const { plan } = await put({ image: 'two' });
-    expect(plan.notes).toEqual([expect.stringMatching(/^These programs have no file .*db-1, db-2/)]);
-    await lab.finish();
-    expect(await apply({})).toMatchObject({ state: 'complete' });
-    expect(await machines()).toBe('db-1@3 db-2@3');
-  });
-
-  it('never blocks a rollback of CloudFormation', async () => {
-    const { apply } = await startWith('one');
-    expect(await apply({ image: 'two' }, { isRollback: 'true' })).toMatchObject({ state: 'complete' });
-  });
+it('a plan names the programs that have no file on their disks', async () => {
+  const { lab, put } = await start();
+  lab.usageOf = () => ({ usedBytes: 0, totalBytes: 100, emptyData: {} });
+  await lab.pass(2);
+  const { plan } = await put({ image: 'two' });
+  expect(plan.notes).toEqual([expect.stringMatching(/^These programs have no file .*db-1, db-2/)]);
 });
 
 it('counts the disks that are nearly full', async () => {

@@ -1,7 +1,9 @@
 /** The real control API on a virtual clock, with one cluster of the machines in machine.ts. */
 import {
+  type AgentVersion,
   type ApiClient,
   ApiError,
+  currentAgent,
   type DiskUsage,
   formatMachineId,
   isUpdating,
@@ -44,8 +46,8 @@ export class Lab {
   digestOf: (machine: Machine) => string | undefined = () => undefined;
   /** The time that a machine needs to pull an image. */
   pullMs = 3_000;
-  /** Whether new machines have the agent of 0cddb55c. */
-  hasOldAgents = false;
+  /** The agent of new machines. */
+  agentVersion: AgentVersion | undefined = currentAgent;
   /** Whether new machines report all events of their programs. */
   tellsAllEvents = false;
   readonly etcd = new Etcd(() => [...this.living().values()]);
@@ -134,7 +136,7 @@ export class Lab {
 
   #newMachine(agent: FakeAgent): Machine {
     const { slot } = agent.id;
-    if (this.hasOldAgents) agent.version = undefined;
+    agent.version = this.agentVersion;
     const { volume } = this.world.launcher.machines.get(agent.launched.machine.token)!;
     if (volume && !this.disks.has(volume.id)) this.disks.set(volume.id, new Map());
     return new Machine(agent, {

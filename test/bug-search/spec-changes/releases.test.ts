@@ -78,19 +78,6 @@ describe('a new image on AWS', () => {
     await lab.pass(120);
     expect(await machines()).toEqual(['db-1@2 one', 'db-2@1 one', expect.stringMatching(/^db-3@\d+ crash$/)]);
   });
-
-  it('spares the data in a VOLUME', async () => {
-    const { lab, put, apply, stops } = await start();
-    lab.usageOf = () => ({ totalBytes: 2 ** 30, usedBytes: 0, emptyData: { imageVolume: '/data' } });
-    await lab.pass(3);
-    expect(await apply({ image: 'two' })).toMatchObject({
-      state: 'failed',
-      message: expect.stringContaining('VOLUME'),
-    });
-    expect(stops).toEqual([]);
-    expect((await put({ env: { MODE: 'new' } })).plan.restart).toHaveLength(3);
-    expect(await lab.finish()).toMatchObject({ state: 'complete' });
-  });
 });
 
 describe.each(['aws', 'docker'] as const)('on %s, a group that stops together', (runner) => {

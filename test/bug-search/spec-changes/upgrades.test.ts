@@ -1,7 +1,18 @@
-/** The rules of docs/how-to/upgrade-skep.md, for a cluster whose machines an earlier release has launched. */
-import { currentAgent, ENDLESS_ORPHAN_MS } from '@skep/contract';
+/** The rules of docs/how-to/upgrade-skep.md, for a cluster whose machines the previous release has launched. */
+import { addedFields, currentAgent, ENDLESS_ORPHAN_MS, PREVIOUS_RELEASE } from '@skep/contract';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import * as z from 'zod';
 import { Lab, params } from './lab.ts';
+
+// These old settings play the parts of a nested field, a new form and a field that applies at once.
+const ofThisRelease = { ability: 'newer', format: 4 };
+Object.assign(addedFields, {
+  'ready.tcp': ofThisRelease,
+  'env.*': { ...ofThisRelease, form: z.boolean() },
+  leader: ofThisRelease,
+});
+const oldAgent = { ...currentAgent, version: PREVIOUS_RELEASE };
+const newAgent = { ...currentAgent, abilities: [...currentAgent.abilities, 'newer'] };
 
 const group = { count: 2, command: 'serve' };
 const specWith = (db: object = {}) => ({
@@ -14,10 +25,10 @@ async function upgraded() {
   const lab = await Lab.open();
   onTestFinished(() => lab.close());
   const { api, world } = lab;
-  lab.hasOldAgents = true;
+  lab.agentVersion = oldAgent;
   await api.applySpec({ params, body: specWith() });
   await lab.pass(10);
-  lab.hasOldAgents = false;
+  lab.agentVersion = newAgent;
   Object.assign(world.launcher, { baseRevision: async () => ({ image: 'next' }) });
   await world.restart();
   await lab.pass(3);
@@ -44,69 +55,94 @@ it('replaces only Skep’s own nodes, and writes nothing that the earlier releas
   await api.killNode({ params: { ...params, slot: 'db-1' } });
   await lab.pass(60);
   const { nodes, olderAgents, orphanMs } = await cluster();
-  expect(nodes.map(({ agent }) => agent?.protocol)).toEqual([2, 2, 1, 1, 1]);
+  expect(nodes.map(({ agent }) => agent?.version === PREVIOUS_RELEASE)).toEqual([
+    false,
+    false,
+    true,
+    true,
+    true,
+  ]);
   expect([olderAgents, orphanMs, await formatInStore()]).toEqual([['db-2', 'web-1', 'web-2'], 60_000, 2]);
 });
 
-it('restarts a program under its old agent for a change that the agent understands', async () => {
+it('restarts a program under its old agent for old forms, and keeps the way back', async () => {
   const { api } = await upgraded();
   const { plan } = await api.applySpec({
     params,
     query: { dryRun: 'true' },
-    body: specWith({ env: { A: 'b' } }),
+    body: specWith({ env: { A: 'b' }, ready: { log: 'up' }, preStop: 'drain' }),
   });
   expect(plan.restart.map(({ slot }) => slot)).toEqual(['db-1', 'db-2']);
   expect(plan.format).toBeUndefined();
 });
 
-it('replaces the group that needs a new ability, and raises the format in the commit of the spec', async () => {
-  const { lab, api, formatInStore, cluster } = await upgraded();
-  const body = specWith({ preStop: 'drain' });
-  const { plan } = await api.applySpec({ params, query: { dryRun: 'true' }, body });
-  expect(plan.replace.filter(({ parts }) => parts.includes('agent')).map(({ slot }) => slot)).toEqual([
-    'db-1',
-    'db-2',
-  ]);
-  expect([plan.restart, plan.format, await formatInStore()]).toEqual([[], 3, 2]);
+it.each([
+  [{ ready: { tcp: 80 } }, 'With ready.tcp,'],
+  [{ env: { A: 'b', B: true } }, 'With this form of env,'],
+])(
+  'replaces the group that uses %j, and raises the format in the commit of the spec',
+  async (fields, cause) => {
+    const { lab, api, formatInStore, cluster } = await upgraded();
+    const body = specWith(fields);
+    const { plan } = await api.applySpec({ params, query: { dryRun: 'true' }, body });
+    expect(plan.replace.filter(({ parts }) => parts.includes('agent')).map(({ slot }) => slot)).toEqual([
+      'db-1',
+      'db-2',
+    ]);
+    expect([plan.restart, plan.format, await formatInStore()]).toEqual([[], 4, 2]);
+    expect(plan.notes.at(-1)).toMatch(new RegExp(`^${cause} .*cannot go back to a version before 0.3.0`));
 
-  const commit = vi.spyOn(lab.world.store, 'commit');
-  await api.applySpec({ params, body });
-  const ofSpec = commit.mock.calls.find(([writes]) =>
-    writes.some(({ put }) => Object(put).specVersion === 2),
-  )!;
-  expect(ofSpec[0]).toContainEqual(
-    expect.objectContaining({ key: 'name/lab', put: expect.objectContaining({ format: 3 }) }),
-  );
-  expect(await lab.finish()).toMatchObject({ state: 'complete' });
-  expect(lab.membersOf('db').map(({ started }) => started?.preStop)).toEqual(['drain', 'drain']);
+    const commit = vi.spyOn(lab.world.store, 'commit');
+    await api.applySpec({ params, body });
+    const ofSpec = commit.mock.calls.find(([writes]) =>
+      writes.some(({ put }) => Object(put).specVersion === 2),
+    )!;
+    expect(ofSpec[0]).toContainEqual(
+      expect.objectContaining({ key: 'name/lab', put: expect.objectContaining({ format: 4 }) }),
+    );
+    expect(await lab.finish()).toMatchObject({ state: 'complete' });
 
-  // The store still has the earlier spec with that field.
-  expect((await api.applySpec({ params, body: specWith() })).plan).toMatchObject({ replace: [] });
-  await lab.world.restart();
-  expect(await cluster()).toMatchObject({
-    format: 3,
-    oldestVersion: '0.2.0',
-    olderAgents: ['web-1', 'web-2'],
-  });
-  expect(await formatInStore()).toBe(3);
+    // The store still has the earlier spec with that field.
+    expect((await api.applySpec({ params, body: specWith() })).plan).toMatchObject({ replace: [] });
+    await lab.world.restart();
+    expect(await cluster()).toMatchObject({
+      format: 4,
+      oldestVersion: '0.3.0',
+      olderAgents: ['web-1', 'web-2'],
+    });
+    expect(await formatInStore()).toBe(4);
+  },
+);
+
+it('stores a format that the previous release reads, without a word about the way back', async () => {
+  const { api, formatInStore } = await upgraded();
+  const { plan } = await api.applySpec({ params, body: specWith({ preStop: 'drain' }) });
+  expect([plan.format, plan.notes, await formatInStore()]).toEqual([undefined, [], 3]);
 });
 
-it('withholds a field from an agent that turns out to be old, and calls its machine outdated', async () => {
+it('withholds a setting that applies at once from an agent that lacks its ability', async () => {
+  const { lab, api } = await upgraded();
+  const commandOf = async (slot: string) => {
+    const { agent } = lab.living().get(slot)!;
+    agent.revision = '';
+    return (await agent.report()).commands!.find(({ kind }) => kind === 'run-program');
+  };
+  await api.applySpec({ params, body: specWith({ leader: 'leads' }) });
+  expect(await commandOf('db-1')).not.toHaveProperty('leader');
+  await lab.finish();
+  expect(await commandOf('db-1')).toHaveProperty('leader');
+});
+
+it.each([
+  [undefined, 'is older than Skep 0.2.0'],
+  [oldAgent, 'is from Skep 0.2.0, and does not know ready.tcp'],
+])('lets no agent join that would run its node without a setting: %j', async (version, reason) => {
   const lab = await Lab.open();
   onTestFinished(() => lab.close());
-  lab.hasOldAgents = true;
-  const { plan } = await lab.api.applySpec({ params, body: specWith({ preStop: 'drain' }) });
-  await lab.pass(10);
-  const first = async () => (await lab.api.listNodes({ params })).find(({ slot }) => slot === 'db-1');
-  const machine = lab.living().get('db-1')!;
-  expect([plan.format, machine.isReady, machine.started?.preStop]).toEqual([3, true, undefined]);
-  expect(await first()).toMatchObject({ outdated: ['agent'] });
-
-  // A new agent looks the same if it has joined under the earlier control API. It sends its version again after the outage.
-  machine.agent.version = currentAgent;
-  await lab.pass(2);
-  expect(await first()).toMatchObject({ agent: currentAgent });
-  expect((await first())?.outdated).toBeUndefined();
+  await lab.api.applySpec({ params, body: specWith({ ready: { tcp: 80 } }) });
+  await lab.world.advance(1_000);
+  const agent = Object.assign(await lab.world.agent('db-1'), { version });
+  await expect(agent.join()).rejects.toThrow(reason);
 });
 
 it.each([

@@ -30,11 +30,11 @@ class AgentVersion(TypedDict):
     """
     protocol: int
     """
-    With protocol 1, each side rejects unknown parts of a message. From 2 on, it ignores them.
+    With protocol 2, each side ignores the unknown parts of a message.
     """
     abilities: list[AgentVersionAbility]
     """
-    The features that the agent has beyond protocol 1.
+    The newer settings of a group that the agent understands.
     """
 
 
@@ -447,24 +447,13 @@ class DesiredState(TypedDict):
     atMs: int
 
 
-class DiskUsageEmptyData(TypedDict):
-    """
-    Set while the program of an image has no file on its disk.
-    """
-
-    imageVolume: NotRequired[str]
-    """
-    A `VOLUME` to which the program has written instead. Only a machine of 0.1.0 has that outside its disk.
-    """
-
-
 class DiskUsage(TypedDict):
     usedBytes: float
     totalBytes: float
     """
     On a local runner, all nodes share the computer’s file system.
     """
-    emptyData: NotRequired[DiskUsageEmptyData]
+    emptyData: NotRequired[dict[str, Any]]
     """
     Set while the program of an image has no file on its disk.
     """
@@ -2841,7 +2830,7 @@ class ClusterPlan(TypedDict):
     """
     format: NotRequired[int]
     """
-    Set if the plan raises the cluster’s format, so that earlier releases of Skep refuse it.
+    Set if the plan raises the cluster’s format, so that the previous release refuses it.
     """
     provenImages: NotRequired[dict[str, str]]
     """
@@ -2946,7 +2935,7 @@ class Node(TypedDict):
     reportIntervalMs: NotRequired[int]
     state: NodeState
     health: NodeHealth
-    status: NotRequired[NodeStatus]
+    status: NodeStatus
     address: NotRequired[Address]
     publicAddress: NotRequired[str]
     """

@@ -24,15 +24,9 @@ import { describeKeptDisks } from '../../basics/terminal/kept-disks.ts';
 import { until } from '../../basics/timing.ts';
 import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { runnerOptions } from '../../operations/cluster/disks.ts';
-import {
-  type ClusterFlags,
-  type Connection,
-  clusterCommand,
-  connect,
-} from '../../operations/daemon/connect.ts';
+import { type ClusterFlags, clusterCommand, connect } from '../../operations/daemon/connect.ts';
 import { claimDaemon, readRunner, releaseDaemon } from '../../operations/daemon/daemon.ts';
 import { freeReserveIfFull } from '../../operations/daemon/reserve.ts';
-import { upgradeFirst } from '../../operations/upgrade/upgrade.ts';
 
 const DELETION_MS = 120_000;
 
@@ -73,7 +67,7 @@ export function downCommand(perform: Perform): Command {
 
 async function down(context: Context, flags: DownFlags): Promise<void> {
   const { host, interrupts, output, env } = context;
-  const connection = await connectToAnyFormat(context, flags).catch((error) => {
+  const connection = await connect(context, flags).catch((error) => {
     if (!flags.deleteDisks || !(error instanceof CliError) || error.code !== 'unreachable') throw error;
     const advice = `To delete the disks of a stopped cluster, run \`skep disks delete --all --cluster ${flags.cluster || 'NAME'}\`.`;
     throw new CliError(error.code, error.exitCode, `No control API is running. ${advice}`);
@@ -120,15 +114,6 @@ async function down(context: Context, flags: DownFlags): Promise<void> {
         : `The control API keeps running and continues ${studies}.`,
     );
   }
-}
-
-/** A control API of format 1 would delete the disks with the cluster, so it gets its upgrade first. */
-function connectToAnyFormat(context: Context, flags: DownFlags): Promise<Connection> {
-  return connect(context, flags).catch(async (error) => {
-    if (!(error instanceof CliError) || error.code !== 'older-format') throw error;
-    await upgradeFirst(context, stateDirectory(context.env), {});
-    return connect(context, flags);
-  });
 }
 
 /** Says how to delete the disks that stay, and how to use them again. `runner` is that of the user's own control API. */

@@ -52,11 +52,7 @@ async function exec(context: Context, slot: string, words: string[], flags: Clus
   const execLine = await execLines[runner.name]!();
   const { line, env } = execLine(target, runner);
   const program = programNameOf(command);
-  await api.recordExec({ params, body: { program, command: [...command] } }).catch((error) => {
-    // The control API of 0.1.0 has no audit record, and rejects the field.
-    if (error.problem?.code !== 'bad-request') throw error;
-    return api.recordExec({ params, body: { program } });
-  });
+  await api.recordExec({ params, body: { program, command: [...command] } });
   const child = spawn(line[0]!, [...line.slice(1), ...command], { env, stdio: 'inherit' });
   const { signal: interrupt } = context.interrupts;
   interrupt.addEventListener('abort', () => child.kill(interrupt.reason.signalName));

@@ -5,7 +5,6 @@ import {
   type NodeView,
   shortRevision,
   statuses,
-  statusOfView,
   traitsOf,
 } from '@skep/contract';
 import { formatAddress } from '@skep/host';
@@ -147,7 +146,7 @@ function addressOf({ slot, address }: NodeView): string {
 /** The machine's state, and then the node's if that says more. */
 function stateOf(node: NodeView): string {
   const { reason, held, stop } = node;
-  const { state } = statusOfView(node);
+  const { state } = node.status;
   const isWorking = state === 'serving' || state === 'finished';
   const ofMachine = node.state === 'serving' && !isWorking ? 'running' : node.state;
   const isImplied = isWorking || state === 'dead' || (state === 'starting' && ofMachine !== 'running');

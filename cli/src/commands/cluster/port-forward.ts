@@ -108,10 +108,7 @@ async function forward(context: Context, found: FoundCluster, slot: string, port
   }
 
   const first = await wayTo(context, found, slot, ports);
-  await api.recordTunnel({ params: { ...params, slot }, body: { port: ports.remote } }).catch((error) => {
-    // The control API of 0.1.0 has no audit record.
-    if (error.problem?.code !== 'not-found') throw error;
-  });
+  await api.recordTunnel({ params: { ...params, slot }, body: { port: ports.remote } });
   const clients = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true }, (client) => {
     clients.add(client);

@@ -14,7 +14,6 @@ import {
   roleOfGroup,
   rulesOf,
   statuses,
-  statusOfView,
 } from '@skep/contract';
 import { countOf, shortList } from '@skep/contract/words';
 import { sleep } from '@skep/host/timing';
@@ -138,9 +137,7 @@ function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: Cl
   const slotsOf = (some: readonly NodeView[]) => some.map(({ slot }) => slot);
   const all = [
     ...missing.map((slot) => ({ slot, state: 'missing' as const })),
-    ...nodes.flatMap((node) =>
-      missing.includes(node.slot) ? [] : { slot: node.slot, ...statusOfView(node) },
-    ),
+    ...nodes.flatMap((node) => (missing.includes(node.slot) ? [] : { slot: node.slot, ...node.status })),
   ];
   const withOutlook = (outlook: string) =>
     describeStates(
@@ -274,7 +271,7 @@ function describeIndex(nodes: readonly NodeView[]): string[] {
 function byState(nodes: readonly NodeView[]): string {
   const counts = new Map<string, number>();
   for (const node of nodes) {
-    const state = statuses[statusOfView(node).state].word;
+    const state = statuses[node.status.state].word;
     counts.set(state, (counts.get(state) ?? 0) + 1);
   }
   const states = [...counts].map(([state, count]) => `${count} ${state}`).join(', ');

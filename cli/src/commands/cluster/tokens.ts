@@ -117,7 +117,6 @@ async function rotate(context: Context, name: string, flags: IssueFlags): Promis
   });
   print(context, issued);
   if (before.name === name) replaceSavedToken(stateDirectory(context.env), own!, issued.token);
-  else noteWayBack(context, before, await api.getSession({}));
 }
 
 async function revoke(context: Context, name: string, flags: ApiFlags): Promise<void> {
@@ -145,12 +144,4 @@ async function revoke(context: Context, name: string, flags: ApiFlags): Promise<
     );
   if (before.name === name)
     output.note('This command has used that token. From now on, add --token-file with another one.');
-  else noteWayBack(context, before, await api.getSession({}));
-}
-
-function noteWayBack({ output }: Context, before: { oldestVersion?: string }, after: typeof before): void {
-  if (after.oldestVersion !== before.oldestVersion)
-    output.note(
-      `Skep can no longer go back to a version before ${after.oldestVersion}, which would accept the old token.`,
-    );
 }

@@ -30,8 +30,7 @@ On AWS, deploy the stack again instead. See docs/how-to/upgrade-skep.md.
 `;
 
 const AFTER_THE_WAY_BACK =
-  'Use the command of that version from now on, because `skep up` of this one would upgrade again. ' +
-  'The `skep up` of 0.1.0 replaces the machines that have a newer agent.';
+  'Use the command of that version from now on, because `skep up` of this one would upgrade again.';
 
 export function upgradeCommand(perform: Perform): Command {
   const installing = runnersFor('up').filter(({ clusters }) => clusters.installation !== undefined);

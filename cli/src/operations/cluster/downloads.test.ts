@@ -28,6 +28,7 @@ function node(slot: string, holding?: Partial<TorrentHolding>): NodeView {
     attempt: 1,
     state: 'serving',
     health: 'healthy',
+    status: { state: 'serving' },
     address: { host: '127.0.0.1', port: 1 },
     torrents: holding === undefined ? [] : [torrent],
   };

@@ -5,7 +5,6 @@ import {
   type ClusterView,
   type Disk,
   type DiskUsage,
-  describeMisplacedData,
   describeParts,
   describeProgress,
   type FaultView,
@@ -154,8 +153,6 @@ export function describeUnusedDisks(disks: readonly Disk[]): string[] {
 
 function describeDiskTroubles({ slot, program }: NodeView): string[] {
   const { disk } = program ?? {};
-  const imageVolume = disk?.emptyData?.imageVolume;
-  if (imageVolume) return [describeMisplacedData(slot, printable(imageVolume))];
   return isNearlyFull(disk) ? [`${slot}: its disk is nearly full (${describeUsage(disk)}).`] : [];
 }
 

@@ -8,14 +8,13 @@ import {
   type ClusterView,
   describeWaysBack,
   emptyPlan,
+  endOfWayBack,
   groupsWithDisks,
   hasPrograms,
   healthOf,
   type NodeView,
   prefixOf,
   programTimesOf,
-  raisedFormat,
-  respellings,
   runnerAbilities,
   type Session,
   withNodePaths,
@@ -114,9 +113,8 @@ export async function up(context: Context, specPath: string | undefined, typed: 
   const image = isOutdated && flags.dryRun && flags.runner ? running?.image : flags.image;
   const target = given ?? (await connectOrStart(context, { ...flags, image }));
   const project = specPath !== undefined && runnerAbilities[runner]?.isLocal ? dirname(specPath) : undefined;
-  // The control API has the PATH of the command that has started it. One of 0cddb55c, which a dry run may meet, refuses this field.
-  const searchPath =
-    runner === 'process' && given === undefined && !flags.dryRun ? context.env.PATH : undefined;
+  // The control API has the PATH of the command that has started it.
+  const searchPath = runner === 'process' && given === undefined ? context.env.PATH : undefined;
   await applyAndReport(context, target, {
     spec,
     flags,
@@ -161,7 +159,7 @@ async function readRequest(context: Context, path: string | undefined, flags: Up
 
 /** A dry run does not upgrade, and the old control API would only call the new fields unknown. */
 function requireOldFormat(spec: ClusterSpec): void {
-  const raised = raisedFormat(spec);
+  const raised = endOfWayBack(spec);
   if (raised !== undefined)
     throw usageError(
       `${raised.note} Only the new control API can plan this spec, so run \`skep upgrade\` first.`,
@@ -262,8 +260,6 @@ async function bringUp(context: Context, target: Target, request: UpRequest): Pr
       text: `Remove ${shortList(plan.remove)} from ${known.name}?`,
       yes: flags.yes ?? false,
     });
-  if (respellings(known.spec, wanted.spec).length > 0)
-    await confirm(context, { text: 'Give the programs these values?', yes: flags.yes ?? false });
   if (plan.format !== undefined)
     await confirm(context, { text: 'End the way back to the earlier Skep?', yes: flags.yes ?? false });
   const accepted = await acceptRisks(context, plan, flags);

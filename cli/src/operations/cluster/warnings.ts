@@ -1,5 +1,4 @@
 import { ApiError, runsProgram } from '@skep/contract';
-import { quorumWarnings } from '@skep/contract/cluster/quorum-warnings';
 import type { Context } from '../../basics/context.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import type { UpdateTarget } from './update.ts';
@@ -12,11 +11,10 @@ export async function warnOfOutage(
 ): Promise<void> {
   const nodes = slots.filter(runsProgram);
   if (nodes.length === 0) return;
-  const params = { cluster };
-  const warnings = await api.listWarnings({ params, body: { nodes } }).catch(async (error) => {
-    if (!(error instanceof ApiError)) throw error;
-    // The control API of an earlier release lacks the endpoint. The action itself reports any other refusal.
-    return error.status === 404 ? quorumWarnings(await api.getCluster({ params }), nodes) : [];
+  const warnings = await api.listWarnings({ params: { cluster }, body: { nodes } }).catch((error) => {
+    // The action itself reports a refusal.
+    if (error instanceof ApiError) return [];
+    throw error;
   });
   for (const warning of warnings) output.note(`skep: ${printable(warning)}`);
 }

@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { ApiClient } from '@skep/contract';
+import { isTooOld } from '@skep/contract/cluster/compatibility';
 import { isEarlier } from '@skep/contract/versions';
 import type { Clock } from '@skep/host';
 import { identifyProcess, isAlive } from '@skep/host/process-identity';
@@ -25,7 +26,7 @@ import {
 } from '../../api/records.ts';
 import { RunnerChoice, runnerEnvironment, withImageOf } from '../../api/runner-choice.ts';
 import { supervise } from '../../api/supervise.ts';
-import { downgradeRefusal, versionAt } from '../../api/versions.ts';
+import { downgradeRefusal, tooOldRefusal, versionAt } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
 import { type CliError, usageError } from '../../basics/failure.ts';
 import { newToken, readOrEmpty, readRecord, writePrivately } from '../../basics/private-files.ts';
@@ -33,7 +34,6 @@ import { awaitRestart } from '../../runners/kubernetes/pod-status.ts';
 import { describeTarget } from '../../runners/kubernetes/target.ts';
 import { endSilentTunnels, openTunnel, readAdminToken, statusOf } from '../../runners/kubernetes/tunnel.ts';
 import { CONTROL_API, isBuild, ownBuild } from './builds.ts';
-import { format1Refusal, hasFormat1 } from './format-1.ts';
 import { locked } from './lock.ts';
 import { keepReserve, reserveFile } from './reserve.ts';
 import { ensureSupervisor, stopSupervisor } from './supervision.ts';
@@ -107,11 +107,17 @@ export async function usableDaemon(directory: string, clock: Clock): Promise<Dae
   return undefined;
 }
 
-/** Returns the daemon if it runs. Rejects with `CliError` if it has the format 1. */
+/** Returns the daemon if it runs. Rejects with `CliError` if it is too old for this command. */
 export async function currentDaemon(directory: string, clock: Clock): Promise<DaemonRecord | undefined> {
   const record = await usableDaemon(directory, clock);
-  if (record === undefined || !(await hasFormat1(record))) return record;
-  throw format1Refusal();
+  if (record !== undefined) await refuseTooOld(record);
+  return record;
+}
+
+/** Such a control API can take a request in another sense. The first one even deletes the disks with their cluster. */
+async function refuseTooOld(record: DaemonRecord): Promise<void> {
+  const running = record.version ?? (await versionAt(record.url))?.version;
+  if (running !== undefined && isTooOld(running)) throw tooOldRefusal('the control API');
 }
 
 /** Whether the daemon was started and has not been stopped on purpose. */
@@ -151,7 +157,7 @@ export async function startDaemon(
   writePrivately(runnerFile(directory), JSON.stringify(runner));
   writePrivately(addressFile(directory), JSON.stringify({ url: record.url, ...record.process, ...ofBuild }));
   ensureSupervisor(directory, folder);
-  if (runner.kubernetes && (await hasFormat1(record))) throw format1Refusal();
+  if (runner.kubernetes) await refuseTooOld(record);
   return { ...record, version: ofBuild?.version };
 }
 

@@ -1,11 +1,12 @@
 /** Points the units of `skep service install` at this command, and restarts them. */
 import { writeFileSync } from 'node:fs';
+import { isTooOld } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { isEarlier } from '@skep/contract/versions';
 import { shellCommand } from '@skep/experiments/shell-command';
 import { build, version } from '@skep/host/version';
 import { readDaemonRecord } from '../../api/records.ts';
-import { describeVersion, versionAt } from '../../api/versions.ts';
+import { describeVersion, tooOldRefusal, versionAt } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
 import { printable } from '../../basics/terminal/format.ts';
 import { type SkepVersion, type UpgradeFlags, upgradeFailure } from '../../runners/interface/upgrade.ts';
@@ -37,6 +38,7 @@ export async function planServices(context: Context, flags: UpgradeFlags): Promi
 
 function needsChange(running: SkepVersion, flags: UpgradeFlags): boolean {
   refuseDowngrade(running, flags);
+  if (isTooOld(running.version)) throw tooOldRefusal('a service');
   return flags.back
     ? !isEarlier(running.version, version)
     : running.version !== version || running.build !== build;

@@ -1,11 +1,11 @@
 /** Plans the upgrade of a control API. */
-import type { ApiClient, ClusterView } from '@skep/contract';
+import { type ApiClient, type ClusterView, isTooOld, PREVIOUS_RELEASE } from '@skep/contract';
 import { isEarlier } from '@skep/contract/versions';
 import { shortList } from '@skep/contract/words';
 import { build, version } from '@skep/host/version';
 import { apiClient, listUnfinishedStudies } from '../../api/client.ts';
 import { addressFile, type DaemonRecord, readAddress } from '../../api/records.ts';
-import { downgradeRefusal, versionAt } from '../../api/versions.ts';
+import { downgradeRefusal, tooOldRefusal, versionAt } from '../../api/versions.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -19,7 +19,6 @@ import type {
 } from '../../runners/interface/upgrade.ts';
 import { buildOfInstallation, versionOfBuild } from '../daemon/builds.ts';
 import { readRunner, usableDaemon } from '../daemon/daemon.ts';
-import { hasFormat1 } from '../daemon/format-1.ts';
 import { serviceCommandLine } from '../daemon/supervision.ts';
 import { planLocalUpgrade } from './local-daemon.ts';
 
@@ -30,12 +29,11 @@ export interface PlannedUpgrade extends UpgradeStep {
 
 /** The records of this version name none. */
 const FIRST_VERSION = '0.1.0';
-const MIGRATION =
-  'The store has the format 1. Its migration stops all nodes, keeps their disks, and has no way back.';
 
 /**
  * Plans for the local control API of a state directory. Resolves with undefined if there is none, or if it has the wanted version.
- * Rejects with `CliError` if the change would be a downgrade that the user has not asked for, or that the store does not allow.
+ * Rejects with `CliError` if the running software is too old, and for a downgrade that the user has not asked for or that
+ * the store does not allow.
  */
 export async function planControlApi(
   context: Context,
@@ -48,8 +46,8 @@ export async function planControlApi(
   const address = readAddress(addressFile(directory));
   const part = runner.seedbox === undefined ? 'control API' : 'seedbox';
   const lastKnown = { version: address?.version ?? FIRST_VERSION, build: address?.build };
-  return planWith(context, { daemon, lastKnown, directory }, flags, (running, hasFormat1) =>
-    planLocalUpgrade(context, { part, directory, runner, skep: running ?? lastKnown, hasFormat1 }, flags),
+  return planWith(context, { daemon, lastKnown, directory, part }, flags, (running) =>
+    planLocalUpgrade(context, { part, directory, runner, skep: running ?? lastKnown }, flags),
   );
 }
 
@@ -64,8 +62,8 @@ export async function planInstallation(
     ? { version: versionOfBuild(earlier), folder: earlier }
     : { version, build, folder: builtFile('.') };
   const daemon = await installation.connect();
-  return planWith(context, { daemon, lastKnown: installation }, flags, (running, hasFormat1) =>
-    installation.planUpgrade({ running, hasFormat1, wanted }, flags),
+  return planWith(context, { daemon, lastKnown: installation }, flags, (running) =>
+    installation.planUpgrade({ running, wanted }, flags),
   );
 }
 
@@ -74,21 +72,25 @@ interface Found {
   /** Counts if the control API does not answer. */
   readonly lastKnown: SkepVersion;
   readonly directory?: string;
+  readonly part?: string;
 }
 
 /** Applies the rules that hold for every runner to the step that `plan` returns. */
 async function planWith(
   { host, interrupts }: Context,
-  { daemon, lastKnown, directory }: Found,
+  { daemon, lastKnown, directory, part = 'control API' }: Found,
   flags: UpgradeFlags,
-  plan: (running: SkepVersion | undefined, hasFormat1: boolean) => UpgradeStep | undefined,
+  plan: (running: SkepVersion | undefined) => UpgradeStep | undefined,
 ): Promise<PlannedUpgrade | undefined> {
   const running = daemon && (await versionAt(daemon.url));
   refuseDowngrade(running ?? lastKnown, flags);
-  const isOld = daemon !== undefined && (await hasFormat1(daemon));
-  const step = plan(running, isOld);
+  if (running !== undefined && isTooOld(running.version)) throw tooOldRefusal(`the ${part}`);
+  const step = plan(running);
   if (step === undefined) return undefined;
-  if (isOld) return { ...step, notes: [...step.notes, MIGRATION], endedStudies: [] };
+  if (step.version !== undefined && isTooOld(step.version)) {
+    const message = `This command goes back only as far as Skep ${PREVIOUS_RELEASE}, and not to ${step.version}. Nothing was changed.`;
+    throw new CliError('older-format', exitCodes.refused, printable(message));
+  }
   if (daemon === undefined || running === undefined) return { ...step, endedStudies: [] };
   return withConsequences(step, apiClient(host, daemon.url, daemon.token, interrupts.signal, directory));
 }
@@ -101,11 +103,13 @@ export function refuseDowngrade(running: SkepVersion, { downgrade, back }: Upgra
 async function withConsequences(step: UpgradeStep, api: ApiClient): Promise<PlannedUpgrade> {
   const clusters = await api.listClusters({});
   for (const cluster of clusters) requireReadable(cluster, step.version);
-  const { hasStudies, oldestVersion } = await api.getSession({});
-  if (step.version !== undefined && oldestVersion !== undefined && isEarlier(step.version, oldestVersion)) {
-    const message = `Skep ${step.version} would accept a token that you have revoked, so this store needs Skep ${oldestVersion} or later. Nothing was changed.`;
-    throw new CliError('newer-format', exitCodes.refused, printable(message));
-  }
+  const tooOld = clusters.flatMap(({ name, nodes }) =>
+    nodes
+      .filter(({ agent, state }) => agent && state !== 'dead' && isTooOld(agent.version))
+      .map(({ slot }) => `${slot} of ${name}`),
+  );
+  if (tooOld.length > 0) throw tooOldRefusal(shortList(tooOld));
+  const { hasStudies } = await api.getSession({});
   const endedStudies = hasStudies ? await listUnfinishedStudies(api) : [];
   const withPrograms = clusters.filter(
     ({ owner, nodes }) => owner !== 'run' && nodes.some(({ role }) => role === 'program'),

@@ -1,7 +1,4 @@
-/**
- * Replaces a control API on this computer, while its nodes keep running. The agents of 0cddb55c give up after a minute without it.
- * A stop takes at most 10 s and a failed start 20 s, so the old one is back in time.
- */
+/** Replaces a control API on this computer, while its nodes keep running. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -22,7 +19,6 @@ import {
   upgradeFailure,
 } from '../../runners/interface/upgrade.ts';
 import {
-  buildOf,
   buildOfInstallation,
   isBuild,
   ownBuild,
@@ -31,7 +27,6 @@ import {
 } from '../daemon/builds.ts';
 import { type DaemonSetup, daemonStartOf, startDaemon } from '../daemon/daemon.ts';
 import { locked } from '../daemon/lock.ts';
-import { stopSupervisor } from '../daemon/supervision.ts';
 
 /** The daemon before its upgrade. */
 export interface CurrentDaemon {
@@ -39,7 +34,6 @@ export interface CurrentDaemon {
   readonly directory: string;
   readonly runner: RunnerChoice;
   readonly skep: SkepVersion;
-  readonly hasFormat1: boolean;
 }
 
 /** The Skep that ran before the last upgrade. */
@@ -134,11 +128,7 @@ function requireImage({ image, dockerHost }: RunnerChoice): void {
   );
 }
 
-/** The records of 0cddb55c have no folder, so there only the running process can tell. */
-function folderOf(directory: string): string | undefined {
-  const running = readDaemonRecord(directory);
-  return readAddress(addressFile(directory))?.folder ?? (running && buildOf(running.process));
-}
+const folderOf = (directory: string): string | undefined => readAddress(addressFile(directory))?.folder;
 
 /**
  * The old supervisor runs until the new control API answers, and waits for the lock meanwhile. So if this command is killed, the
@@ -150,13 +140,11 @@ function replace(
   target: Target,
   { back }: UpgradeFlags,
 ): Promise<void> {
-  const { directory, runner, skep, hasFormat1 } = current;
+  const { directory, runner, skep } = current;
   const start = daemonStartOf(context);
   return locked(directory, start.clock, start.signal, async () => {
     const folder = target.folder ?? ownBuild(directory);
-    // A control API of format 1 would misread a store whose migration has begun.
-    const oldFolder = hasFormat1 ? undefined : folderOf(directory);
-    if (hasFormat1) stopSupervisor(directory);
+    const oldFolder = folderOf(directory);
     const running = readDaemonRecord(directory);
     if (running !== undefined) await stopControlApi(running.process, start.clock, context.interrupts.hurry);
     try {

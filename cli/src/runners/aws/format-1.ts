@@ -1,4 +1,4 @@
-/** A stack of 4efb16c0. Its machines and disks have other tags, and its own teardown deletes the disks. */
+/** A stack of format 1. Its machines and disks have other tags, and its own teardown deletes the disks. */
 import { shellCommand } from '@skep/experiments/shell-command';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';

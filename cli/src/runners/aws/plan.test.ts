@@ -43,7 +43,7 @@ describe('another version of Skep', () => {
   });
 
   /** Plans this version for a stack whose 300 programs have another image of Skep. */
-  function plan(deployed?: string, { db = {}, check = {}, format = LATEST_FORMAT } = {}) {
+  function plan(deployed?: string, { db = {}, check = {}, format = LATEST_FORMAT, serving = false } = {}) {
     const spec = ClusterSpec.parse(specWith());
     const baseRevision = { image: 'old' };
     const node = { group: 'db', isDeclared: true, specVersion: 1, machine: 'up', revision: baseRevision };
@@ -62,7 +62,7 @@ describe('another version of Skep', () => {
         ClusterName: 'lab',
         SkepVersion: StackOutputs.shape.SkepVersion.parse(deployed),
       }),
-      invoke: async () => ({ cluster, baseRevision, clusters: [{ name: 'lab', format }] }),
+      invoke: async () => ({ cluster, baseRevision, serving, clusters: [{ name: 'lab', format }] }),
       instancesOf: async () => ['i-1'],
     };
     const declared = { Spec: JSON.stringify(specWith(db)), RollingUpdate: 'true' };
@@ -78,11 +78,11 @@ describe('another version of Skep', () => {
   }
 
   it('needs no time for 300 programs, which keep running', async () => {
-    const planned = await plan();
+    const planned = await plan('0.2.0');
     expect(planned).toMatchObject({ replace: [], restart: [], stayOutdated: [], estimatedMs: 0 });
     expect(describeDeployment(planned)).toEqual([
       'Plan:',
-      `  upgrade       Skep from 0.1.0 to ${version}`,
+      `  upgrade       Skep from 0.2.0 to ${version}`,
       '  control API   restarts, while the nodes keep running',
       '  No node needs a change.',
       expect.stringMatching(/^ {2}These programs keep running, with their old agents: db-2, db-3/),
@@ -90,8 +90,14 @@ describe('another version of Skep', () => {
   });
 
   it('promises nothing for programs that the spec restarts', async () => {
-    const { notes, restart } = await plan(undefined, { db: { command: 'new', maxUnavailable: 50 } });
+    const { notes, restart } = await plan('0.2.0', { db: { command: 'new', maxUnavailable: 50 } });
     expect([restart.length, notes.join()]).toEqual([299, expect.not.stringContaining('keep running')]);
+  });
+
+  it('does not take over from a control API that is too old', async () => {
+    await expect(plan(undefined, { serving: true })).rejects.toThrow(
+      /First upgrade to 0.2.0.*Nothing was changed/,
+    );
   });
 
   it('cannot come together with a new format', async () => {

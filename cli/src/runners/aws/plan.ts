@@ -2,7 +2,6 @@
 import {
   type ClusterPlan,
   type ClusterSpec,
-  ClustersAnswer,
   DeclaredCluster,
   DescribeAnswer,
   type Disk,
@@ -64,7 +63,7 @@ export async function planUpdate(
     spec,
     downgradeFrom: propertiesOf(template, 'Custom::SkepUpdateCheck').DowngradeFrom as string | undefined,
     hasOptions: true,
-    listClusters: () => ask({ action: 'clusters' }, ClustersAnswer),
+    ask,
   });
   if (refusal !== undefined) throw updateRefusal(refusal);
   const fromVersion = outputs.SkepVersion === version ? undefined : outputs.SkepVersion;

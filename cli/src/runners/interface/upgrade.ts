@@ -14,7 +14,7 @@ export interface UpgradeFlags extends RunnerFlags {
   readonly yes?: true;
 }
 
-/** The version that a control API reports. Version 0.1.0 has no build. */
+/** The version of a control API. Only one that answers is sure to name its build. */
 export interface SkepVersion {
   readonly version: string;
   readonly build?: string | undefined;
@@ -48,7 +48,6 @@ export interface Installation {
 export interface InstallationChange {
   /** Undefined if the control API does not answer. */
   readonly running: SkepVersion | undefined;
-  readonly hasFormat1: boolean;
   /** The build of this command, or that of `--back FOLDER`. */
   readonly wanted: SkepVersion & { readonly folder: string };
 }

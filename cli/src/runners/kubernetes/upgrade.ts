@@ -70,15 +70,11 @@ class InstalledRelease implements Installation {
     return isReady ? this.#openTunnel(signal) : undefined;
   }
 
-  planUpgrade(
-    { running, hasFormat1, wanted }: InstallationChange,
-    flags: UpgradeFlags,
-  ): UpgradeStep | undefined {
+  planUpgrade({ running, wanted }: InstallationChange, flags: UpgradeFlags): UpgradeStep | undefined {
     const { deployed, current, previous } = this.#history;
     const skep = running ?? { version: versionOf(current) };
     const works = running !== undefined && current === deployed;
-    // A control API of format 1 would misread a store whose migration has begun.
-    const fallback = hasFormat1 ? undefined : works ? current : previous;
+    const fallback = works ? current : previous;
     const common = {
       part: 'control API',
       from: `${describeVersion(skep)}, image ${printable(imageOf(current))}`,

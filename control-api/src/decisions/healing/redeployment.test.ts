@@ -1,3 +1,4 @@
+import { currentAgent } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../../clusters/cluster-record.ts';
 import { slotPorts } from '../../ports/launcher.ts';
@@ -109,6 +110,7 @@ describe('a redeployment', () => {
     machine: { slot: 'peer-1' as const, generation: 2 },
     attempt,
     joinSecret: '',
+    agent: currentAgent,
     tokenSha256: 'f'.repeat(64),
     runningMs,
   });

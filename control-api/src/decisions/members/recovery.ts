@@ -5,7 +5,6 @@
  */
 import { isUpdating, type MembershipRecord, numberOf, prefixOf } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { agentOf } from '../agent-versions.ts';
 import { type Change, type ClusterState, type Decision, put, remove } from '../decision.ts';
 import { currentGroups } from '../groups.ts';
 import { decideAddSlot } from '../healing/ring-change.ts';
@@ -28,10 +27,7 @@ function recordOn(
 ): MembershipRecord | 'empty' | undefined {
   const { membership } = report?.program ?? {};
   if (membership !== undefined) return membership.record ?? 'empty';
-  const cannotTell =
-    machine.state === 'failed' ||
-    staysEmpty(state, slot, machine) ||
-    agentOf(machine)?.abilities.includes('members') === false;
+  const cannotTell = machine.state === 'failed' || staysEmpty(state, slot, machine);
   if (!cannotTell) return undefined;
   return input.slotsWithDisks?.includes(slot.slot) ? unreadable : 'empty';
 }

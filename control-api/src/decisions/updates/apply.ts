@@ -11,6 +11,7 @@ import {
   type Owner,
   type PlannedChange,
   planChange,
+  raisedFormat,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
@@ -147,8 +148,6 @@ function answerToOldDeployment(
   );
 }
 
-/** Keeps the removal of old specs within the size of a commit. */
-
 function storeSpec(
   state: ClusterState,
   { spec, plan }: PlannedChange,
@@ -162,7 +161,7 @@ function storeSpec(
     about: {
       ...about,
       ...fromOldSpec,
-      ...defined({ format: plan.format, provenVersion }),
+      ...defined({ format: raisedFormat(spec, about.format)?.format, provenVersion }),
       spec,
       specVersion,
     },
@@ -173,7 +172,7 @@ function storeSpec(
 
 function startUpdate(
   state: ClusterState,
-  { plan, rollingUpdate, only, givenUp, additions }: PlannedChange,
+  { plan, rollingUpdate, only, additions }: PlannedChange,
   nodes: readonly JudgedNode[],
   now: number,
 ): Decided<UpdateRow | undefined> {
@@ -205,7 +204,7 @@ function startUpdate(
     firstGroups,
     shrinkingGroup: last?.shrinkingGroup,
     others: [...(isFirstDeployment && rollingUpdate ? starting : []), ...toAdd, ...toRemove],
-    facts: { inRemovalBatch, givenUp, toAdopt: plan.adopt },
+    facts: { inRemovalBatch, toAdopt: plan.adopt },
     ...(plan.add.length > 0 && { batch: about.lastBatch + 1 }),
   };
   const begun = begin(state, slotsOf([...plan.replace, ...plan.restart]), work, now);

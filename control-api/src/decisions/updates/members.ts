@@ -1,6 +1,5 @@
 /** The part of a rolling update that concerns groups with `members` or a `leader`. ../members/steps.ts performs each change. */
 import { numberOf } from '@skep/contract';
-import { agentOf } from '../agent-versions.ts';
 import { type ClusterState, currentMachine } from '../decision.ts';
 import { currentGroups, policyOf } from '../groups.ts';
 import { describeWork } from '../members/membership.ts';
@@ -59,11 +58,7 @@ export function followersAmong(
 ): readonly JudgedNode[] | string {
   if (candidates.length < 2 || policyOf(state, candidates[0]!.slot).leader === undefined) return candidates;
   const unasked = candidates.find(
-    (node) =>
-      isWell(node) &&
-      agentOf(node.machine)?.abilities.includes('members') &&
-      node.report?.program?.state === 'ready' &&
-      node.askedAtMs <= update.changedAtMs,
+    (node) => isWell(node) && node.report?.program?.state === 'ready' && node.askedAtMs <= update.changedAtMs,
   );
   if (unasked !== undefined) return `Skep asks which node of ${unasked.slot.group} leads.`;
   return candidates.filter((node) => !leads(node));

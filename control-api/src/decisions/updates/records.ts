@@ -34,8 +34,8 @@ export function heldSlots(update: UpdateRow | undefined): string[] {
 
 /** Moves a node to the phase of `next`. It keeps its facts, and loses the fields of its old phase. */
 export function enter<Next extends NodeRecord>(before: NodeFacts | undefined, next: Next): Next & NodeFacts {
-  const { notReady, isServer, isHeld, diedOnce, givenUp, toAdopt, inRemovalBatch, killed } = before ?? {};
-  const facts = { notReady, isServer, isHeld, diedOnce, givenUp, toAdopt, inRemovalBatch, killed };
+  const { notReady, isServer, isHeld, diedOnce, toAdopt, inRemovalBatch, killed } = before ?? {};
+  const facts = { notReady, isServer, isHeld, diedOnce, toAdopt, inRemovalBatch, killed };
   return { ...next, ...(facts satisfies Record<keyof NodeFacts, unknown>) };
 }
 

@@ -14,9 +14,7 @@ import {
   clusterKindOf,
   formatTime,
   isUpdating,
-  keepsContainer,
   MAX_STARTING,
-  misplacedDataRefusal,
   programTimesOf,
   runsProgram,
 } from '@skep/contract';
@@ -58,16 +56,7 @@ import {
 } from './situation.ts';
 import { goTogether, hold, nextOfHeld } from './together.ts';
 import { undoRemovals } from './undo.ts';
-import {
-  ended,
-  groupNameOf,
-  isAdded,
-  remedyOf,
-  save,
-  slotChanges,
-  staysEmpty,
-  stopped,
-} from './update-row.ts';
+import { ended, groupNameOf, isAdded, remedyOf, save, staysEmpty, stopped } from './update-row.ts';
 
 export function decideUpdateStep(state: ClusterState, input: StepInput, now: number): Decided<Next> {
   const stored = state.update;
@@ -86,7 +75,7 @@ export function decideUpdateStep(state: ClusterState, input: StepInput, now: num
   const undoing = undoRemovals(situation, timing);
   if (undoing !== undefined) return undoing;
   const isRunning = update.state === 'running';
-  const refusal = isRunning ? (lastCopyRefusal(copies, update) ?? dataRefusal(situation)) : undefined;
+  const refusal = isRunning ? lastCopyRefusal(copies, update) : undefined;
   if (refusal !== undefined) return save(state, stopped(update, { cause: 'data', message: refusal }, now));
   const failedDownload = isRunning ? downloadFailure(situation) : undefined;
   if (failedDownload !== undefined)
@@ -140,18 +129,6 @@ function waitFor({ state, update, input, now }: Situation, reason: string, timin
   if (!isLate(changedAtMs, { ...timing, deadlineMs })) return save(state, { ...update, message: reason });
   const message = `The update could not go on for ${formatTime(deadlineMs)}. ${reason}`;
   return save(state, stopped(update, { cause: 'deadline', message }, now));
-}
-
-/** Protects the data that a program keeps in a `VOLUME` of its image, because that would end with the container. */
-function dataRefusal({ state, update, nodes }: Situation): string | undefined {
-  for (const { slot, machine } of nodes) {
-    const imageVolume = machine.emptyData?.imageVolume;
-    if (imageVolume === undefined || !isUp(machine)) continue;
-    const { phase, givenUp } = recordOf(update, slot.slot);
-    const isKept = update.takesOutdated && keepsContainer(slotChanges(state, slot));
-    if (phase === 'pending' && !givenUp && !isKept) return misplacedDataRefusal(slot.slot, imageVolume);
-  }
-  return undefined;
 }
 
 /** The healthy programs that must download their new version before the first one stops, each with its result so far. */

@@ -10,7 +10,6 @@ import {
   type UpdateView,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { agentOf } from '../agent-versions.ts';
 import { type ClusterState, currentMachine, type Decided, inSlotOrder, put } from '../decision.ts';
 import { declaredSpec, policyOf, targetGroups, templateOf } from '../groups.ts';
 import type { MachineRow, SlotRow, UpdateFailure, UpdateRow } from '../rows.ts';
@@ -31,7 +30,7 @@ function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): R
     group: slot.group,
     specVersion: slot.specVersion,
     revision: machine.revision,
-    abilities: agentOf(machine)?.abilities,
+    abilities: machine.agent?.abilities,
     isDeclared: !slot.isAddedByHand,
     machine: staysEmpty(state, slot, machine) ? 'none' : unlessEmpty,
     hasOldSecrets: machine.hasOldSecrets,

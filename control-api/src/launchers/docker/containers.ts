@@ -248,10 +248,9 @@ export function composeConfig(
 
 /** The start of a command line that runs a command in the container of a program. A pod has the same folders. */
 export function execInContainer(hasImage: boolean): string[] {
-  if (!hasImage) return ['sh', `${DATA_DIRECTORY}/${EXEC_SCRIPT}`];
-  // A machine of 0cddb55c has only the folder below /data.
-  const findScript = `in=${IMAGE_DATA_DIRECTORY}; [ -d $in ] || in=${DATA_DIRECTORY}; exec ${BUSYBOX} sh $in/${EXEC_SCRIPT} "$@"`;
-  return [BUSYBOX, 'sh', '-c', findScript, 'sh'];
+  return hasImage
+    ? [BUSYBOX, 'sh', `${IMAGE_DATA_DIRECTORY}/${EXEC_SCRIPT}`]
+    : ['sh', `${DATA_DIRECTORY}/${EXEC_SCRIPT}`];
 }
 
 /** Describes why a container exited. */

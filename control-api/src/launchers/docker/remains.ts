@@ -35,7 +35,7 @@ export async function removeMachine(
   const agent = await engine.find(name);
   if (agent === undefined || isAlive(agent.state)) return;
   const program = await engine.find(`${name}-${PROGRAM_CONTAINER}`);
-  // A machine of 0.1.0 may have the only copy of its data in a `VOLUME` of the image.
+  // An ended machine of 0.1.0 may have the only copy of its data in a `VOLUME` of the image.
   for (const { id } of await engine.containers({ [labels.companionOf]: name }))
     await engine.remove(id, { keepsVolumes: id === program?.id });
   const tags = program ? await engine.tagsOf(program.imageId) : [];

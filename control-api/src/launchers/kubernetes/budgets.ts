@@ -7,16 +7,10 @@
 import { labels, networkName } from '../docker/naming.ts';
 import { BUDGETS, type KubernetesApi } from './api.ts';
 import { groupLabels, ownersOf } from './manifests.ts';
-import type { PodWatch } from './pod-watch.ts';
 
 interface Budget {
   readonly metadata: { readonly name: string };
   readonly spec: { readonly minAvailable?: number };
-}
-
-interface Components {
-  readonly api: KubernetesApi;
-  readonly pods: PodWatch;
 }
 
 interface Cluster {
@@ -27,7 +21,7 @@ interface Cluster {
 
 /** Creates, changes and deletes budgets until they match `minimums`. Rejects with `KubernetesError`. */
 export async function applyBudgets(
-  { api, pods }: Components,
+  api: KubernetesApi,
   { release, ownerUid, clusterUid }: Cluster,
   minimums: ReadonlyMap<string, number>,
 ): Promise<void> {
@@ -49,13 +43,4 @@ export async function applyBudgets(
     }
   }
   for (const name of unwanted.keys()) await api.delete(`${BUDGETS}/${name}`);
-
-  // The pods of Skep 0.1.0 have no controller. They get it last, because a drain refuses them until then.
-  for (const { metadata } of pods.all()) {
-    const isMachine =
-      metadata.labels?.[labels.cluster] === clusterUid && metadata.annotations?.[labels.token];
-    if (!isMachine || metadata.ownerReferences?.some(({ controller }) => controller)) continue;
-    const ownerReferences = ownersOf(release, ownerUid, true);
-    await api.patch(`pods/${metadata.name}`, { metadata: { ownerReferences } });
-  }
 }

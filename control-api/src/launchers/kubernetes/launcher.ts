@@ -528,7 +528,7 @@ export class KubernetesLauncher implements Launcher {
   async limitEvictions(clusterUid: string, minAvailable: ReadonlyMap<string, number>): Promise<void> {
     await this.start();
     const cluster = { release: this.#options.release, ownerUid: this.#ownerUid!, clusterUid };
-    await applyBudgets({ api: this.api, pods: this.#pods }, cluster, minAvailable);
+    await applyBudgets(this.api, cluster, minAvailable);
   }
 
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {

@@ -1,5 +1,5 @@
 /**
- * Converts the rows of one cluster from format 1 (4efb16c0) to format 2. This is pure. It passes on the
+ * Converts the rows of one cluster from format 1 to format 2. This is pure. It passes on the
  * fields that it does not name.
  */
 import { type Abilities, type Fields, isProgram, numberOf, OTHERS, prefixOf, roleOf } from '@skep/contract';

@@ -1,5 +1,5 @@
 /**
- * Converts a cluster's spec of 4efb16c0. That release counted programs as peers, and stored all defaults and
+ * Converts a cluster's spec of format 1. That release counted programs as peers, and stored all defaults and
  * a run's settings in the spec.
  */
 import { type Fields, type GroupLayout, isProgram } from '@skep/contract';

@@ -34,6 +34,7 @@ function swarmWith(peers: Peer[], groups: object = {}, links: { from: string; to
           numberInGroup: 1,
           state: 'serving',
           health: 'healthy',
+          status: { state: 'serving' },
           generation: 1,
           attempt: 1,
           torrents: [],

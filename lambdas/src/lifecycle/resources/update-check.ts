@@ -1,6 +1,5 @@
 /** Compares an update with the deployed settings. The CDK cannot do that, because it does not know the old values. */
 import {
-  ClustersAnswer,
   CONSTRUCT_OUTPUT,
   type DeclaredCluster,
   DescribeAnswer,
@@ -51,7 +50,7 @@ async function checkChanges(request: ResourceRequest, after: Settings): Promise<
     spec: after.Declared && JSON.parse(after.Declared.Spec),
     downgradeFrom: after.DowngradeFrom,
     hasOptions: after.Given !== undefined,
-    listClusters: () => askDeployed(request, after, { action: 'clusters' }, ClustersAnswer),
+    ask: (payload, answer) => askDeployed(request, after, payload, answer),
   });
   if (refusal !== undefined) throw new Error(refusal);
   checkUpdate(before, after);
