@@ -34,6 +34,8 @@ export interface NodeStatus {
   readonly reason?: string | undefined;
 }
 
+export const missingStatus: NodeStatus = { state: 'missing', reason: 'The spec declares it.' };
+
 export interface NodeFacts {
   /** A `killed` machine has been hit by a fault, and nobody has seen its end yet. */
   readonly machine: 'starting' | 'running' | 'killed' | 'dead' | 'removed';
@@ -47,7 +49,6 @@ export interface NodeFacts {
   /** The active faults that affect its network or pause its machine. */
   readonly faults: readonly FaultFields[];
   readonly isSuspected?: boolean | undefined;
-  /** No event tells this. */
   readonly isSilent?: boolean | undefined;
 }
 

@@ -5,6 +5,7 @@
 import {
   crashLoop,
   endOfCrashLoop,
+  missingStatus,
   type NodeFacts,
   type NodeStatus,
   statusOf,
@@ -55,7 +56,10 @@ export function statusesOf(
   const hitsOf = Map.groupBy(hits, ({ slot }) => slot);
   const updates = events.filter(({ kind }) => kind === 'update-started' || kind === 'update-ended');
   const result = new Map<string, StatusChange[]>();
-  for (const [slot, lives] of story.lives) {
+  // A node can be missing without ever having had a machine.
+  const missing = events.flatMap(({ kind, slot }) => (kind === 'node-missing' ? slot : []));
+  for (const slot of new Set([...story.lives.keys(), ...missing])) {
+    const lives = story.lives.get(slot) ?? [];
     const own = [...(runsProgram(slot) ? updates : []), ...(eventsOf.get(slot) ?? [])];
     const steps: Step[] = [
       ...lives.map((change): Step => ({ atMs: change.atMs, take: (node) => node.live(change) })),
@@ -117,6 +121,8 @@ class NodeHistory {
   #deathsAtMs: number[] = [];
   #wasEvicted = false;
   #awaitsVersion = false;
+  /** The event that has begun the node's open trouble. */
+  #trouble: { readonly kind: string; readonly generation: number } | undefined;
 
   constructor(slot: string, isLasting: boolean) {
     this.#slot = slot;
@@ -128,9 +134,14 @@ class NodeHistory {
   }
 
   statusAt(atMs: number): StatusChange | undefined {
+    if (this.#trouble?.kind === 'node-missing')
+      return { ...missingStatus, atMs, generation: this.#trouble.generation };
     if (this.#life === undefined) return undefined;
     const { life, generation } = this.#life;
-    const { state, hasFailed } = this.#program;
+    const trouble = this.#trouble?.generation === generation ? this.#trouble.kind : undefined;
+    const { hasFailed } = this.#program;
+    const isOverdue = trouble === 'node-overdue' && this.#program.state === 'starting' && !hasFailed;
+    const state = isOverdue ? 'unready' : this.#program.state;
     this.#faults = this.#faults.filter(({ fault }) => atMs < fault.untilMs);
     const faults = this.#faults.filter((each) => (each.generation ?? generation) === generation);
     const status = statusOf({
@@ -141,6 +152,7 @@ class NodeHistory {
       keepsFailing: runsProgram(this.#slot) && this.#isLasting && (hasFailed || atMs < this.loopEndMs),
       faults: faults.map(({ fault }) => fault),
       isSuspected: life === 'suspected',
+      isSilent: trouble === 'node-silent',
     });
     return { ...status, atMs, generation };
   }
@@ -170,6 +182,9 @@ class NodeHistory {
   read(event: StoryEvent): void {
     const { kind, data, generation = this.#program.generation } = event;
     if (kind === 'update-started' || kind === 'update-ended') this.#awaitsVersion = kind === 'update-started';
+    else if (kind === 'node-silent' || kind === 'node-overdue' || kind === 'node-missing')
+      this.#trouble = { kind, generation };
+    else if (kind === 'trouble-ended') this.#endTrouble(event.atMs, generation);
     else if (kind === 'stop-requested') this.#stoppedGeneration = generation;
     else if (kind === 'start-requested') this.#startOnRequest();
     else if (kind === 'redeployment-accepted') this.#replace(event.atMs, data.cause);
@@ -182,6 +197,11 @@ class NodeHistory {
       this.#enter(generation);
       this.#readProgram(event, this.#program);
     }
+  }
+
+  #endTrouble(atMs: number, generation: number): void {
+    this.#trouble = undefined;
+    this.#life ??= { atMs, life: 'removed', generation };
   }
 
   #enter(generation: number): void {

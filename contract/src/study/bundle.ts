@@ -13,7 +13,7 @@ import { OwnValue } from '../cluster/strategy.ts';
 import { PieceMap } from '../cluster/swarm-detail.ts';
 import {
   eventFields,
-  isJournalEvent,
+  isReadable,
   isRunAction,
   type JournalEvent,
   programFailure,
@@ -60,7 +60,7 @@ const RunTimeMs = z.number();
 export type RunEvent = { atMs: number; source: 'cluster' | 'run' } & (JournalEvent | RunAction);
 export const RunEvent = z
   .strictObject({ atMs: RunTimeMs, source: z.enum(['cluster', 'run']), ...eventFields })
-  .refine((event) => isJournalEvent(event) || isRunAction(event), 'unknown kind of event, or wrong data')
+  .refine((event) => isReadable(event) || isRunAction(event), 'wrong data for this kind of event')
   .meta({ id: 'RunEvent' }) as z.ZodType<RunEvent>;
 
 const Values = z.array(z.union([z.string(), z.number()]));

@@ -24,21 +24,33 @@ import { faultContextOf } from './node-faults.ts';
 import { healthOverTime } from './program-health.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
 
-export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness, now: number): NodeView {
+/** What the machine's latest report and its age say about a node. */
+export function observeNode(state: ClusterState, slot: SlotRow, liveness: Liveness, now: number) {
   const machine = currentMachine(state, slot);
   const latest = liveness.of(state.about.uid, machine);
-  const report = latest?.report;
   const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
-  const address = addressOf(state, slot);
-  const publicAddress = openHostOf(state, slot);
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
   // A serving machine without a report has been silent at least since the control API restarted.
   const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
-  const reportIntervalMs = reportIntervalOf(state, slot.role);
   const isSilent =
     shouldReport && silentMs > maxReportGapMs(state, slot.role) + liveness.delayOf(state, slot);
-  const program = report?.program;
-  const health = healthOf({ ...machine, heardAgoMs, silent: isSilent || undefined, program });
+  const program = latest?.report.program;
+  const health = healthOf({
+    slot: slot.slot,
+    state: machine.state,
+    heardAgoMs,
+    silent: isSilent || undefined,
+    program,
+  });
+  return { slot, machine, report: latest?.report, program, heardAgoMs, isSilent, health };
+}
+
+export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness, now: number): NodeView {
+  const observed = observeNode(state, slot, liveness, now);
+  const { machine, report, program, heardAgoMs, isSilent } = observed;
+  const address = addressOf(state, slot);
+  const publicAddress = openHostOf(state, slot);
+  const reportIntervalMs = reportIntervalOf(state, slot.role);
   const view: Omit<NodeView, 'status'> = {
     slot: slot.slot,
     role: slot.role,
@@ -47,7 +59,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     generation: machine.generation,
     attempt: machine.attempt,
     state: machine.state,
-    health: healthOverTime(state, { slot, machine, program, health }, now),
+    health: healthOverTime(state, observed, now),
     ...stopOf(slot, program),
     ...(address && { address }),
     ...(publicAddress && { publicAddress }),

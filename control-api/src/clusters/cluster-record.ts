@@ -43,6 +43,7 @@ const tablesWithoutCommands: ReadonlySet<TableName> = new Set([
   'removedSlots',
   'disks',
   'effects',
+  'troubles',
   'redeployments',
   'testResults',
   'metainfoParts',
@@ -116,6 +117,9 @@ export class ClusterRecord implements ClusterState {
   }
   get machines(): ReadonlyMap<string, MachineRow> {
     return this.#maps.machines;
+  }
+  get troubles(): ReadonlyMap<string, Tables['troubles']> {
+    return this.#maps.troubles;
   }
   get redeployments(): ReadonlyMap<string, RedeploymentRow> {
     return this.#maps.redeployments;

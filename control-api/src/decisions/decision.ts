@@ -38,6 +38,7 @@ import {
   type TestResultRow,
   type TestRow,
   type TorrentRow,
+  type TroubleRow,
   testResultKey,
   type UpdateRow,
 } from './rows.ts';
@@ -61,6 +62,7 @@ export interface ClusterState {
   readonly memberships: ReadonlyMap<string, MembershipRow>;
   readonly slots: ReadonlyMap<string, SlotRow>;
   readonly machines: ReadonlyMap<string, MachineRow>;
+  readonly troubles: ReadonlyMap<string, TroubleRow>;
   readonly redeployments: ReadonlyMap<string, RedeploymentRow>;
   readonly torrents: ReadonlyMap<string, TorrentRow>;
   readonly effects: ReadonlyMap<string, EffectRow>;
@@ -139,6 +141,7 @@ export const put = {
     id: machineKey(value.slot, value.generation),
     value,
   }),
+  trouble: (value: TroubleRow): Change => ({ table: 'troubles', id: value.slot, value }),
   redeployment: (value: RedeploymentRow): Change => ({ table: 'redeployments', id: value.id, value }),
   torrent: (value: TorrentRow): Change => ({ table: 'torrents', id: value.infoHash, value }),
   effect: (value: EffectRow): Change => ({ table: 'effects', id: effectKey(value), value }),

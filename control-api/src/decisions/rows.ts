@@ -29,6 +29,7 @@ import {
   SelfTestResult,
   Tags,
   TorrentSettings,
+  Trouble,
   UpdateView,
   Volume,
   WorkloadState,
@@ -240,6 +241,10 @@ export const MachineRow = z.object({
   asked: z.object({ sinceMs: z.number(), lastMs: z.number() }).optional(),
 });
 export type MachineRow = Readonly<z.infer<typeof MachineRow>>;
+
+/** The trouble that the journal has last recorded for a slot. The previous release ignores this table. */
+export const TroubleRow = z.object({ slot: z.string(), generation: z.number(), trouble: Trouble });
+export type TroubleRow = Readonly<z.infer<typeof TroubleRow>>;
 
 export const RedeploymentRow = RedeploymentView.extend({
   askedBy: Actor,
@@ -464,6 +469,7 @@ export const tableSchemas = {
   memberships: MembershipRow,
   slots: SlotRow,
   machines: MachineRow,
+  troubles: TroubleRow,
   redeployments: RedeploymentRow,
   torrents: TorrentRow,
   effects: EffectRow,

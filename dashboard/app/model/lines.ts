@@ -98,6 +98,14 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return ['new', `${slot} was added.`];
     case 'node-removed':
       return ['gone', `${slot} was removed.`];
+    case 'node-silent':
+      return ['doubt', `${slot} is silent: its reports are overdue.`];
+    case 'node-overdue':
+      return ['doubt', `${slot} needs too long for its start.`];
+    case 'node-missing':
+      return ['gone', `${slot} is missing, although the spec declares it.`];
+    case 'trouble-ended':
+      return ['ok', `${slot} is no longer ${data.trouble}.`];
     case 'member-joined':
       return ['new', `${slot} has joined its group.`];
     case 'member-left':

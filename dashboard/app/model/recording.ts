@@ -12,7 +12,7 @@ import type {
   TorrentView,
   UpdateView,
 } from '@skep/contract';
-import type { NodeStatus } from '@skep/contract/cluster/node-status';
+import { missingStatus, type NodeStatus } from '@skep/contract/cluster/node-status';
 import { orphanMsOf, peerReportIntervalMs } from '@skep/contract/cluster/report-interval';
 import { type ClusterKind, clusterKinds, runsProgram } from '@skep/contract/cluster/roles';
 import { numberOf, prefixOf, roleOf } from '@skep/contract/cluster/slot-names';
@@ -188,8 +188,8 @@ export class Recording {
   }
 
   /**
-   * Takes the control API's view of the nodes. No event tells that a node is silent, overdue or missing, and old events may be
-   * gone. So the control API's word counts from now on, until a later event changes the status.
+   * Takes the control API's view of the nodes. Old events may be gone, and the cluster of a run records no
+   * silence. So the control API's word counts from now on, until a later event changes the status.
    */
   setNodes({
     nowMs,
@@ -212,7 +212,7 @@ export class Recording {
     for (const slot of [...removed, ...this.#missing])
       if (!missing.includes(slot) && !changed.some((node) => node.slot === slot))
         report(slot, { state: 'removed' });
-    for (const slot of missing) report(slot, { state: 'missing', reason: 'The spec declares it.' });
+    for (const slot of missing) report(slot, missingStatus);
     this.#missing = missing;
     for (const node of changed) {
       if (!missing.includes(node.slot)) report(node.slot, node.status, node.generation);
@@ -276,15 +276,7 @@ export class Recording {
     const statuses = new Map(statusesOf(this.#events, story, this));
     for (const [slot, reported] of this.#reported) {
       const all = [...(statuses.get(slot) ?? []), ...reported].sort((one, other) => one.atMs - other.atMs);
-      // A missing node may still be ending. Only its next machine, or the control API, ends that state.
-      const isOverruled = (change: StatusChange) => {
-        const { state, generation } = statusAt(reported, change.atMs) ?? {};
-        return state === 'missing' && generation === change.generation && change.state !== state;
-      };
-      statuses.set(
-        slot,
-        all.filter((change) => !isOverruled(change)),
-      );
+      statuses.set(slot, all);
     }
     // The events that tell how these nodes started are missing.
     if (this.gapsMs.length > 0)

@@ -7,6 +7,7 @@ import {
   type Fault,
   formatMetric,
   type GroupSpec,
+  isAboutTrouble,
   isForPeople,
   type JournalEvent,
   type KernelFacts,
@@ -231,7 +232,8 @@ export class Monitor {
   #readEvents(): Promise<boolean> {
     return this.#parts.subject.readEvents((entry) => {
       for (const listener of this.listeners) listener(entry);
-      if (!isForPeople(entry)) return;
+      // The previous release could not read a bundle with the events about troubles.
+      if (!isForPeople(entry) || isAboutTrouble(entry)) return;
       const {
         sequence: _sequence,
         cluster: _cluster,

@@ -2,9 +2,10 @@
 
 import type { NodeView } from '@skep/contract';
 import { statusAt, statusesOf } from '@skep/contract/events/node-statuses';
+import { isAboutTrouble } from '@skep/contract/events/raw-data';
 import { inOrderOfTime, storyOf } from '@skep/contract/events/story';
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { ignoreRefusal, Lab, params } from './lab.ts';
 
 const spec = (command: string, count = 3) => ({
@@ -18,7 +19,7 @@ const action = fc.oneof(
     call: fc.constantFrom('stopNode', 'startNode', 'killNode', 'redeployNode', 'removeNode', 'addNode'),
     slot,
   }),
-  fc.record({ call: fc.constant('crashProgram'), slot }),
+  fc.record({ call: fc.constantFrom('crashProgram', 'silence'), slot }),
   fc.record({ call: fc.constantFrom('crash', 'stop', 'pause', 'partition'), slot, forMs }),
   fc.record({ call: fc.constantFrom('crash', 'stop', 'restart'), slot }),
   fc.record({
@@ -29,25 +30,26 @@ const action = fc.oneof(
 );
 type Action = typeof action extends fc.Arbitrary<infer T> ? T : never;
 
+/** Loses the reports of a node for some seconds, without a fault. */
+function silence(lab: Lab, slot: string): void {
+  const until = lab.seconds + 5;
+  lab.isCutOff = (each) => each === slot && lab.seconds < until;
+}
+
 async function perform(lab: Lab, step: Action): Promise<unknown> {
   const { api } = lab;
   if (step.call === 'update') return api.applySpec({ params, body: spec(step.command, step.count) });
   const { call, slot, ...fields } = step;
   if (call === 'crashProgram') return lab.living().get(slot)?.crashProgram();
+  if (call === 'silence') return silence(lab, slot);
   if (call === 'addNode') return api.addNode({ params, body: { group: 'db', slot } });
   if (call in api) return api[call as 'stopNode']({ params: { ...params, slot } });
   return api.injectFault({ params, body: { kind: call, nodes: [slot], ...fields } as never });
 }
 
-/** No event tells that a removal has begun, that a start is overdue, or which version a restart during an update has. */
+/** No event tells that the removal of a surplus node has begun, or which version a restart during an update has. */
 function isBeyondEvents({ moving, status, program }: NodeView, specVersion: number): boolean {
-  const isOverdue =
-    status?.state === 'unready' && ['starting', 'restarting'].includes(program?.state ?? 'starting');
-  return (
-    moving === 'leaving' ||
-    isOverdue ||
-    (status?.state === 'crashing' && program?.specVersion !== specVersion)
-  );
+  return moving === 'leaving' || (status.state === 'crashing' && program?.specVersion !== specVersion);
 }
 
 /** One line for each node about which the two disagree. */
@@ -58,10 +60,11 @@ async function differences({ api, world }: Lab): Promise<string[]> {
   const nodes = new Map(view.nodes.map((node) => [node.slot, node]));
   return [...statuses].flatMap(([name, changes]) => {
     const node = nodes.get(name);
-    if (node && isBeyondEvents(node, view.specVersion)) return [];
+    const isMissing = view.missing?.includes(name);
+    if (node && !isMissing && isBeyondEvents(node, view.specVersion)) return [];
     const [told, reported] = [
       statusAt(changes, world.host.clock.wallTime())?.state,
-      node?.status?.state ?? 'removed',
+      isMissing ? 'missing' : (node?.status.state ?? 'removed'),
     ];
     return told === reported
       ? []
@@ -83,8 +86,14 @@ it('agrees about each node under faults, stops, removals, returns and updates', 
       await Promise.all([perform(lab, step).catch(ignoreRefusal), lab.world.advance(10)]);
       for (let second = 0; second < seconds; second++) {
         await lab.pass(1);
-        expect(await differences(lab), `${second} s after ${JSON.stringify(step)}`).toEqual([]);
-        for (const { status } of await lab.api.listNodes({ params })) seen.add(status?.state);
+        // The control API looks for troubles only four times a second.
+        if ((await differences(lab)).length > 0) {
+          await lab.world.advance(250);
+          expect(await differences(lab), `${second} s after ${JSON.stringify(step)}`).toEqual([]);
+        }
+        const { nodes, missing } = await lab.api.getCluster({ params });
+        for (const { status } of nodes) seen.add(status.state);
+        if (missing) seen.add('missing');
       }
     }
     await lab.close();
@@ -100,6 +109,25 @@ it('agrees about each node under faults, stops, removals, returns and updates', 
       'down',
       'cut',
       'paused',
+      'silent',
+      'missing',
     ]),
   );
+});
+
+it('keeps a silence open through a restart of the control API, and records its end', async () => {
+  const lab = await Lab.open();
+  onTestFinished(() => lab.close());
+  await lab.api.applySpec({ params, body: spec('serve') });
+  await lab.pass(5);
+  lab.isCutOff = (name) => name === 'db-2';
+  await lab.pass(4);
+  await lab.world.restart();
+  await lab.pass(4);
+  const troubles = async () =>
+    (await lab.api.listEvents({ params })).filter(isAboutTrouble).map(({ kind, slot }) => `${slot} ${kind}`);
+  expect(await troubles()).toEqual(['db-2 node-silent']);
+  lab.isCutOff = () => false;
+  await lab.pass(2);
+  expect(await troubles()).toEqual(['db-2 node-silent', 'db-2 trouble-ended']);
 });
