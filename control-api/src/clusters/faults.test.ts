@@ -207,13 +207,18 @@ describe('machines', () => {
 
   it('resume after a store failure delays the end of the pause', async () => {
     await createServing({});
-    await inject({ kind: 'pause', nodes: ['peer-1'], forMs: 1_000 });
+    await inject({ kind: 'pause', nodes: ['peer-1'], forMs: 1_120 });
     await world.until(() => world.launcher.paused().length > 0);
     const commit = world.store.commit.bind(world.store);
     world.store.commit = async () => {
       throw new StoreError('full');
     };
-    await world.advance(5_000);
+    // Each failed write makes the next transaction reload the rows.
+    for (let step = 0; step < 100; step++) {
+      await inject({ kind: 'pause', nodes: ['peer-2'], forMs: 1_000 }).catch(() => undefined);
+      await world.advance(50);
+    }
+    expect(world.errors.filter((error) => error.includes('expire a fault')).length).toBeLessThan(20);
     expect(world.launcher.paused()).toEqual(['peer-1']);
     expect(world.errors.join()).toContain('could not apply or expire a fault');
     world.store.commit = commit;

@@ -120,12 +120,20 @@ export class Faults {
   #setTimer(record: ClusterRecord, dueMs: number, delayMs: number): void {
     const { host, clusters, healing } = this.#components;
     const timer = host.clock.setTimer(Math.max(0, delayMs), () => {
-      this.#timers.delete(record);
+      // The entry stays during the attempt. Otherwise the reload after a store failure would start the next one at once.
+      const forget = () => {
+        this.#timers.get(record)?.timer.cancel();
+        this.#timers.delete(record);
+      };
       const decide = (state: ClusterState, now: number) =>
         decideFaultsDue(state, healing.reportedTerm(record), now);
       clusters.transact(record, decide).then(
-        () => this.#schedule(record),
+        () => {
+          forget();
+          this.#schedule(record);
+        },
         (error) => {
+          forget();
           if (record.ended) return;
           this.#options.onError(
             `could not apply or expire a fault in ${record.about.name}, retrying: ${String(error)}`,
