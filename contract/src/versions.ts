@@ -6,6 +6,8 @@ export const version: string = manifest.version;
 
 /** Whether `one` is an earlier version than `other`. Builds of one version have no order. */
 export function isEarlier(one: string, other: string): boolean {
-  const withoutBuild = (text: string) => text.split('+')[0]!;
-  return withoutBuild(one).localeCompare(withoutBuild(other), 'en', { numeric: true }) < 0;
+  const numbersOf = (text: string) => text.split('.', 3).map((part) => Number.parseInt(part, 10));
+  const others = numbersOf(other);
+  const differences = numbersOf(one).map((number, at) => number - others[at]!);
+  return (differences.find((difference) => difference !== 0) ?? 0) < 0;
 }

@@ -1,20 +1,66 @@
-/** Finds the nodes of a lasting cluster that are in trouble because something has not happened. No agent can report that. */
+/** Records the nodes of lasting clusters that are in trouble because something has not happened. No agent can report that. */
 import { rulesOf } from '@skep/contract';
+import type { Clock, Timer } from '@skep/host';
+import type { Clusters } from '../clusters/clusters.ts';
 import type { ClusterState } from '../decisions/decision.ts';
 import { missingSlots } from '../decisions/programs.ts';
 import type { TroubleRow } from '../decisions/rows.ts';
+import { decideTroubles } from '../decisions/troubles.ts';
 import type { Liveness } from './liveness.ts';
 import { observeNode } from './node-views.ts';
 import { healthOverTime } from './program-health.ts';
 
+const TICK_MS = 250;
+const RETRY_MS = 5_000;
+
+interface Components {
+  readonly clock: Clock;
+  readonly clusters: Clusters;
+  readonly liveness: Liveness;
+}
+
+export class TroubleWatch {
+  readonly #components: Components;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(components: Components) {
+    this.#components = components;
+  }
+
+  start(): void {
+    this.#wait(TICK_MS);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #wait(delayMs: number): void {
+    if (!this.#isStopped) this.#timer = this.#components.clock.setTimer(delayMs, () => void this.#check());
+  }
+
+  async #check(): Promise<void> {
+    const { clusters, liveness } = this.#components;
+    const lasting = clusters
+      .all()
+      .filter(({ about }) => rulesOf(about).raisesAlarms && about.state === 'active');
+    const results = await Promise.allSettled(
+      lasting.map((record) =>
+        clusters.transact(record, (state, now) =>
+          decideTroubles(state, observeTroubles(state, liveness, now)),
+        ),
+      ),
+    );
+    // The writers that matter more report a store that fails.
+    this.#wait(results.some(({ status }) => status === 'rejected') ? RETRY_MS : TICK_MS);
+  }
+}
+
 /** By slot. */
-export function observeTroubles(
-  state: ClusterState,
-  liveness: Liveness,
-  now: number,
-): Map<string, TroubleRow> {
+function observeTroubles(state: ClusterState, liveness: Liveness, now: number): Map<string, TroubleRow> {
   const found = new Map<string, TroubleRow>();
-  if (!rulesOf(state.about).raisesAlarms || state.about.state !== 'active') return found;
   for (const row of state.slots.values()) {
     const { slot, generation } = row;
     const node = observeNode(state, row, liveness, now);

@@ -1,7 +1,6 @@
 /**
  * Handles redeployment requests and runs the watchdog. The watchdog checks each cluster on a timer, and
- * immediately when a confirmed death leaves the ring without a majority. Each check also records the
- * troubles of the nodes.
+ * immediately when a confirmed death leaves the ring without a majority.
  */
 
 import { clusterKindOf } from '@skep/contract';
@@ -10,7 +9,6 @@ import { maxTermAtAge } from '@skep/p2p-core/ring';
 import type { Liveness } from '../agents/liveness.ts';
 import { Reachability, reportIntervalOf } from '../agents/reachability.ts';
 import type { Silence } from '../agents/silence.ts';
-import { observeTroubles } from '../agents/troubles.ts';
 import { silenceTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
@@ -24,7 +22,6 @@ import { ProblemError } from '../decisions/problem-error.ts';
 import { decideStopForRestore } from '../decisions/restore.ts';
 import { machineKey, type RedeploymentRow } from '../decisions/rows.ts';
 import { decideStartNode } from '../decisions/stops.ts';
-import { decideTroubles } from '../decisions/troubles.ts';
 
 const TICK_MS = 250;
 /** A machine that reported within this many intervals counts as alive and gets time to shut down. */
@@ -214,7 +211,7 @@ export class Healing {
   }
 
   async #watch(record: ClusterRecord): Promise<void> {
-    const { clusters, liveness, silence, wakeups } = this.#components;
+    const { clusters, silence, wakeups } = this.#components;
     const checkedAtMs = clusters.now();
     const reachable = this.#reachability.of(record, checkedAtMs);
     if (silence.check(record, reachable.silenceSinceMs, checkedAtMs)) wakeups.wake(silenceTopic(record.uid));
@@ -236,9 +233,6 @@ export class Healing {
         if (!(error instanceof ProblemError)) throw error;
       }
     }
-    await clusters.transact(record, (state, now) =>
-      decideTroubles(state, observeTroubles(state, liveness, now)),
-    );
   }
 
   #ledMs(record: ClusterRecord, now: number): number {

@@ -105,7 +105,10 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
     case 'node-missing':
       return ['gone', `${slot} is missing, although the spec declares it.`];
     case 'trouble-ended':
-      return ['ok', `${slot} is no longer ${data.trouble}.`];
+      // A trouble also ends with the death of its machine.
+      return context.stateAt(slot, atMs) === 'serving'
+        ? ['ok', `${slot} is no longer ${data.trouble}.`]
+        : undefined;
     case 'member-joined':
       return ['new', `${slot} has joined its group.`];
     case 'member-left':

@@ -326,9 +326,9 @@ it('refuses a store of a later format, and leaves it as it is', async () => {
   const { lab } = await start();
   const rows = await lab.world.store.list('');
   const newer = rows.map((row) =>
-    row.key === 'name/lab' ? { ...row, value: { ...Object(row.value), format: 4 } } : row,
+    row.key === 'name/lab' ? { ...row, value: { ...Object(row.value), format: 9 } } : row,
   );
-  await expect(lab.restoreStore(newer)).rejects.toThrow(/name\/lab has the format 4.*has not changed it/);
+  await expect(lab.restoreStore(newer)).rejects.toThrow(/name\/lab has the format 9.*has not changed it/);
   expect([(await lab.world.store.list('')).map(({ value }) => value), lab.living().size]).toEqual([
     newer.map(({ value }) => value),
     2,

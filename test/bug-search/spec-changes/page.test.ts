@@ -75,12 +75,12 @@ it('knows of a stop that only the disk has kept', async () => {
 it('shows a missing node, and its row again after its return', async () => {
   const { api, page, after, fault } = await start();
   await after(api.removeNode(node('db-2')), 20);
-  expect((await page({ isLive: true })).headline).toBe('db-2 is missing.');
+  for (const isLive of [true, false]) expect((await page({ isLive })).headline).toBe('db-2 is missing.');
   await after(api.addNode({ params, body: { group: 'db', slot: 'db-2' } }), 10);
   await fault({ kind: 'partition', nodes: ['db-2'], forMs: 60_000 });
   const { headline, rows } = await page();
   expect(headline).toBe('db-2 is cut off.');
-  expect(rows[1]).toMatch(/^removed starting .*removed starting cut$/);
+  expect(rows[1]).toMatch(/^removed starting .*missing starting cut$/);
 });
 
 it('says that a member is ready again when its quorum is back', async () => {
