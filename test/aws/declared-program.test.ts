@@ -55,7 +55,7 @@ const { start, skep, deploy, connect } = useAccount(async (opened) => {
 });
 
 const inHome = (name: string) => join(user.environment.HOME!, name);
-const status = async (): Promise<{ api: string; page: string; clusters: ClusterView[] }> =>
+const status = async (): Promise<{ api: string; clusters: ClusterView[] }> =>
   JSON.parse((await skep('status', '--json')).stdout);
 const inNode = async (slot: string, command: string) => (await skep('exec', slot, command)).stdout;
 
@@ -159,8 +159,9 @@ describe('a stack with programs', { timeout: STEP_MS }, () => {
     expect(await skep('cp', 'db-1:.', inHome('backup'))).toMatchObject({ code: 0 });
     expect(readFileSync(inHome('backup/data.bin')).equals(data)).toBe(true);
 
-    const { api, page } = await status();
-    const headers = { authorization: `Bearer ${/token=([^&]+)/.exec(page)![1]}` };
+    const { api } = await status();
+    const { stdout: token } = await skep('tokens', 'create', 'scraper', '--role', 'viewer');
+    const headers = { authorization: `Bearer ${token.trim()}` };
     const discovery = await fetch(`${api}/v1/clusters/lab/scrape-targets`, { headers });
     const [{ targets, labels }] = (await discovery.json()) as [
       { targets: string[]; labels: Record<string, string> },

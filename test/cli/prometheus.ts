@@ -41,8 +41,9 @@ export async function expectPrometheusToFollow({ deploy, skep, image }: DiskRunn
   writeFileSync(join(folder, '.dockerignore'), '*\n');
   await apply(3);
 
-  const { api, page } = JSON.parse(await succeed(skep('status', '--json')));
-  writeFileSync(join(folder, 'viewer-token'), `${/token=([^&]+)/.exec(page)![1]}\n`);
+  const [, creation, tokenFile] = /npx skep (tokens create .*) >([\w.]+)/.exec(section)!;
+  writeFileSync(join(folder, tokenFile!), await succeed(skep(...creation!.split(' '))));
+  const { api } = JSON.parse(await succeed(skep('status', '--json')));
   writeFileSync(join(folder, 'prometheus.yml'), configuration.replace('http://127.0.0.1:7700', api));
   const address = `127.0.0.1:${await freePort()}`;
   const options = [
