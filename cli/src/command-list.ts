@@ -56,6 +56,11 @@ export const commandGroups: Readonly<Record<string, Readonly<Record<string, Comm
       description: 'Say whether each cluster is well, and show its nodes, leader, faults and metrics',
       load: async () => (await import('./commands/cluster/status.ts')).statusCommand,
     },
+    dashboard: {
+      usage: '[options]',
+      description: 'Print a link that signs a browser in to the dashboard',
+      load: async () => (await import('./commands/cluster/dashboard.ts')).dashboardCommand,
+    },
     nodes: {
       usage: '[options]',
       description:

@@ -55,6 +55,14 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
     expect(await runCli(['up', '--dry-run', '--runner', 'process'], state)).toMatchObject({ code: 0 });
   });
 
+  it('prints no credential into a pipe, but a command that prints a link', async () => {
+    const connected = connect();
+    await connected.line();
+    expect(await connected.line()).toMatch(/^dashboard +http:[^#]+$/);
+    const words = /run: skep (.*)/.exec(await connected.line())![1]!.split(' ');
+    expect((await runCli(words, join(directory, 'elsewhere'))).stdout).toMatch(/#token=\w+&code=\w+/);
+  });
+
   it('runs commands through the control API', { timeout: 300_000 }, async () => {
     const { api } = JSON.parse(await connect('--json').line());
     writeFileSync(join(directory, 'app.yaml'), JSON.stringify({ groups: { app: { command: 'sleep 1d' } } }));
@@ -80,7 +88,8 @@ describe('skep aws connect (moto, from tools/aws-local/install-emulators)', () =
     expect(JSON.parse(status.stdout)).toEqual(empty);
     const byHand = ['status', '--json', '--api', connection.api, '--token-file', connection.tokenFile];
     expect(JSON.parse((await runCli(byHand, join(directory, 'elsewhere'))).stdout)).toEqual(empty);
-    const page = new URL(connection.page);
+    expect(connection.page).toBe(`${connection.api}/`);
+    const page = new URL((await runCli(['dashboard'], state)).stdout);
     const viewer = new URLSearchParams(page.hash.slice(1)).get('token') ?? '';
     const answer = await fetch(`${page.origin}/v1/clusters`, {
       headers: { authorization: `Bearer ${viewer}` },

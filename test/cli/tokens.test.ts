@@ -32,7 +32,7 @@ it('gives a colleague a role, records the requests, and lets the owner back in',
   expectSuccess(await skep('nodes', 'stop', 'db-1', ...bob));
   expectSuccess(await skep('nodes', 'start', 'db-1', ...bob));
   expectSuccess(await skep('nodes', 'redeploy', 'db-1', ...bob));
-  expect((await skep('status', ...bob)).stdout).toMatch(/dashboard .*#code=\w+&cluster=lab\n/);
+  expect((await skep('dashboard', '-c', 'lab', ...bob)).stdout).toMatch(/#code=\w+&cluster=lab\n/);
   expect((await skep('down', '--yes', ...bob)).stderr).toContain('needs the role admin');
   expectSuccess(await skep('exec', 'db-1', 'true hunter2'));
   expect((await skep('audit')).stdout).toMatch(/admin +lab +accepted +exec db-1: sh -c "true hunter2"/);

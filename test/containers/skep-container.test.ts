@@ -38,11 +38,11 @@ describe('skep container', { timeout: 600_000 }, () => {
     const { child, code, output } = start([]);
     child.stdin.write(`skep new program
       echo 'timeline: [{ at: 2s, fault: { kind: partition, nodes: store-2, for: 3s } }]' >>replicas.yaml
-      skep run replicas.yaml --keep; echo "ended with $?"\n`);
+      skep run replicas.yaml --keep; skep dashboard; echo "ended with $?"\n`);
     await expect.poll(output, patiently).toContain('ended with');
     expect(output()).toMatch(/weaker isolation.*✗ durable/s);
     expect(existsSync(/report +(.*)/.exec(output())![1]!)).toBe(true);
-    const [, url, token] = /dashboard +(\S+)\/#token=(\w+)/.exec(output())!;
+    const [, url, token] = /(http:\S+)\/#token=(\w+)/.exec(output())!;
     const response = await fetch(`${url}/v1/clusters`, { headers: { authorization: `Bearer ${token}` } });
     expect(await response.json()).toMatchObject([{ nodes: { length: 3 } }]);
     expect(new Set(containers().match(/\S+(?=:[\d-]+->)/g))).toEqual(new Set(['127.0.0.1']));

@@ -162,5 +162,5 @@ export async function behindProxy(link: string) {
 export const savedFiles = (folder: string): Buffer[] =>
   readdirSync(folder).map((name) => readFileSync(join(folder, name)));
 
-/** The dashboard's link in the output of `skep`. */
+/** The dashboard's link in the output of `skep dashboard`, or of another command in a terminal. */
 export const linkIn = (output: string): string => /http:\S+#token=\S+/.exec(output)![0];

@@ -39,7 +39,8 @@ beforeAll(async () => {
   mkdirSync(join(directory, 'saved'));
   const spec = { name: 'lab', index: 1, peers: 2, grace: '20s', network: { latency: '0ms' } };
   writeFileSync(join(directory, 'lab.json'), JSON.stringify(spec));
-  const link = linkIn(await skep('up', join(directory, 'lab.json')));
+  await skep('up', join(directory, 'lab.json'));
+  const link = linkIn(await skep('dashboard', '-c', 'lab'));
   viewerLink = link.replace(/&code=\w+/, '');
   browser = await startBrowser({ downloads: join(directory, 'saved') });
   tab = await Tab.open(browser, link);

@@ -28,7 +28,8 @@ function fileWith(name: string, content: string): string {
 
 beforeAll(async () => {
   const spec = { name: 'lab', bootstrap: 1, index: 0, peers: 1, grace: '20s' };
-  const { stdout } = await skep('up', fileWith('lab.json', JSON.stringify(spec)));
+  await skep('up', fileWith('lab.json', JSON.stringify(spec)));
+  const { stdout } = await skep('dashboard');
   browser = await startBrowser();
   tab = await Tab.open(browser, linkIn(stdout));
   await tab.sees('h1', 'All 2 nodes are well');

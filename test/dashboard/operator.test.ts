@@ -23,7 +23,8 @@ function up(command: string) {
 }
 
 beforeAll(async () => {
-  link = linkIn((await up(COUNTING)).stdout);
+  await up(COUNTING);
+  link = linkIn((await skep('dashboard')).stdout);
   browser = await startBrowser();
   tab = await Tab.open(browser, link);
 }, 240_000);

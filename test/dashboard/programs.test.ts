@@ -11,6 +11,7 @@ const RING_WORDS =
   /download|leech|seeder|torrent|copies|files|the data|elect|lease|heal|redeployment|DHT|\bring|\blead/i;
 const directory = mkdtempSync(join(tmpdir(), 'skep-programs-'));
 const skep = async (...args: string[]) => (await runCli(args, join(directory, 'state'))).stdout;
+const linkTo = async (name: string) => linkIn(await skep('dashboard', '--cluster', name));
 let browser: Browser | undefined;
 
 const command = `echo '{"event":"hello"}'; echo '{"metrics":{"delayMs":1'$SKEP_INDEX',"open":7,"isFirst":'$((1 - SKEP_INDEX))'}}'
@@ -26,7 +27,8 @@ afterAll(async () => {
 
 it('shows the metrics and events of programs, and no downloads', { timeout: 240_000 }, async () => {
   writeFileSync(join(directory, 'lab.json'), JSON.stringify({ name: 'lab', ...cluster }));
-  const link = linkIn(await skep('up', join(directory, 'lab.json')));
+  await skep('up', join(directory, 'lab.json'));
+  const link = await linkTo('lab');
   browser = await startBrowser();
   const tab = await Tab.open(browser, link);
   async function seesPrograms() {
@@ -136,7 +138,8 @@ it('shows a running update, and the node that is not ready', { timeout: 240_000 
     return skep('up', file);
   };
   browser ??= await startBrowser();
-  const tab = await Tab.open(browser, linkIn(await up('')));
+  await up('');
+  const tab = await Tab.open(browser, await linkTo('store'));
   const updated = up('[ $SKEP_SLOT = db-2 ] && touch $SKEP_DATA/sick;');
   await tab.sees('h2', /Rolling update \d is running/);
   await tab.sees('[aria-label="Rolling update"]', /1 of 3 nodes are updated. db-2@1 .*exit code 1/);
@@ -155,7 +158,8 @@ it('names the disks, and asks before it empties or deletes one', { timeout: 240_
     JSON.stringify({ name: 'lab', groups: { db: { count: 2, command: 'exec sleep 1d' } } }),
   );
   browser ??= await startBrowser();
-  const tab = await Tab.open(browser, linkIn(await skep('up', file)));
+  await skep('up', file);
+  const tab = await Tab.open(browser, await linkTo('lab'));
   const files = () => skep('exec', 'db-1', 'ls $SKEP_DATA');
   await skep('exec', 'db-1', 'touch $SKEP_DATA/precious');
   await tab.click('db-1');
@@ -171,7 +175,8 @@ it('names the disks, and asks before it empties or deletes one', { timeout: 240_
     ['keep', 2],
     ['delete', 0],
   ] as const) {
-    const own = await Tab.open(browser, linkIn(await skep('up', file)));
+    await skep('up', file);
+    const own = await Tab.open(browser, await linkTo('lab'));
     await own.click('More');
     await own.click('Delete the cluster');
     await own.sees('dialog', /disks of db-1 \(.*db-2 \(/);

@@ -67,7 +67,8 @@ async function film(browser: Browser, link: string): Promise<void> {
 
 const browser = await startBrowser({ hasMotion: true });
 try {
-  const link = linkIn(await skep('up', '--bootstrap', '1', '--peers', '0'));
+  await skep('up', '--bootstrap', '1', '--peers', '0');
+  const link = linkIn(await skep('dashboard'));
   await plot();
   await film(browser, link);
 } finally {

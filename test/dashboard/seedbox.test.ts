@@ -27,7 +27,8 @@ it('downloads a pasted magnet link, and saves the file through the browser, behi
     await Promise.all([browser.close(), runCli(['ui', '--stop'], state), seed.finished]);
     rmSync(directory, { recursive: true, force: true });
   });
-  const { stdout } = await runCli(['ui', '--no-open', '--folder', folder, ...offline], state);
+  await runCli(['ui', '--no-open', '--folder', folder, ...offline], state);
+  const { stdout } = await runCli(['dashboard'], join(state, 'ui'));
   const { link, strays } = await behindProxy(linkIn(stdout));
   const tab = await Tab.open(browser, link);
   await tab.sees('.result', 'No files yet');

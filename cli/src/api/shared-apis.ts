@@ -56,14 +56,20 @@ export function shareNewToken(stateDirectory: string, owner: ApiOwner, token: st
   writePrivately(sharedTokenFile(stateDirectory, owner), token);
 }
 
-/** After a rotation, renews the copies of a token that the tunnels to Kubernetes and AWS have saved. */
-export function replaceSavedToken(stateDirectory: string, old: string, token: string): void {
-  const files = [
+const savedTokenFiles = (stateDirectory: string, token: string | undefined): string[] =>
+  [
     tokenFile(stateDirectory),
     sharedTokenFile(stateDirectory, 'connect'),
     sharedTokenFile(stateDirectory, 'demo'),
-  ];
-  for (const file of files) if (readOrEmpty(file).trim() === old) writePrivately(file, token);
+  ].filter((file) => readOrEmpty(file).trim() === token);
+
+/** Finds the file in which a command has saved this token. */
+export const savedTokenFileOf = (stateDirectory: string, token: string | undefined): string | undefined =>
+  savedTokenFiles(stateDirectory, token)[0];
+
+/** After a rotation, renews the copies of a token that the tunnels to Kubernetes and AWS have saved. */
+export function replaceSavedToken(stateDirectory: string, old: string, token: string): void {
+  for (const file of savedTokenFiles(stateDirectory, old)) writePrivately(file, token);
 }
 
 /** The AWS CLI's options for the region and the profile of `skep aws connect`. */

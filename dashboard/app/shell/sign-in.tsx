@@ -16,7 +16,7 @@ import {
 
 const advice = (
   <p>
-    Open the link that <code>skep status</code> or <code>skep ui</code> prints, or paste a token.
+    Open the link that <code>skep dashboard</code> or <code>skep ui</code> prints, or paste a token.
   </p>
 );
 const tokenInput = (

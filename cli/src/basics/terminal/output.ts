@@ -13,6 +13,8 @@ export interface Output {
   /** The stream for progress bars. */
   readonly progress: Sink;
   readonly colour: boolean;
+  /** Whether a person at a terminal gets all output. If not, a log may keep it, so it must have no credential. */
+  readonly isTerminal: boolean;
   /** Prints a line of the result to standard output. Does nothing with --json. */
   line(text: string): void;
   /** Prints a status message or warning to standard error. */
@@ -46,6 +48,7 @@ export function createOutput(streams: { stdout: Sink; stderr: Sink }, options: O
     json,
     progress,
     colour: progress.isTTY === true && !env.NO_COLOR && env.TERM !== 'dumb',
+    isTerminal: !json && streams.stdout.isTTY === true && progress.isTTY === true,
     line(text) {
       if (!json) streams.stdout.write(`${withNpx(text, env)}\n`);
     },

@@ -7,7 +7,7 @@ import { shareApi, sharedTokenFile, shareNewToken, unshareApi } from '../../api/
 import { absolutePath, parsePort, timeOption } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
-import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
+import { type Dashboard, dashboardLines, plainAddress } from '../../operations/daemon/dashboard-link.ts';
 import { resolveDeployment } from '../../runners/aws/deployment.ts';
 import { withStackOptions } from '../../runners/aws/flags.ts';
 import { RemoteApi } from '../../runners/aws/remote-api.ts';
@@ -52,31 +52,34 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<void> {
     { context, deployment },
     { port: flags.port, outputs, tokenSource, note: (text) => output.note(text), onNewToken },
   );
-  async function dashboard(): Promise<string> {
+  async function findDashboard(): Promise<Dashboard> {
     const [first] = await remote.api.listClusters({});
-    return pageAddress(remote, first?.name);
+    return { connection: remote, cluster: first?.name };
+  }
+  async function print(dashboard: Dashboard): Promise<void> {
+    for (const line of await dashboardLines(context, 'dashboard    ', dashboard)) output.line(line);
   }
   async function onNewToken(): Promise<void> {
     shareNewToken(directory, 'connect', remote.token);
     output.note(`The token for ${stack} has changed. Other skep commands now use the new one.`);
-    output.line(`dashboard    ${await dashboard()}`);
+    await print(await findDashboard());
   }
   try {
     const instanceId = await remote.open(flags.timeout);
     await remote.requireValidToken();
     const { url, token } = remote;
     shareApi(directory, 'connect', { url, token }, awsOptionsOf(deployment));
-    const page = await dashboard();
+    const dashboard = await findDashboard();
     output.result({
       stack,
       region,
       instanceId,
       api: url,
-      page: readOnlyAddress(page),
+      page: plainAddress(dashboard),
       tokenFile: sharedTokenFile(directory, 'connect'),
     });
     output.line(`control API  ${url} (stack ${stack} in ${region}, instance ${instanceId})`);
-    output.line(`dashboard    ${page}`);
+    await print(dashboard);
     output.line(
       'Other skep commands can now use this API. Press Ctrl-C to disconnect; the cluster keeps running.',
     );

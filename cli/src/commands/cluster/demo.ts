@@ -7,7 +7,8 @@ import { createBoard } from '../../basics/terminal/board.ts';
 import { Interrupted } from '../../basics/terminal/interrupts.ts';
 import { aborted } from '../../basics/timing.ts';
 import { requireContent, sampleFile } from '../../operations/cluster/content.ts';
-import { Demo, storyLink } from '../../operations/demo/demo.ts';
+import { Demo } from '../../operations/demo/demo.ts';
+import { type StoryLink, storyLink } from '../../operations/demo/story-link.ts';
 import { servePlayground } from '../../operations/playground/playground-server.ts';
 import { parseContext } from '../../runners/aws/app-context.ts';
 import { withOptionalStack } from '../../runners/aws/flags.ts';
@@ -57,8 +58,9 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<void> {
   const stage = await chosenRunner('demo', flags).demo(context, { flags, contentPath, note });
   const { session } = stage;
   const signal = AbortSignal.any([interrupts.signal, session.failure]);
+  const link = storyLink(context, stage);
   const demo = new Demo(
-    { host, stage, board, signal },
+    { host, stage, board, link, signal },
     {
       contentPath,
       bootstrap: flags.bootstrap,
@@ -73,7 +75,7 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<void> {
     output.note(
       'The demo succeeded: every download was verified, and the cluster replaced its failed nodes.',
     );
-    if (!flags.exit) await stayUp(context, stage, signal);
+    if (!flags.exit) await stayUp(context, stage, link, signal);
   } catch (error) {
     board.settle();
     failure = describeFailure(error);
@@ -81,6 +83,7 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<void> {
       output.note(`The logs are in ${await session.saveLogs()}`);
     throw error;
   } finally {
+    link.end();
     if (interrupts.signal.aborted)
       output.note('Stopping the cluster. Press Ctrl-C again to skip the graceful shutdown.');
     const kept = flags.keep ? await session.saveLogs() : undefined;
@@ -95,11 +98,12 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<void> {
 /** Waits for Ctrl-C, which counts as success. Rejects if the control API cannot be restarted. */
 async function stayUp(
   { host, output, interrupts }: Context,
-  { session, cluster }: DemoStage,
+  { session }: DemoStage,
+  link: StoryLink,
   signal: AbortSignal,
 ): Promise<void> {
   output.note('The cluster keeps running until you press Ctrl-C:');
-  output.note(`  dashboard   ${await storyLink(session, cluster)}`);
+  for (const line of await link.lines('  dashboard   ')) output.note(line);
   output.note(`  API         ${session.url}`);
   output.note(`  API docs    ${session.url}/docs`);
   output.note(`  playground  ${await servePlayground(host)}`);

@@ -37,13 +37,8 @@ import {
   describeUnusedDisks,
   timeLeft,
 } from '../../operations/cluster/live-state.ts';
-import {
-  type ClusterFlags,
-  connectToInspect,
-  pageAddress,
-  readOnlyAddress,
-  withApiOptions,
-} from '../../operations/daemon/connect.ts';
+import { type ClusterFlags, connectToInspect, withApiOptions } from '../../operations/daemon/connect.ts';
+import { dashboardLines, plainAddress } from '../../operations/daemon/dashboard-link.ts';
 
 const MIN_FREE_BYTES = 16 * 2 ** 20;
 const MAX_NODES_WITH_METRICS = 12;
@@ -73,13 +68,13 @@ export function statusCommand(perform: Perform): Command {
           context.output.note(`skep: ${error.message}`);
           return [];
         });
-        const page = await pageAddress(connection, clusters[0]?.name);
+        const dashboard = { connection, cluster: clusters[0]?.name, tokenFile: flags.tokenFile };
         const { version, build } = await api.health({});
         const verdicts = clusters.map(verdictOn);
         const unknown = describeUnknownMachines(disks);
         context.output.result({
           api: url,
-          page: readOnlyAddress(page),
+          page: plainAddress(dashboard),
           version,
           build,
           clusters: clusters.map((each, index) => ({
@@ -94,7 +89,8 @@ export function statusCommand(perform: Perform): Command {
         if (clusters.length + unknown.length === 0)
           context.output.line('No clusters. Create one with `skep up`.');
         context.output.line(`control API  ${url}`);
-        context.output.line(`dashboard    ${page}`);
+        for (const line of await dashboardLines(context, 'dashboard    ', dashboard))
+          context.output.line(line);
         context.output.line(`version      ${describeVersion({ version, build })}`);
         if (version !== ownVersion) context.output.line(`             ${explainVersion(version)}`);
         const nowMs = context.host.clock.wallTime();

@@ -3,14 +3,20 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { apiClient } from '../../api/client.ts';
+import { tokenFile } from '../../api/records.ts';
 import type { RunnerChoice } from '../../api/runner-choice.ts';
 import { absolutePath } from '../../basics/arguments.ts';
 import type { Context, Perform } from '../../basics/context.ts';
 import { writePrivately } from '../../basics/private-files.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { printable } from '../../basics/terminal/format.ts';
-import { pageAddress, readOnlyAddress } from '../../operations/daemon/connect.ts';
 import { daemonStartOf, ensureDaemon, isWanted, stopDaemon } from '../../operations/daemon/daemon.ts';
+import {
+  type Dashboard,
+  dashboardLines,
+  plainAddress,
+  signInLink,
+} from '../../operations/daemon/dashboard-link.ts';
 import { bootstrapNodes, type NodeFlags } from '../../operations/torrent/open-node.ts';
 import { warnOfProxy } from '../../operations/torrent/proxy-warning.ts';
 import { upgradeFirst } from '../../operations/upgrade/upgrade.ts';
@@ -99,13 +105,13 @@ async function start(
   };
   const isChanged = Object.entries(body).some(([key, value]) => saved[key as keyof typeof body] !== value);
   const settings = isChanged ? await api.setSeedboxSettings({ body }) : saved;
-  const page = await pageAddress({ api, url, token }, undefined);
-  output.result({ url, page: readOnlyAddress(page), settings });
-  output.line(`page      ${page}`);
+  const dashboard = { connection: { api, url, token }, tokenFile: tokenFile(directory) };
+  output.result({ url, page: plainAddress(dashboard), settings });
+  for (const line of await dashboardLines(context, 'page      ', dashboard)) output.line(line);
   output.line(`folder    ${printable(settings.folder)}`);
   if (settings.watchFolder !== undefined) output.line(`watching  ${printable(settings.watchFolder)}`);
   output.line('Downloads continue in the background until you run `skep ui --stop`.');
-  if (flags.open) openBrowser(env, directory, page);
+  if (flags.open) await openBrowser(env, directory, dashboard);
 }
 
 async function stop({ host, output, interrupts }: Context, directory: string): Promise<void> {
@@ -118,11 +124,12 @@ async function stop({ host, output, interrupts }: Context, directory: string): P
 }
 
 /** Opens a private file that redirects to the page, because other users can read a program's arguments. */
-function openBrowser(env: Context['env'], directory: string, page: string): void {
+async function openBrowser(env: Context['env'], directory: string, dashboard: Dashboard): Promise<void> {
   const isMac = process.platform === 'darwin';
   if (!isMac && !env.DISPLAY && !env.WAYLAND_DISPLAY) return;
   const file = join(directory, 'open.html');
-  const target = page.replaceAll('&', '&amp;').replaceAll('"', '&quot;');
+  const link = await signInLink(dashboard);
+  const target = link.replaceAll('&', '&amp;').replaceAll('"', '&quot;');
   writePrivately(
     file,
     `<!doctype html><meta http-equiv="refresh" content="0;url=${target}"><title>Skep</title>`,

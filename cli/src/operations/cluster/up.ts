@@ -40,15 +40,9 @@ import { until } from '../../basics/timing.ts';
 import type { RunnerFlags } from '../../runners/interface/flags.ts';
 import { localPlatform, type Platform } from '../../runners/interface/platform.ts';
 import { chosenRunner, runnersFor } from '../../runners/registry.ts';
-import {
-  type ClusterFlags,
-  type Connection,
-  connect,
-  isOwnApi,
-  pageAddress,
-  readOnlyAddress,
-} from '../daemon/connect.ts';
+import { type ClusterFlags, type Connection, connect, isOwnApi } from '../daemon/connect.ts';
 import { readRunner } from '../daemon/daemon.ts';
+import { dashboardLines, plainAddress } from '../daemon/dashboard-link.ts';
 import { connectOrStart, type Target } from '../daemon/start.ts';
 import { refuseUnusedBuild, runnerForPrograms } from '../scenario/default-runner.ts';
 import type { CodePlan } from '../scenario/program-files.ts';
@@ -192,14 +186,14 @@ export async function applyAndReport(context: Context, target: Target, request: 
   const { name } = cluster;
   for (const trouble of [...describeTroubles(cluster.nodes), ...describeAbsent(cluster, request.flags)])
     context.output.note(`skep: ${trouble}`);
-  const page = await pageAddress(connection, name);
-  context.output.result({ api: connection.url, page: readOnlyAddress(page), plan, cluster });
+  const dashboard = { connection, cluster: name, tokenFile: request.flags.tokenFile };
+  context.output.result({ api: connection.url, page: plainAddress(dashboard), plan, cluster });
   context.output.line(
     `Cluster ${name} is up: ${countOf(cluster.nodes.filter(isServing).length, 'node')} serving`,
   );
   if (request.isTunnel) return;
   context.output.line(`control API  ${connection.url}`);
-  context.output.line(`dashboard    ${page}`);
+  for (const line of await dashboardLines(context, 'dashboard    ', dashboard)) context.output.line(line);
 }
 
 /** The nodes of a control API on another computer. It must build their images itself. */

@@ -118,27 +118,6 @@ export function isOwnApi({ env }: Context, url: string): boolean {
   return [daemon, ...readSharedApis(directory, ['demo'])].some((api) => api?.url === url);
 }
 
-/**
- * Returns the URL of the dashboard. It has a read-only token, or a code that signs in one browser with the caller's role.
- * An admin gets both. An operator must not learn the token `viewer`, which would outlast its own.
- */
-export async function pageAddress(
-  { api, url, token: own }: { api: InspectionClient; url: string; token?: string | undefined },
-  cluster: string | undefined,
-): Promise<string> {
-  const { role } = await api.getSession({});
-  const [viewer, signIn] = await Promise.all([
-    role === 'admin' ? api.getViewerToken({}) : undefined,
-    role === 'viewer' ? undefined : api.createSignInCode({}),
-  ]);
-  const secrets = { token: role === 'viewer' ? own : viewer?.token, code: signIn?.code };
-  const fields = Object.entries({ ...secrets, cluster }).filter(([, value]) => value !== undefined);
-  return `${url}/#${new URLSearchParams(fields as [string, string][])}`;
-}
-
-/** Removes the sign-in code from the dashboard's URL. JSON output often ends up in logs, so it has no code. */
-export const readOnlyAddress = (page: string): string => page.replace(/&code=\w+|code=\w+&?/, '');
-
 /** Returns the named cluster, or the only cluster if `name` is undefined. */
 export async function chooseCluster(
   { api }: { api: InspectionClient },

@@ -23,12 +23,7 @@ import { CliError, isTransient } from '../../basics/failure.ts';
 import type { Board } from '../../basics/terminal/board.ts';
 import { formatBytes, formatDuration } from '../../basics/terminal/format.ts';
 import { until, within } from '../../basics/timing.ts';
-import type {
-  DemoContent,
-  DemoSession,
-  DemoStage,
-  OfferedContent,
-} from '../../runners/interface/demo-stage.ts';
+import type { DemoContent, DemoStage, OfferedContent } from '../../runners/interface/demo-stage.ts';
 import { readContent } from '../cluster/content.ts';
 import {
   type Download,
@@ -38,9 +33,9 @@ import {
   progressSummary,
   torrentErrorOf,
 } from '../cluster/downloads.ts';
-import { pageAddress } from '../daemon/connect.ts';
 import { lookUpThrough } from './lookup.ts';
 import { type DemoSearch, searchThroughReplacement } from './search.ts';
+import type { StoryLink } from './story-link.ts';
 
 export interface DemoOptions {
   readonly contentPath: string;
@@ -64,6 +59,7 @@ export interface DemoParts {
   readonly host: Host;
   readonly stage: DemoStage;
   readonly board: Board;
+  readonly link: StoryLink;
   /** Aborted by Ctrl-C, or if the control API keeps crashing. */
   readonly signal: AbortSignal;
 }
@@ -77,10 +73,6 @@ const WATCH_EVERY_MS = 5_000;
 /** Short enough for smooth progress bars. */
 const REPORT_INTERVAL_MS = 400;
 const SEED_SLOT = 'peer-1';
-
-/** The demo is over before most people open its link, so the dashboard replays it and then goes live. */
-export const storyLink = async (session: DemoSession, cluster: string) =>
-  `${await pageAddress(session, cluster)}&t=story`;
 
 export class Demo {
   readonly result: DemoResult = { nodes: 0, bytes: 0, downloads: [], healing: {}, ok: false };
@@ -170,7 +162,7 @@ export class Demo {
       }
       return true;
     });
-    this.#print(`Dashboard:   ${await storyLink(session, cluster)}`);
+    for (const line of await this.#parts.link.lines('Dashboard:   ')) this.#print(line);
     const indexing = index === 0 ? '' : `, ${index} index ${index === 1 ? 'node' : 'nodes'}`;
     this.#print(
       `Starting ${bootstrap} bootstrap nodes${indexing}, 1 seed and ${peers - 1} ${peers === 2 ? 'leech' : 'leeches'}; each node is ${nodeIs}`,

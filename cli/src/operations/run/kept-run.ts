@@ -13,7 +13,7 @@ import type { Context } from '../../basics/context.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import type { RunOptions } from '../../runners/interface/run-options.ts';
 import { chosenRunner } from '../../runners/registry.ts';
-import { pageAddress } from '../daemon/connect.ts';
+import { dashboardLines } from '../daemon/dashboard-link.ts';
 import { connectOrStart } from '../daemon/start.ts';
 import { reasonOf } from '../watch/watch.ts';
 
@@ -71,7 +71,7 @@ export async function runKeeping(
         `The cluster ${cluster} is still running.`,
         ...(slot ? [`  enter it      skep exec -c ${cluster} ${slot}`] : []),
         `  its logs      skep logs -c ${cluster}`,
-        `  dashboard     ${await pageAddress(connection, cluster)}`,
+        ...(await dashboardLines(context, '  dashboard     ', { connection, cluster })),
         `  delete it     skep down -c ${cluster}`,
       ]);
     return { ...record, ...(flags.image && { image: flags.image }) };

@@ -19,7 +19,7 @@ export async function withLink<T>(
   watch: Watch,
   work: () => Promise<T>,
 ): Promise<T> {
-  if (output.json || !output.progress.isTTY || runner.abilities.simulates) return work();
+  if (!output.isTerminal || runner.abilities.simulates) return work();
   const token = newToken();
   const page = commandPage(host.compute, readFileSync(builtFile('dashboard.html'), 'utf8'));
   const app = watchRoutes(host, watch, token, output.note).get('/', page);

@@ -81,6 +81,10 @@ export class AwsSession {
     return this.#connection.url;
   }
 
+  get token(): string {
+    return this.#connection.token;
+  }
+
   get api(): ApiClient {
     return this.#connection.api;
   }

@@ -32,6 +32,7 @@ export type OfferedContent =
 /** The control API and the temporary cluster that the demo uses. */
 export interface DemoSession {
   readonly url: string;
+  readonly token: string;
   readonly api: ApiClient;
   readonly isEphemeral: boolean;
   start(): Promise<void>;

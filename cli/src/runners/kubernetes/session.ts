@@ -47,10 +47,14 @@ export class KubernetesSession {
     return this.#tunnel!.url;
   }
 
+  get token(): string {
+    return this.#tunnel!.token;
+  }
+
   /** Keeps working after the first Ctrl-C, so that the caller can clean up. */
   get api(): ApiClient {
     const { host, interrupts } = this.#context;
-    return apiClient(host, this.url, this.#tunnel!.token, interrupts.hurry);
+    return apiClient(host, this.url, this.token, interrupts.hurry);
   }
 
   /** Rejects with `CliError`. */

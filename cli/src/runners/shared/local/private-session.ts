@@ -41,7 +41,7 @@ export class PrivateSession {
   readonly directory: string;
   readonly #host: Host;
   readonly #options: SessionOptions;
-  readonly #adminToken = newToken();
+  readonly token = newToken();
   readonly #failure = new AbortController();
   readonly #machines: OwnMachines;
   #process: ControlApiProcess | undefined;
@@ -58,14 +58,14 @@ export class PrivateSession {
     this.directory = mkdtempSync(join(tmpdir(), `skep-${options.cluster}-`));
     // Agents that cannot reach the control API read owner.json to check whether this command still runs.
     writePrivately(join(this.directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
-    writePrivately(this.#adminTokenFile, this.#adminToken);
+    writePrivately(this.#adminTokenFile, this.token);
   }
 
   /** Starts the control API. Rejects with CliError. */
   async start(): Promise<void> {
     await this.#machines.prepare();
     await this.#startApi(0);
-    this.#api = apiClient(this.#host, this.url, this.#adminToken);
+    this.#api = apiClient(this.#host, this.url, this.token);
     this.#share();
     const api = {
       isWanted: () => !this.failure.aborted,
@@ -115,7 +115,7 @@ export class PrivateSession {
         cluster,
         runner,
         url: this.url,
-        token: this.#adminToken,
+        token: this.token,
       });
     } catch (error) {
       note(`skep exec and skep logs cannot reach this run: ${messageOf(error)}`);
@@ -172,7 +172,7 @@ export class PrivateSession {
     const { shareIn, note } = this.#options;
     if (shareIn === undefined) return;
     try {
-      shareApi(shareIn, 'demo', { url: this.url, token: this.#adminToken });
+      shareApi(shareIn, 'demo', { url: this.url, token: this.token });
     } catch (error) {
       note(`Other skep commands cannot connect to this demo: ${describeFailure(error).message}`);
     }
