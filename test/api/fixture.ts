@@ -113,6 +113,8 @@ async function populate(
   });
   const seedboxApi = await start(home, { seedbox });
   const host = world.createHost({ address: '10.0.0.1' });
+  await host.files.makeDirectory('/downloads');
+  await host.files.createExclusive(examples.listPath.body.path, new TextEncoder().encode(the.CONTENT));
   const clusterApi = await start(host, {
     studies,
     imageBuilder,

@@ -105,6 +105,8 @@ it.skipIf(isFirefox)('adds the good files of a drop, and names each bad one', as
 it('takes limits in the units of the command', async () => {
   await tab.click('Files');
   await tab.fill('.add input', `${fileWith('waggle.bin', 'three')}\n`);
+  await tab.sees('dialog', 'waggle.bin');
+  await tab.confirm('Share');
   await tab.sees('figcaption', 'waggle.bin');
   await tab.click('Limit');
   await tab.fill('[name=down]', '500k');

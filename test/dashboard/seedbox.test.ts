@@ -5,7 +5,9 @@ import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { behindProxy, linkIn, savedFiles, startBrowser, Tab } from './browser.ts';
+import { behindProxy, isFirefox, linkIn, savedFiles, startBrowser, Tab } from './browser.ts';
+
+const offline = ['--host', '127.0.0.1', '--no-dht', '--no-lsd'];
 
 it('downloads a pasted magnet link, and saves the file through the browser, behind a reverse proxy', {
   timeout: 120_000,
@@ -19,7 +21,6 @@ it('downloads a pasted magnet link, and saves the file through the browser, behi
   const content = randomBytes(2_000_000);
   mkdirSync(saved);
   writeFileSync(join(directory, 'film.bin'), content);
-  const offline = ['--host', '127.0.0.1', '--no-dht', '--no-lsd'];
   const seed = startCli(['seed', join(directory, 'film.bin'), ...offline, '--json'], state);
   const browser = await startBrowser({ downloads: saved });
   onTestFinished(async () => {
@@ -70,3 +71,81 @@ it('downloads a pasted magnet link, and saves the file through the browser, behi
   await runCli(['ui', '--stop'], state);
   await tab.sees('.lost', 'The connection is lost.');
 });
+
+// Only Chromium lets a test drag.
+it.skipIf(isFirefox)(
+  'shares a path only after it has shown the files, and ignores a stray drag',
+  { timeout: 240_000 },
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'skep-ui-drag-'));
+    const [state, folder] = [join(directory, 'state'), join(directory, 'downloads')];
+    mkdirSync(join(folder, 'private'), { recursive: true });
+    writeFileSync(join(folder, 'private/taxes.pdf'), 'income');
+    writeFileSync(join(folder, '.hidden'), 'key');
+    const browser = await startBrowser();
+    onTestFinished(async () => {
+      await Promise.all([browser.close(), runCli(['ui', '--stop'], state)]);
+      rmSync(directory, { recursive: true, force: true });
+    });
+    await runCli(['ui', '--no-open', '--folder', folder, ...offline], state);
+    const tab = await Tab.open(browser, linkIn((await runCli(['dashboard'], join(state, 'ui'))).stdout));
+    const { page } = tab;
+    const requests: string[] = [];
+    page.on('request', (request) => {
+      if (request.method() !== 'GET') requests.push(new URL(request.url()).pathname);
+    });
+    const devTools = await page.createCDPSession();
+    async function dropFromOutside(text: string, files: string[] = []) {
+      const data = { files, items: [{ mimeType: 'text/plain', data: text }], dragOperationsMask: 1 };
+      for (const type of ['dragEnter', 'dragOver', 'drop'] as const)
+        await devTools.send('Input.dispatchDragEvent', { type, x: 720, y: 450, data });
+    }
+    await tab.sees('.about', folder);
+    requests.length = 0;
+
+    const { x, y } = await page.$eval(
+      '.about p',
+      (line, path) => {
+        const text = [...line.childNodes].find((node) => node.textContent!.endsWith(path)) as Text;
+        getSelection()!.setBaseAndExtent(text, text.length - path.length, text, text.length);
+        addEventListener('dragend', () => document.body.classList.add('dragged'));
+        const { left, top, width, height } = getSelection()!.getRangeAt(0).getClientRects()[0]!;
+        return { x: left + width / 2, y: top + height / 2 };
+      },
+      folder,
+    );
+    await page.mouse.move(x, y);
+    await page.mouse.down();
+    await page.mouse.move(x + 20, y + 20, { steps: 10 });
+    await page.mouse.up();
+    await page.waitForSelector('.dragged');
+
+    await tab.click('Settings');
+    await tab.sees('dialog', 'Download folder');
+    await dropFromOutside(`magnet:?xt=urn:btih:${'a'.repeat(40)}`);
+    await dropFromOutside('', [join(folder, '.hidden')]);
+    await tab.confirm('Cancel');
+    expect(requests).toEqual([]);
+
+    await dropFromOutside(folder);
+    await tab.sees('dialog', /2 files.*downloads\/\.hidden.*downloads\/private\/taxes\.pdf/);
+    expect(await tab.flaws()).toEqual([]);
+    // A second Enter must not share anything.
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('dialog', { hidden: true });
+    expect(requests).toEqual(['/v1/path-listings']);
+
+    await tab.fill('.add input', `${join(folder, 'private')}\n`);
+    await tab.sees('dialog', /1 file.*private\/taxes\.pdf/);
+    await tab.confirm('Share');
+    await tab.sees('.torrents tr', /private 100 %/);
+    expect(await tab.valueIn('.add input')).toBe('');
+
+    // The path of a .torrent file shares nothing of the user's, so it needs no question.
+    const torrent = join(directory, 'key.torrent');
+    await runCli(['torrent', 'create', join(folder, '.hidden'), '--output', torrent], state);
+    await tab.fill('.add input', `${torrent}\n`);
+    await tab.sees('.torrents tr', '.hidden');
+    expect(tab.problems).toEqual([]);
+  },
+);

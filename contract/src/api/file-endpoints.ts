@@ -25,6 +25,14 @@ const UploadPart = z
   })
   .meta({ id: 'UploadPart' });
 
+const ServerPath = z
+  .string()
+  .min(1)
+  .max(4_096)
+  .describe(
+    'Path on the server, from `/` or `~`: a .torrent file to download, or a file or folder to share.',
+  );
+
 export const TorrentSource = z
   .discriminatedUnion('kind', [
     z.strictObject({ kind: z.literal('magnet'), magnet: z.string().max(8_192) }),
@@ -32,20 +40,22 @@ export const TorrentSource = z
       kind: z.literal('metainfo'),
       metainfo: z.base64().max(14_000_000).describe('A .torrent file, in base64.'),
     }),
-    z.strictObject({
-      kind: z.literal('path'),
-      path: z
-        .string()
-        .min(1)
-        .max(4_096)
-        .describe(
-          'Path on the server, from `/` or `~`: a .torrent file to download, or a file or folder to share.',
-        ),
-    }),
+    z.strictObject({ kind: z.literal('path'), path: ServerPath }),
     z.strictObject({ kind: z.literal('upload'), upload: UploadId.describe('A finished upload to share.') }),
   ])
   .meta({ id: 'TorrentSource', description: 'A torrent to download, or content to share.' });
 export type TorrentSource = z.infer<typeof TorrentSource>;
+
+export const PathListing = z
+  .object({
+    fileCount: z.int().describe('The number of all files to share. It is 0 for a .torrent file.'),
+    lengthBytes: z.number().describe('The size of all files to share.'),
+    files: z
+      .array(z.object({ path: z.string(), lengthBytes: z.number() }))
+      .describe('The first 1,000 files.'),
+  })
+  .meta({ id: 'PathListing' });
+export type PathListing = z.infer<typeof PathListing>;
 
 export const FileList = z
   .object({
@@ -186,6 +196,15 @@ export const fileEndpoints = {
     summary: 'Says whether the pack with this SHA-256 is stored, so that you can skip its upload.',
     params: z.object({ pack: Sha256 }),
     response: z.object({ isStored: z.boolean() }),
+  }),
+  listPath: endpoint({
+    method: 'POST',
+    path: '/v1/path-listings',
+    access: 'admin',
+    summary: 'Lists the files that an import or a download of this path would share. It shares nothing.',
+    body: z.strictObject({ path: ServerPath }),
+    status: 200,
+    response: PathListing,
   }),
   importTorrent: endpoint({
     method: 'POST',

@@ -37,7 +37,7 @@ export const tags = [
   {
     name: 'Files and search',
     description: 'Share files in a cluster, and search for them.',
-    resources: ['torrents', 'imports', 'uploads', 'files', 'search', 'blocked'],
+    resources: ['torrents', 'imports', 'uploads', 'path-listings', 'files', 'search', 'blocked'],
   },
   {
     name: 'Seedbox',

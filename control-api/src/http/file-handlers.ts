@@ -12,7 +12,7 @@ import { ProblemError } from '../decisions/problem-error.ts';
 import { decideChangeTorrent, decideRemoveTorrent } from '../decisions/torrents.ts';
 import { fileResponse, offeredFiles } from '../seedbox/content.ts';
 import type { Seedbox } from '../seedbox/seedbox.ts';
-import { type ResolvedSource, resolveSource } from '../seedbox/sources.ts';
+import { filesToShare, type ResolvedSource, resolveSource } from '../seedbox/sources.ts';
 import type { CallRequest, HandlerComponents, Handlers } from './handler-types.ts';
 import { reportedTorrentView, torrentView } from './views.ts';
 
@@ -88,6 +88,16 @@ export function createFileHandlers(
     async uploadPart({ params, body }) {
       return {
         lengthBytes: await uploads().store(params.upload, body.name, body.offset, fromBase64(body.data)),
+      };
+    },
+
+    async listPath({ body, request }) {
+      if (components.seedbox === undefined) gateway();
+      const all = await filesToShare(host, expand(body.path), request.signal);
+      return {
+        fileCount: all.length,
+        lengthBytes: all.reduce((sum, { length }) => sum + length, 0),
+        files: all.slice(0, MAX_LISTED_FILES).map(({ path, length }) => ({ path, lengthBytes: length })),
       };
     },
 

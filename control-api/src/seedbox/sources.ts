@@ -1,10 +1,11 @@
 /** Turns a `TorrentSource` into a torrent that a seedbox or a cluster can add. */
 import type { TorrentSource } from '@skep/contract';
-import { type Host, HostError } from '@skep/host';
+import { type ContentFile, type Host, HostError } from '@skep/host';
 import { fromBase64, toHex } from '@skep/host/bytes';
 import {
   createMetainfo,
   formatMagnet,
+  listContent,
   type Metainfo,
   MetainfoError,
   magnetOf,
@@ -52,10 +53,21 @@ export function resolveSource(
       return { infoHash, name, magnet: formatMagnet(link), lengthBytes: 0 };
     }
     const path = absolutePath(source.path);
-    const isTorrentFile = /\.torrent$/i.test(path) && (await host.files.stat(path))?.kind === 'file';
-    if (isTorrentFile) return download(await host.files.read(path, MAX_METAINFO_BYTES));
+    if (await isTorrentFile(host, path)) return download(await host.files.read(path, MAX_METAINFO_BYTES));
     return resolveContent(host, path, signal);
   });
+}
+
+const isTorrentFile = async (host: Host, path: string) =>
+  /\.torrent$/i.test(path) && (await host.files.stat(path))?.kind === 'file';
+
+/** Lists the files that `resolveSource` would share for this path. Rejects with ProblemError. */
+export async function filesToShare(host: Host, given: string, signal: AbortSignal): Promise<ContentFile[]> {
+  const path = absolutePath(given);
+  return refuseOnFailure(
+    async () => ((await isTorrentFile(host, path)) ? [] : listContent(host, path, { signal })),
+    signal,
+  );
 }
 
 /** Hashes the file or folder at `path`. Rejects with ProblemError. */
@@ -64,9 +76,7 @@ export async function resolveContent(
   path: string,
   signal?: AbortSignal,
 ): Promise<ResolvedSource> {
-  const metainfo = await refuseOnFailure(() => createMetainfo(host, path, { signal })).catch((error) => {
-    throw signal?.aborted ? badRequest('The request was cancelled.') : error;
-  });
+  const metainfo = await refuseOnFailure(() => createMetainfo(host, path, { signal }), signal);
   if (metainfo.info.files.length > MAX_FILES)
     throw badRequest(`${path} has more than ${MAX_FILES} files. Share a smaller folder.`);
   return { ...describeTorrent(metainfo), metainfo, contentRoot: path.slice(0, path.lastIndexOf('/')) || '/' };
@@ -142,10 +152,11 @@ export function absolutePath(path: string): string {
 }
 
 /** Converts failures that the caller can correct, such as a missing file or a full disk, to ProblemError. */
-export async function refuseOnFailure<T>(work: () => Promise<T>): Promise<T> {
+export async function refuseOnFailure<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
   try {
     return await work();
   } catch (error) {
+    if (signal?.aborted) throw badRequest('The request was cancelled.');
     throw error instanceof HostError || error instanceof MetainfoError ? badRequest(error.message) : error;
   }
 }

@@ -1,12 +1,21 @@
 /** The box that adds a torrent: by magnet link, by path, or by a dropped or chosen file. */
-import type { TorrentSource } from '@skep/contract';
+import type { PathListing, TorrentSource } from '@skep/contract';
 import { MAX_UPLOAD_PART_BYTES } from '@skep/contract/api/upload-parts';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { formatShare } from '../model/format.ts';
-import { Action, Problem, randomId } from '../shell/dialog.tsx';
+import { countOf, formatBytes, formatShare } from '../model/format.ts';
+import { Action, Dialog, openDialog, Problem, randomId, show } from '../shell/dialog.tsx';
 import { api, messageOf } from '../shell/session.ts';
 
-export function AddBox({ add }: { add: (source: TorrentSource) => Promise<unknown> }) {
+/** Marks the data of a drag that starts in the page. */
+const OWN_DRAG = 'application/x-skep-page';
+
+interface AddBoxProps {
+  readonly add: (source: TorrentSource) => Promise<unknown>;
+  /** A sentence that says who gets the shared files. */
+  readonly audience: string;
+}
+
+export function AddBox({ add, audience }: AddBoxProps) {
   const [status, setStatus] = useState('');
   const [problems, setProblems] = useState<readonly string[]>([]);
   const input = useRef<HTMLInputElement>(null);
@@ -33,9 +42,24 @@ export function AddBox({ add }: { add: (source: TorrentSource) => Promise<unknow
     setProblems([]);
     void run(async () => {
       const source = sourceOfText(text);
-      setStatus(source.kind === 'path' ? 'Reading the files…' : 'Adding…');
-      await add(source);
-      if (input.current?.value.trim() === text) input.current.value = '';
+      async function addSource() {
+        setStatus(source.kind === 'path' ? 'Reading the files…' : 'Adding…');
+        await add(source);
+        if (input.current?.value.trim() === text) input.current.value = '';
+      }
+      if (source.kind !== 'path') return addSource();
+      setStatus('Listing the files…');
+      const listing = await api.listPath({ body: { path: source.path }, timeoutMs: Infinity });
+      // The path of a .torrent file shares none of the user's files.
+      if (listing.fileCount === 0) return addSource();
+      show(
+        <ShareDialog
+          path={text}
+          listing={listing}
+          audience={audience}
+          onConfirm={() => void run(addSource)}
+        />,
+      );
     });
   }
 
@@ -46,18 +70,27 @@ export function AddBox({ add }: { add: (source: TorrentSource) => Promise<unknow
 
   // The whole page takes a drop. Otherwise a near miss would make the browser open the file.
   useEffect(() => {
-    const allow = (event: DragEvent) => event.preventDefault();
+    const mark = (event: DragEvent) => event.dataTransfer!.setData(OWN_DRAG, 'true');
+    const isWanted = (event: DragEvent) =>
+      !openDialog.peek() && !event.dataTransfer!.types.includes(OWN_DRAG);
+    function allow(event: DragEvent) {
+      event.preventDefault();
+      if (!isWanted(event)) event.dataTransfer!.dropEffect = 'none';
+    }
     function drop(event: DragEvent) {
       event.preventDefault();
+      if (!isWanted(event)) return;
       const { files, items } = event.dataTransfer!;
       const entries = [...items].map((item) => item.webkitGetAsEntry());
       const folders = entries.flatMap((entry) => (entry?.isDirectory ? [entry.name] : []));
       if (files.length > 0) void addFiles([...files], folders);
       else addText(event.dataTransfer!.getData('text').trim());
     }
+    addEventListener('dragstart', mark);
     addEventListener('dragover', allow);
     addEventListener('drop', drop);
     return () => {
+      removeEventListener('dragstart', mark);
       removeEventListener('dragover', allow);
       removeEventListener('drop', drop);
     };
@@ -91,6 +124,39 @@ export function AddBox({ add }: { add: (source: TorrentSource) => Promise<unknow
       </p>
       <Problem text={problems.join('\n')} />
     </>
+  );
+}
+
+interface ShareProps {
+  readonly path: string;
+  readonly listing: PathListing;
+  readonly audience: string;
+  readonly onConfirm: () => void;
+}
+
+function ShareDialog({ path, listing: { files, fileCount, lengthBytes }, audience, onConfirm }: ShareProps) {
+  return (
+    <Dialog
+      title={`Share ${countOf(fileCount, 'file')}?`}
+      confirm="Share"
+      onConfirm={async () => onConfirm()}
+      isHarmful
+    >
+      <p>
+        {path} has {formatBytes(lengthBytes)}. {audience}
+      </p>
+      <ul class="links" tabIndex={0}>
+        {files.map((file) => (
+          <li key={file.path}>
+            <span>{file.path}</span>
+            <small>{formatBytes(file.lengthBytes)}</small>
+          </li>
+        ))}
+      </ul>
+      {fileCount > files.length && (
+        <p>The list leaves out {countOf(fileCount - files.length, 'more file')}.</p>
+      )}
+    </Dialog>
   );
 }
 

@@ -38,7 +38,7 @@ export function ClusterFiles({ player }: { player: Player }) {
       <FilesLayout
         rows={torrents.map((each) => rowOf(player, each))}
         selected={torrent?.infoHash}
-        header={canAdd && <AddBox add={add} />}
+        header={canAdd && <AddBox add={add} audience="All peers of the cluster download these files." />}
         emptyText={
           canAdd
             ? 'The cluster has no files. Add one, and all peers download it.'

@@ -44,7 +44,9 @@ export function OwnFiles() {
       header={
         <>
           <Problem text={error && `${error} The page keeps trying.`} />
-          {isAdmin.value && <AddBox add={add} />}
+          {isAdmin.value && (
+            <AddBox add={add} audience="Anyone who finds the torrent can download these files." />
+          )}
         </>
       }
     >

@@ -146,6 +146,16 @@ export async function createMetainfo(
   };
 }
 
+/** Lists the files that `createMetainfo` would hash, without reading them. Rejects as that function does. */
+export async function listContent(
+  host: Host,
+  path: string,
+  options: CreateOptions = {},
+): Promise<ContentFile[]> {
+  const { files } = await findSource(host, path, options);
+  return files.map((file) => ({ path: file.path, length: file.stat.sizeBytes }));
+}
+
 /** Lists the torrent's files in order. In v2 and hybrid torrents, padding fills the last piece of each. */
 function layOut({ files, links, name }: Source, format: TorrentFormat, pieceLength: number): Entry[] {
   const entries: Entry[] = [

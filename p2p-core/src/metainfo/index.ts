@@ -1,6 +1,6 @@
 /** Parses, creates and encodes .torrent files and magnet links (BEP 3, 9, 12, 52). */
 
-export { type CreateOptions, choosePieceLength, createMetainfo } from './create.ts';
+export { type CreateOptions, choosePieceLength, createMetainfo, listContent } from './create.ts';
 export { listed, MetainfoError, type MetainfoErrorCode } from './errors.ts';
 export type { TorrentFile } from './file-list.ts';
 export { fitToDisk } from './fit-to-disk.ts';
