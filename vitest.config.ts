@@ -72,8 +72,13 @@ export default defineConfig({
     // Sharing loaded modules between test files saves about 90 seconds. It makes vi.mock depend on the order
     // of the files, so use vi.spyOn instead.
     isolate: false,
-    // Child processes inherit both: no test contacts a public host, and Node compiles each module only once.
-    env: { SKEP_OFFLINE: '1', NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') },
+    // Child processes inherit these: no test contacts a public host, a test's terminal gets links as a person's does,
+    // and Node compiles each module only once.
+    env: {
+      SKEP_OFFLINE: '1',
+      CI: 'false',
+      NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled'),
+    },
     coverage: {
       include: ['*/{src,lib,app}/**/*.{ts,tsx}'],
       exclude: ['**/{testing,fixtures,compliance}/**', '**/*-compliance.ts'],

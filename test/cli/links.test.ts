@@ -94,13 +94,14 @@ it('prints no credential into a pipe, but a command that prints a link', { timeo
 
 it('prints a link that signs in only if all output goes to a terminal', { timeout: 120_000 }, async () => {
   const { at, root } = labBench();
-  function inTerminal(line: string): string {
+  function inTerminal(line: string, more = {}): string {
     const command = `'${process.execPath}' '${shim}' ${line}`;
-    const env = { ...process.env, SKEP_STATE: at('state') };
+    const env = { ...process.env, SKEP_STATE: at('state'), ...more };
     return spawnSync('script', ['-qec', command, '/dev/null'], { cwd: root, env, encoding: 'utf8' }).stdout;
   }
   const [link] = /http:\S+#token=\w+&code=\w+&cluster=lab/.exec(inTerminal('up lab.json'))!;
   expect(await roleOf(link)).toBe('admin');
   for (const line of ['status --json', 'status | cat', 'status 2>/dev/null'])
     expect(inTerminal(line), line).toContain('/#cluster=lab');
+  expect(inTerminal('status', { CI: 'true' })).toContain('/#cluster=lab');
 });

@@ -44,11 +44,13 @@ export function createOutput(streams: { stdout: Sink; stderr: Sink }, options: O
   const { json, env } = options;
   const progress = streams.stderr;
   let answered = false;
+  const isInCi = Boolean(env.CI) && env.CI !== 'false';
   return {
     json,
     progress,
     colour: progress.isTTY === true && !env.NO_COLOR && env.TERM !== 'dumb',
-    isTerminal: !json && streams.stdout.isTTY === true && progress.isTTY === true,
+    // Some CI systems give their jobs a terminal.
+    isTerminal: !json && !isInCi && streams.stdout.isTTY === true && progress.isTTY === true,
     line(text) {
       if (!json) streams.stdout.write(`${withNpx(text, env)}\n`);
     },

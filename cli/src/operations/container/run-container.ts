@@ -15,7 +15,7 @@ import { ensureImage, type ImageSettings } from './image.ts';
 
 /** Each control API in the container takes one, such as that of `skep up` and that of a run. */
 const PUBLISHED_PORTS = 4;
-const passedVariables = ['SKEP_OFFLINE', 'SKEP_DEBUG', 'NO_COLOR', 'TERM'];
+const passedVariables = ['SKEP_OFFLINE', 'SKEP_DEBUG', 'NO_COLOR', 'TERM', 'CI'];
 
 /**
  * Runs `skep` with `args`, or a shell if there are none. Resolves with its exit code once the container is gone.
