@@ -5,7 +5,6 @@ export { type ContentPort, describeContent, type ExperimentContent } from './clu
 export { enterCluster } from './cluster/lasting-cluster.ts';
 export { wasExcused } from './judge/excuses.ts';
 export { minimumDistributionMs } from './plan/bound.ts';
-export { EnvValues } from './plan/env-values.ts';
 export { inlineClusters } from './plan/inline-clusters.ts';
 export { inlineScripts } from './plan/inline-scripts.ts';
 export { inlineStrategies } from './plan/inline-strategies.ts';
@@ -17,6 +16,7 @@ export {
   type StudyPlan,
   studyWarnings,
 } from './plan/plan.ts';
+export { secretsOfPlan } from './plan/plan-secrets.ts';
 export { type RunSize, runSizeOf } from './plan/run-size.ts';
 export {
   describeMistake,

@@ -37,6 +37,10 @@ export const SecretSources = z
 /** The values of a node's secrets in base64, by the names of their files. */
 export const SecretFiles = z.record(FileName, z.base64());
 
+/** A value that must not appear in a report. The `value` of a secret's file is in base64. */
+export const KnownSecret = z.object({ kind: z.enum(['env', 'secret']), name: z.string(), value: z.string() });
+export type KnownSecret = z.infer<typeof KnownSecret>;
+
 /** Tells whether a machine has the current values. Without its join secret, the result does not help to guess a password. */
 export function secretsFingerprint(
   compute: Compute,

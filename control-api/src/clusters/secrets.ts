@@ -4,6 +4,7 @@ import {
   formatMachineId,
   type Group,
   isPerNode,
+  type KnownSecret,
   membersOf,
   type NodeTemplate,
   prefixOf,
@@ -78,8 +79,9 @@ export class Secrets {
   readonly #queue = new KeyedQueue();
 
   readonly #fingerprintOf: FingerprintOf;
-  readonly #readKeys = new Set<string>();
-  #onRead: ((file: string, content: Uint8Array) => void) | undefined;
+  /** By source: each value that it has had since the start. */
+  readonly #values = new Map<string, KnownSecret[]>();
+  #onRead: ((secret: KnownSecret) => void) | undefined;
 
   constructor(store: SecretStore | undefined, clusters: Clusters, fingerprintOf: FingerprintOf) {
     this.#store = store;
@@ -87,8 +89,8 @@ export class Secrets {
     this.#clusters = clusters;
   }
 
-  /** Sets the function that gets each value that is read. */
-  onRead(listener: (file: string, content: Uint8Array) => void): void {
+  /** Sets the function that gets each new value. */
+  onRead(listener: (secret: KnownSecret) => void): void {
     this.#onRead = listener;
   }
 
@@ -100,7 +102,7 @@ export class Secrets {
         .flatMap(usesInCluster)
         .map((use) => [keyOf(use), use]),
     );
-    const unread = [...uses.values()].filter((use) => !this.#readKeys.has(keyOf(use)));
+    const unread = [...uses.values()].filter((use) => !this.#values.has(keyOf(use)));
     await mapLimit(unread, READS_AT_ONCE, (use) => this.#read(use).catch(() => undefined));
   }
 
@@ -191,8 +193,15 @@ export class Secrets {
       throw unavailable(use, messageOf(error));
     });
     if (value.length > secretLimits.bytes) throw unavailable(use, `${use.source} is larger than 1 MiB.`);
-    this.#readKeys.add(keyOf(use));
-    this.#onRead?.(use.file, value);
+    this.#remember(use, toBase64(value));
     return value;
+  }
+
+  #remember(use: SecretUse, value: string): void {
+    const values = this.#values.get(keyOf(use)) ?? [];
+    if (values.some((each) => each.value === value)) return;
+    const secret = { kind: 'secret', name: use.file, value } as const;
+    this.#values.set(keyOf(use), [...values, secret]);
+    this.#onRead?.(secret);
   }
 }

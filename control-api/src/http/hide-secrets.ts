@@ -1,11 +1,11 @@
 /** Hides secrets in all answers to viewers and operators, so that no handler has to remember it. */
 import { type EndpointName, endpoints, isTokenRole, StudyRefusal } from '@skep/contract';
 import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
-import { mapTexts } from '@skep/contract/cluster/hidden-values';
+import { type KnownSecrets, mapTexts } from '@skep/contract/cluster/known-secrets';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { inChunks } from '../page/pages.ts';
 import type { Call, Handlers } from './handler-types.ts';
-import type { KnownSecrets } from './known-secrets.ts';
+import type { SecretCollector } from './secret-collector.ts';
 import { hideUrlSecrets } from './url-secrets.ts';
 
 type Handler = (call: Call) => Promise<unknown>;
@@ -23,7 +23,7 @@ const metricsTexts = /(?<=^# HELP \S+ ).*|"(?:[^"\\\n]|\\.)*"/gm;
 /** The folder of a run spells its variant without punctuation, and may cut it. */
 const variantInFolder = /(?<=\bruns\/\d+-)[\w.-]{1,61}(?=-seed-)/g;
 
-const hideInText = (known: KnownSecrets, text: string) => hideUrlSecrets(known.all.hide(text));
+const hideInText = (known: KnownSecrets, text: string) => hideUrlSecrets(known.hide(text));
 
 function hideInData<T>(known: KnownSecrets, data: T): T {
   return mapTexts(data, (text, isQuote) => {
@@ -33,27 +33,30 @@ function hideInData<T>(known: KnownSecrets, data: T): T {
 }
 
 /** Each chunk of an event stream has whole events. */
-function hideInEvents(known: KnownSecrets): TransformStream<Uint8Array, Uint8Array> {
+function hideInEvents(collector: SecretCollector): TransformStream<Uint8Array, Uint8Array> {
   return new TransformStream({
     transform(chunk, controller) {
-      known.learnEnv();
+      collector.learnEnv();
       const text = new TextDecoder()
         .decode(chunk)
-        .replace(/(?<=(?:^|\n)data: )[^\n]+/g, (json) => JSON.stringify(hideInData(known, JSON.parse(json))));
+        .replace(/(?<=(?:^|\n)data: )[^\n]+/g, (json) =>
+          JSON.stringify(hideInData(collector.known, JSON.parse(json))),
+        );
       controller.enqueue(new TextEncoder().encode(text));
     },
   });
 }
 
-async function hideInResponse(known: KnownSecrets, response: Response): Promise<Response> {
+async function hideInResponse(collector: SecretCollector, response: Response): Promise<Response> {
+  const { known } = collector;
   const type = response.headers.get('content-type');
   if (type === 'text/event-stream')
-    return new Response(response.body!.pipeThrough(hideInEvents(known)), response);
+    return new Response(response.body!.pipeThrough(hideInEvents(collector)), response);
   const text = await response.text();
   // Alerts select by labels, such as the name of a database. Hiding every value of `env` would silence them.
   const hidden =
     type === METRICS_CONTENT_TYPE
-      ? text.replace(metricsTexts, (part) => hideUrlSecrets(known.passwords.hide(part)))
+      ? text.replace(metricsTexts, (part) => hideUrlSecrets(known.hide(part, 'passwords')))
       : hideInText(known, text).replace(variantInFolder, 'variant');
   return new Response(inChunks(new TextEncoder().encode(hidden)), response);
 }
@@ -66,18 +69,19 @@ function hideInError(known: KnownSecrets, error: unknown): unknown {
   return new ProblemError(hideInData(known, refusal), error instanceof ProblemError ? error : {});
 }
 
-export function hideSecrets(handlers: Handlers, known: KnownSecrets): Handlers {
+export function hideSecrets(handlers: Handlers, collector: SecretCollector): Handlers {
+  const { known } = collector;
   async function answerWithoutSecrets(handler: Handler, call: Call): Promise<unknown> {
-    await known.learnSecrets();
+    await collector.learnSecrets();
     const answer = await handler(call)
-      .finally(() => known.learnEnv())
+      .finally(() => collector.learnEnv())
       .catch((error) => Promise.reject(hideInError(known, error)));
-    return answer instanceof Response ? hideInResponse(known, answer) : hideInData(known, answer);
+    return answer instanceof Response ? hideInResponse(collector, answer) : hideInData(known, answer);
   }
   const guard = (handler: Handler) => (call: Call) => {
     if (!call.isAdmin) return answerWithoutSecrets(handler, call);
     // An admin's call may replace a spec, whose values remain in logs and events.
-    known.learnEnv();
+    collector.learnEnv();
     return handler(call);
   };
   const entries = Object.entries(handlers) as [EndpointName, Handler][];

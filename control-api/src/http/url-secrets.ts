@@ -1,5 +1,5 @@
 /** Removes passwords and passkeys from the URLs in a text. */
-import { isSecretName } from '@skep/contract/cluster/hidden-values';
+import { isSecretName } from '@skep/contract/cluster/known-secrets';
 
 const HIDDEN = '***';
 /** Quotes and backslashes end a URL, because the text may be JSON, HTML or a command. The space in a placeholder does not. */

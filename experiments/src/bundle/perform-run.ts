@@ -5,8 +5,8 @@ import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import { type GeneratedContentOptions, generatedContent } from '../cluster/generated-content.ts';
 import { enterCluster } from '../cluster/lasting-cluster.ts';
-import { EnvValues } from '../plan/env-values.ts';
 import { type PlannedRun, type StudyPlan, studyWarnings } from '../plan/plan.ts';
+import { secretsOfPlan } from '../plan/plan-secrets.ts';
 import type { Collector } from '../record/monitor.ts';
 import {
   type ExperimentComponents,
@@ -61,7 +61,7 @@ const interruption = {
 export async function performRun(task: RunTask): Promise<SavedRun> {
   const { study, run, bundle, signal, watcher, keeps = () => true } = task;
   // Every report and summary is made from the record, the events and the samples. Only the logs stay as they were printed.
-  const env = new EnvValues(run.variant.plan, run.variant.name);
+  const env = secretsOfPlan(run.variant.plan, run.variant.name);
   const save = (measured: RunRecord): SavedRun => {
     const record = env.hideIn(completed(measured, task));
     return keeps(record) ? bundle.finish(record) : { record };

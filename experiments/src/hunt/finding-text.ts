@@ -10,10 +10,9 @@ import {
   scriptFields,
   type TimelineEntry,
 } from '@skep/contract';
-import { placeholderOf } from '@skep/contract/cluster/hidden-values';
+import { placeholderOf } from '@skep/contract/cluster/known-secrets';
 import { formatLogLine } from '@skep/contract/cluster/log-lines';
 import { countOf } from '@skep/contract/words';
-import { ENV_NOTE, EnvValues, hasEnv, jsonWithoutEnv } from '../plan/env-values.ts';
 import {
   faultsIn,
   type HuntPlan,
@@ -23,6 +22,7 @@ import {
   type TimedFault,
   timedEntries,
 } from '../plan/hunt/targets.ts';
+import { ENV_NOTE, hasEnv, jsonWithoutEnv, secretsOfPlan } from '../plan/plan-secrets.ts';
 import { shellCommand } from '../plan/shell-command.ts';
 import { type Finding, repeats } from './hunt.ts';
 import { courseInWords, firstStageInWords, listed } from './symptoms.ts';
@@ -390,6 +390,6 @@ export function findingReport(finding: Finding, facts: ReportFacts): string {
     ]),
   );
   // A command, a script or a log line may repeat a value.
-  const text = new EnvValues(targets.plan).hide(blocks.join('\n\n'));
+  const text = secretsOfPlan(targets.plan).hide(blocks.join('\n\n'));
   return `${text}\n\nWith Skep, this command repeats the steps in the folder of the test:\n\n${fenced(command, 'sh')}\n`;
 }

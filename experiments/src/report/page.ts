@@ -3,7 +3,7 @@ import { failuresOf } from '@skep/contract/events/node-rows';
 import { firstLineOf } from '@skep/contract/words';
 import { type ComponentChild, h } from 'preact';
 import { renderToString } from 'preact-render-to-string';
-import { ENV_NOTE, hasEnv } from '../plan/env-values.ts';
+import { ENV_NOTE, hasEnv } from '../plan/plan-secrets.ts';
 import { analyse } from '../statistics/analyse.ts';
 import { describeFault, faultsBeforeFailure } from '../statistics/first-failure.ts';
 import { formatValue } from '../statistics/format.ts';

@@ -10,8 +10,8 @@ import {
   type Variant,
 } from '@skep/contract';
 import type { HistoryEntry } from '@skep/contract/study/history';
-import { EnvValues } from '../plan/env-values.ts';
 import { commandOf, type PlannedRun, planStudy, type StudyPlan } from '../plan/plan.ts';
+import { secretsOfPlan } from '../plan/plan-secrets.ts';
 
 export interface FinishedRun {
   readonly run: PlannedRun;
@@ -90,7 +90,7 @@ export function resultsOfStudy(
 
 /** An earlier release has saved its events with the values of `env`. */
 function withoutEnv(data: RunData, { variant }: PlannedRun): RunData {
-  const env = new EnvValues(variant.plan, variant.name);
+  const env = secretsOfPlan(variant.plan, variant.name);
   return { ...data, events: () => Iterator.from(data.events()).map((event) => env.hideIn(event)) };
 }
 
@@ -106,7 +106,7 @@ export function resultsOfRun(scenario: string, record: RunRecord, readData?: Dat
     isSaved: true,
   });
   const run = study.runs[0]!;
-  return resultsOfStudy(study, [{ run, record: new EnvValues(run.variant.plan).hideIn(record) }], readData);
+  return resultsOfStudy(study, [{ run, record: secretsOfPlan(run.variant.plan).hideIn(record) }], readData);
 }
 
 /** The record of a run that ended without any result, for example because its process crashed. */

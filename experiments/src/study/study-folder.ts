@@ -27,8 +27,8 @@ import {
   replaceFile,
   takeAndRemove,
 } from '../bundle/files.ts';
-import { EnvValues } from '../plan/env-values.ts';
 import { type PlannedRun, planOfManifest, type StudyPlan } from '../plan/plan.ts';
+import { secretsOfPlan } from '../plan/plan-secrets.ts';
 import { renderReport } from '../report/page.ts';
 import { analyse } from '../statistics/analyse.ts';
 import { type FinishedRun, resultsOfRun, resultsOfStudy, type StudyResults } from '../statistics/results.ts';
@@ -99,7 +99,7 @@ export class StudyFolder {
     const record = readJson(join(bundle, bundleFiles.run), runRecordFormat);
     if (record?.seed !== run.seed) return undefined;
     // An earlier release has saved its records with these values.
-    return new EnvValues(run.variant.plan, run.variant.name).hideIn(record);
+    return secretsOfPlan(run.variant.plan, run.variant.name).hideIn(record);
   }
 
   /** Whether the run counts in the statistics. Any other run needs another attempt. */

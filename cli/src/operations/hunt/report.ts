@@ -12,7 +12,7 @@ import {
   workloadCommands,
 } from '@skep/contract';
 import { countOf } from '@skep/contract/words';
-import { EnvValues, runWarnings, shellCommand, wasExcused } from '@skep/experiments';
+import { runWarnings, secretsOfPlan, shellCommand, wasExcused } from '@skep/experiments';
 import {
   asSaved,
   crashKey,
@@ -161,7 +161,7 @@ export class HuntReport {
     const logs = (record.logs ?? [])
       .values()
       .map((slot) => [slot, readFileSync(join(bundle!, bundleLog(slot)), 'utf8')] as const);
-    const env = new EnvValues(this.#hunt.targets.plan);
+    const env = secretsOfPlan(this.#hunt.targets.plan);
     return this.#source.usualLines.unusualIn(logs).map((line) => ({ ...line, text: env.hide(line.text) }));
   }
 
@@ -300,7 +300,7 @@ export class HuntReport {
 
   #sentence(finding: Finding): string {
     return printable(
-      new EnvValues(this.#hunt.targets.plan).hide(findingInWords(finding, this.#hunt.targets)),
+      secretsOfPlan(this.#hunt.targets.plan).hide(findingInWords(finding, this.#hunt.targets)),
     );
   }
 

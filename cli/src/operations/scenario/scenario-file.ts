@@ -26,7 +26,6 @@ import {
 import { countOf } from '@skep/contract/words';
 import {
   describeMistake,
-  EnvValues,
   inlineClusters,
   inlineScripts,
   inlineStrategies,
@@ -35,6 +34,7 @@ import {
   ScenarioError,
   type StudyOptions,
   type StudyPlan,
+  secretsOfPlan,
 } from '@skep/experiments';
 import type { Host } from '@skep/host';
 import { fullVersion } from '@skep/host/version';
@@ -108,7 +108,7 @@ export async function reportingMistakes<T>(
 
 /** Tells the user that the study runs code, if it does. */
 export function scriptWarning({ variants, hunt }: StudyPlan): string | undefined {
-  const secrets = variants.map(({ plan, name }) => new EnvValues(plan, name));
+  const secrets = variants.map(({ plan, name }) => secretsOfPlan(plan, name));
   const quoted = (command: unknown) => {
     const text = secrets.reduce((before, values) => values.hide(before), [command].flat().join(' '));
     return `\`${printable(shortened(text))}\``;

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { EnvValues } from './env-values.ts';
 import { planStudy } from './plan.ts';
+import { secretsOfPlan } from './plan-secrets.ts';
 
-function valuesOf(env: object, fields: object = {}): EnvValues {
+function valuesOf(env: object, fields: object = {}) {
   const cluster = { groups: { app: { count: 1, command: 'app', env } } };
   const scenario = {
     name: 'app',
@@ -16,7 +16,7 @@ function valuesOf(env: object, fields: object = {}): EnvValues {
     runner: 'process',
     version: '1',
   }).variants;
-  return new EnvValues(variant!.plan, variant!.name);
+  return secretsOfPlan(variant!.plan, variant!.name);
 }
 
 it.each([
@@ -50,7 +50,7 @@ it('hides the values of an update and of a named step, but not a value that name
     },
   );
   expect(values.hide('value-of-old value-of-new value-of-step gossipsub')).toBe(
-    '[env A] [env A] [env B] gossipsub',
+    '[env A] [env A 2] [env B] gossipsub',
   );
 });
 

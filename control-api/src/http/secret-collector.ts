@@ -1,6 +1,6 @@
 /** Collects the values of `env` and `secrets` that the control API has seen since its start. They stay in memory. */
 import type { NewStudy } from '@skep/contract';
-import { HiddenValues, isSecretName, placeholderOf } from '@skep/contract/cluster/hidden-values';
+import { envIn, KnownSecrets } from '@skep/contract/cluster/known-secrets';
 import { readYaml, YamlError } from '@skep/contract/yaml/read-yaml';
 import { type ClusterState, storedSpecs } from '../decisions/decision.ts';
 import { templateOf } from '../decisions/groups.ts';
@@ -11,15 +11,6 @@ type Components = Pick<HandlerComponents, 'host' | 'clusters' | 'secrets' | 'stu
 
 /** Interval between attempts to read the secrets that no node has fetched since the start. */
 const READ_MS = 60_000;
-
-/** Finds the entries of each `env`. The keys of `vary` are paths, such as `cluster.groups.db.env.MODE`. */
-function envIn(data: unknown, path = ''): [name: string, value: string][] {
-  if (Array.isArray(data)) return data.flatMap((each) => envIn(each, path));
-  if (typeof data === 'object' && data !== null)
-    return Object.entries(data).flatMap(([key, each]) => envIn(each, `${path}.${key}`));
-  const name = /\.env\.(\w+)$/.exec(path)?.[1];
-  return name === undefined || data === null ? [] : [[name, String(data)]];
-}
 
 function fieldsOf({ scenario, vary }: NewStudy): unknown[] {
   try {
@@ -44,22 +35,15 @@ export function mayQuoteUnknownSecrets(
   return mayBeOld && machine.sinceMs < startedMs;
 }
 
-export class KnownSecrets {
-  readonly all = new HiddenValues();
-  /** Only `secrets`, and the variables whose names say that they are secret. */
-  readonly passwords = new HiddenValues();
+export class SecretCollector {
+  readonly known = new KnownSecrets();
   readonly #components: Components;
   readonly #seen = new WeakSet<object>();
-  /** Numbers the values of each variable, so that the variants of a study keep distinct names. */
-  readonly #numbers = new Map<string, Map<string, number>>();
   #reading: { done: Promise<void>; atMs: number } | undefined;
 
   constructor(components: Components) {
     this.#components = components;
-    components.secrets.onRead((file, content) => {
-      this.all.addSecret(file, content);
-      this.passwords.addSecret(file, content);
-    });
+    components.secrets.onRead((secret) => this.known.add(secret));
   }
 
   /** Adds the `env` of new specs and studies. It is cheap if there are none. */
@@ -80,13 +64,7 @@ export class KnownSecrets {
 
   #learn(source: object, fields: () => unknown): void {
     if (this.#seen.has(source)) return;
-    for (const [name, value] of envIn(fields())) {
-      const numbers = this.#numbers.get(name) ?? new Map<string, number>();
-      if (numbers.has(value)) continue;
-      this.#numbers.set(name, numbers.set(value, numbers.size + 1));
-      this.all.addEnv(name, value, placeholderOf(numbers.size > 1 ? `${name} ${numbers.size}` : name));
-      if (isSecretName(name)) this.passwords.addEnv(name, value);
-    }
+    for (const secret of envIn(fields())) this.known.add(secret);
     this.#seen.add(source);
   }
 }
