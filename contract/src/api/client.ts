@@ -20,6 +20,9 @@ type Part<E, K extends 'params' | 'query' | 'body'> = E extends { readonly [P in
     : { readonly [P in K]: Input<S> }
   : unknown;
 
+/** With this header, an admin gets the texts of programs with their passwords. It has no effect for other roles. */
+export const VERBATIM_HEADER = 'skep-verbatim';
+
 interface CallOptions {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
@@ -27,8 +30,13 @@ interface CallOptions {
   readonly onProgress?: (bytes: { readonly sent: number; readonly received: number }) => void;
 }
 
+interface RequestOptions extends CallOptions {
+  /** Sends `VERBATIM_HEADER`. */
+  readonly isVerbatim?: boolean;
+}
+
 /** The arguments of a call: the endpoint's params, query and body, plus a timeout and an abort signal. */
-export type CallInput<E> = Part<E, 'params'> & Part<E, 'query'> & Part<E, 'body'> & CallOptions;
+export type CallInput<E> = Part<E, 'params'> & Part<E, 'query'> & Part<E, 'body'> & RequestOptions;
 
 /** The parts of a `Response` that the client needs, and that a caller needs to read a whole body. */
 export type BasicResponse = Pick<Response, 'ok' | 'status' | 'text' | 'arrayBuffer'> & {
@@ -127,7 +135,7 @@ async function withVersions(error: unknown, options: ApiClientOptions<BasicRespo
   return new ApiError(error.status, detail, error.problem && { ...error.problem, detail, issues: undefined });
 }
 
-interface LooseInput extends CallOptions {
+interface LooseInput extends RequestOptions {
   readonly params?: Record<string, string>;
   readonly query?: Record<string, string | number | undefined>;
   readonly body?: unknown;
@@ -141,6 +149,7 @@ async function call(
 ): Promise<unknown> {
   const headers: Record<string, string> = {};
   if (options.token !== undefined) headers.authorization = `Bearer ${options.token}`;
+  if (input.isVerbatim) headers[VERBATIM_HEADER] = 'true';
   const { type, ...body } = encodeBody(input.body, endpoint.body);
   if (type !== undefined) headers['content-type'] = type;
   const response = await options.fetch(options.baseUrl + pathOf(endpoint.path, input), {

@@ -34,6 +34,10 @@ export function agentLinesOf(log: string, nowMs: number): (LogLine & { readonly 
 export const formatLogLine = ({ atMs, text }: LogLine): string =>
   `${(atMs / 1_000).toFixed(3).padStart(8)} ${text}\n`;
 
+/** Changes the text of each line of a bundle's log. The times stay. */
+export const mapLogTexts = (log: string, change: (text: string) => string): string =>
+  log.replace(/^( *-?\d+\.\d{3} )?(.*)/gm, (_, time = '', text) => time + change(text));
+
 export function bundleLinesOf(log: string): LogLine[] {
   return [...log.matchAll(/^ *(-?\d+\.\d{3}) ([^\n]*)/gm)].map(([, seconds, text]) => ({
     atMs: Math.round(1_000 * Number(seconds)),

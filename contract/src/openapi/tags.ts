@@ -27,7 +27,7 @@ export const tags = [
   {
     name: 'Faults and tests',
     description: 'Break a running cluster, and check that it still works.',
-    resources: ['faults', 'warnings', 'start', 'verdict', 'run', 'workload', 'tests'],
+    resources: ['faults', 'warnings', 'start', 'verdict', 'run', 'workload', 'known-secrets', 'tests'],
   },
   {
     name: 'Monitoring',

@@ -28,6 +28,7 @@ const adminReads = [
   'hasPack',
   'listBlocked',
   'listDownloadFiles',
+  'listKnownSecrets',
   'listTokens',
 ];
 const all = Object.entries(endpoints) as [EndpointName, Endpoint][];

@@ -69,3 +69,54 @@ it('lets two clusters share a secret, unless it is one node’s own', async () =
   await expect(apply('ants', { key: 'alias:keys/db-2' })).rejects.toThrow('db-2 of the cluster bees');
   await apply('ants', { key: 'token' });
 });
+
+it('hides passwords from an admin too, unless the call asks for the exact text', async () => {
+  const { world, admin } = await openWorld();
+  const env = { PASSWORD: 'plum', MODE: 'gossipsub' };
+  const db = { command: 'db plum', count: 1, secrets: perNode, env };
+  await admin.applySpec({ params, body: { groups: { db } } });
+  const agent = await world.agent('db-1');
+  await agent.serve();
+  const words = 'gossipsub plum value of keys/db-1';
+  const event = {
+    kind: 'program-event',
+    data: { message: words },
+    sequence: 1,
+    lamport: 1,
+  } as const;
+  await agent.report('serving', { tags: { words }, events: [event] });
+  const messageFor = async (token: string, isVerbatim: boolean) => {
+    const events = await world.client(token).listEvents({ params, isVerbatim });
+    return events.find((each) => each.kind === 'program-event')!.data.message;
+  };
+  expect(await messageFor(ADMIN_TOKEN, false)).toBe('gossipsub [env PASSWORD] [secret key]');
+  expect(await messageFor(ADMIN_TOKEN, true)).toBe(words);
+  expect(await messageFor(VIEWER_TOKEN, true)).toBe('[env MODE] [env PASSWORD] [secret key]');
+  expect(await admin.getCluster({ params })).toMatchObject({
+    spec: { groups: { db } },
+    nodes: [{ tags: { words } }],
+  });
+});
+
+it('tells a run the secrets of its own cluster whenever they change, and audits that', async () => {
+  const { world, values, admin, apply } = await openWorld();
+  await apply('bees', perNode, 1);
+  await admin.applySpec({
+    params: { cluster: 'wasps' },
+    body: { groups: { app: { command: 'app', secrets: { key: 'token' } } } },
+  });
+  const secretsOf = (...texts: string[]) =>
+    texts.map((text) => ({ kind: 'secret', name: 'key', value: btoa(text) }));
+  const { version, secrets } = await admin.listKnownSecrets({ params });
+  expect(secrets).toEqual(secretsOf('value of keys/db-1'));
+  const again = () => admin.listKnownSecrets({ params, query: { version } });
+  expect(await again()).toEqual({ version, secrets: [] });
+  await (await world.agent('db-1')).serve();
+  values.set('keys/db-1', 'rotated');
+  await admin.redeployNode({ params: { ...params, slot: 'db-1' } });
+  expect((await again()).secrets).toEqual(secretsOf('value of keys/db-1', 'rotated'));
+  await world.restart();
+  expect((await again()).secrets).toEqual(secretsOf('rotated'));
+  const entries = await admin.listAudit({});
+  expect(entries.filter(({ action }) => action === 'listKnownSecrets')).toHaveLength(3);
+});

@@ -106,6 +106,12 @@ export class Secrets {
     await mapLimit(unread, READS_AT_ONCE, (use) => this.#read(use).catch(() => undefined));
   }
 
+  /** Each value that the secrets of a cluster's nodes have had since the start. */
+  valuesIn(state: ClusterState): KnownSecret[] {
+    const keys = new Set(usesInCluster(state).map(keyOf));
+    return [...keys].flatMap((key) => this.#values.get(key) ?? []);
+  }
+
   /** The values in base64, by the names of their files. */
   async filesOf(
     template: NodeTemplate,

@@ -1,7 +1,9 @@
-/** Hides secrets in all answers to viewers and operators, so that no handler has to remember it. */
+/** Hides secrets in all answers to people, so that no handler has to remember it. */
 import { type EndpointName, endpoints, isTokenRole, StudyRefusal } from '@skep/contract';
+import { VERBATIM_HEADER } from '@skep/contract/api/client';
 import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
 import { type KnownSecrets, mapTexts } from '@skep/contract/cluster/known-secrets';
+import type * as z from 'zod';
 import { ProblemError } from '../decisions/problem-error.ts';
 import { inChunks } from '../page/pages.ts';
 import type { Call, Handlers } from './handler-types.ts';
@@ -12,9 +14,9 @@ type Handler = (call: Call) => Promise<unknown>;
 
 /**
  * These answers quote no program and no URL. The first two must not wait for a store of secrets. The audit record repeats what an
- * operator has sent, so hiding a value there would confirm a guess.
+ * operator has sent, so hiding a value there would confirm a guess. The last one is the list itself.
  */
-const withoutQuotes: readonly EndpointName[] = ['getMetrics', 'getSession', 'listAudit'];
+const withoutQuotes: readonly EndpointName[] = ['getMetrics', 'getSession', 'listAudit', 'listKnownSecrets'];
 /** Clients rely on states, ids and names. Those must stay, even if a group has the same name as its database's user. */
 const namePattern = /^[\w.@:/-]*$/;
 /** The parts of Prometheus's format that can change without breaking it: help texts and the values of labels. */
@@ -25,68 +27,83 @@ const variantInFolder = /(?<=\bruns\/\d+-)[\w.-]{1,61}(?=-seed-)/g;
 
 const hideInText = (known: KnownSecrets, text: string) => hideUrlSecrets(known.hide(text));
 
-function hideInData<T>(known: KnownSecrets, data: T): T {
-  return mapTexts(data, (text, isQuote) => {
-    const isName = !isQuote && !text.includes('://') && namePattern.test(text);
-    return isName ? text : hideInText(known, text);
-  });
+/** How to hide secrets from one role. */
+interface Mask {
+  data<T>(data: T, schema?: z.ZodType): T;
+  /** For an answer that is neither JSON nor an event stream. */
+  file(response: Response): Response | Promise<Response>;
 }
 
+const viewerMask = (known: KnownSecrets): Mask => ({
+  data(data, schema) {
+    const hide = (text: string, isQuote: boolean) => {
+      const isName = !isQuote && !text.includes('://') && namePattern.test(text);
+      return isName ? text : hideInText(known, text);
+    };
+    return mapTexts(data, hide, { schema });
+  },
+  async file(response) {
+    const text = await response.text();
+    // Alerts select by labels, such as the name of a database. Hiding every value of `env` would silence them.
+    const hidden =
+      response.headers.get('content-type') === METRICS_CONTENT_TYPE
+        ? text.replace(metricsTexts, (part) => hideUrlSecrets(known.hide(part, 'passwords')))
+        : hideInText(known, text).replace(variantInFolder, 'variant');
+    return new Response(inChunks(new TextEncoder().encode(hidden)), response);
+  },
+});
+
+/**
+ * An admin may read everything, but the failure of a program often goes into the log of a CI job. Specs, metrics and tags
+ * stay complete, because clients compute with them. So do logs, copies and `skep exec`, whose content the admin has asked for.
+ */
+const adminMask = (known: KnownSecrets): Mask => ({
+  data: (data, schema) =>
+    known.hideIn(data, { scope: 'passwords', except: ['spec', 'metrics', 'tags'], schema }),
+  file: (response) => response,
+});
+
 /** Each chunk of an event stream has whole events. */
-function hideInEvents(collector: SecretCollector): TransformStream<Uint8Array, Uint8Array> {
-  return new TransformStream({
+function hideInEvents(collector: SecretCollector, mask: Mask, response: Response): Response {
+  const hiding = new TransformStream<Uint8Array, Uint8Array>({
     transform(chunk, controller) {
       collector.learnEnv();
       const text = new TextDecoder()
         .decode(chunk)
-        .replace(/(?<=(?:^|\n)data: )[^\n]+/g, (json) =>
-          JSON.stringify(hideInData(collector.known, JSON.parse(json))),
-        );
+        .replace(/(?<=(?:^|\n)data: )[^\n]+/g, (json) => JSON.stringify(mask.data(JSON.parse(json))));
       controller.enqueue(new TextEncoder().encode(text));
     },
   });
+  return new Response(response.body!.pipeThrough(hiding), response);
 }
 
-async function hideInResponse(collector: SecretCollector, response: Response): Promise<Response> {
-  const { known } = collector;
-  const type = response.headers.get('content-type');
-  if (type === 'text/event-stream')
-    return new Response(response.body!.pipeThrough(hideInEvents(collector)), response);
-  const text = await response.text();
-  // Alerts select by labels, such as the name of a database. Hiding every value of `env` would silence them.
-  const hidden =
-    type === METRICS_CONTENT_TYPE
-      ? text.replace(metricsTexts, (part) => hideUrlSecrets(known.hide(part, 'passwords')))
-      : hideInText(known, text).replace(variantInFolder, 'variant');
-  return new Response(inChunks(new TextEncoder().encode(hidden)), response);
-}
-
-function hideInError(known: KnownSecrets, error: unknown): unknown {
+function hideInError(mask: Mask, error: unknown): unknown {
   const refusal =
     error instanceof StudyRefusal ? error.problem : error instanceof ProblemError && error.refusal;
   // These errors repeat the request. Hiding a value there would confirm the caller's guess.
   if (!refusal || /not-found|bad-request/.test(refusal.code)) return error;
-  return new ProblemError(hideInData(known, refusal), error instanceof ProblemError ? error : {});
+  return new ProblemError(mask.data(refusal), error instanceof ProblemError ? error : {});
 }
 
 export function hideSecrets(handlers: Handlers, collector: SecretCollector): Handlers {
-  const { known } = collector;
-  async function answerWithoutSecrets(handler: Handler, call: Call): Promise<unknown> {
+  const masks = { admin: adminMask(collector.known), viewer: viewerMask(collector.known) };
+  const guard = (name: EndpointName, handler: Handler) => async (call: Call) => {
+    // The call may replace a spec, whose values remain in logs and events.
+    collector.learnEnv();
+    if (call.isAdmin && call.request.headers.has(VERBATIM_HEADER)) return handler(call);
+    const mask = call.isAdmin ? masks.admin : masks.viewer;
     await collector.learnSecrets();
     const answer = await handler(call)
       .finally(() => collector.learnEnv())
-      .catch((error) => Promise.reject(hideInError(known, error)));
-    return answer instanceof Response ? hideInResponse(collector, answer) : hideInData(known, answer);
-  }
-  const guard = (handler: Handler) => (call: Call) => {
-    if (!call.isAdmin) return answerWithoutSecrets(handler, call);
-    // An admin's call may replace a spec, whose values remain in logs and events.
-    collector.learnEnv();
-    return handler(call);
+      .catch((error) => Promise.reject(hideInError(mask, error)));
+    const { response } = endpoints[name];
+    if (response === 'text/event-stream') return hideInEvents(collector, mask, answer as Response);
+    if (answer instanceof Response) return mask.file(answer);
+    return typeof response === 'string' ? answer : mask.data(answer, response);
   };
   const entries = Object.entries(handlers) as [EndpointName, Handler][];
   const isGuarded = (name: EndpointName) =>
     isTokenRole(endpoints[name].access) && !withoutQuotes.includes(name);
-  const guarded = entries.map(([name, handler]) => [name, isGuarded(name) ? guard(handler) : handler]);
+  const guarded = entries.map(([name, handler]) => [name, isGuarded(name) ? guard(name, handler) : handler]);
   return Object.fromEntries(guarded);
 }

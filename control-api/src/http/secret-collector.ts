@@ -1,7 +1,8 @@
 /** Collects the values of `env` and `secrets` that the control API has seen since its start. They stay in memory. */
-import type { NewStudy } from '@skep/contract';
+import type { KnownSecret, NewStudy } from '@skep/contract';
 import { envIn, KnownSecrets } from '@skep/contract/cluster/known-secrets';
 import { readYaml, YamlError } from '@skep/contract/yaml/read-yaml';
+import { toHex } from '@skep/host/bytes';
 import { type ClusterState, storedSpecs } from '../decisions/decision.ts';
 import { templateOf } from '../decisions/groups.ts';
 import type { MachineRow, SlotRow } from '../decisions/rows.ts';
@@ -38,12 +39,19 @@ export function mayQuoteUnknownSecrets(
 export class SecretCollector {
   readonly known = new KnownSecrets();
   readonly #components: Components;
+  readonly #key: Uint8Array;
   readonly #seen = new WeakSet<object>();
+  /** Saves hashing each value again for each call of a run. */
+  readonly #hashes = new WeakMap<KnownSecret, string>();
   #reading: { done: Promise<void>; atMs: number } | undefined;
 
-  constructor(components: Components) {
+  constructor(components: Components, key: Uint8Array) {
+    this.#key = key;
     this.#components = components;
-    components.secrets.onRead((secret) => this.known.add(secret));
+    components.secrets.onRead((secret) => {
+      this.known.add(secret);
+      this.#hashes.set(secret, this.#hash(secret.value));
+    });
   }
 
   /** Adds the `env` of new specs and studies. It is cheap if there are none. */
@@ -60,6 +68,19 @@ export class SecretCollector {
     if (this.#reading === undefined || atMs - this.#reading.atMs > READ_MS)
       this.#reading = { done: secrets.readUnread(), atMs };
     return this.#reading.done;
+  }
+
+  /** The part of the list that belongs to one cluster. `version` changes with it. */
+  ofCluster(state: ClusterState): { version: string; secrets: KnownSecret[] } {
+    const secrets = [...envIn(storedSpecs(state)), ...this.#components.secrets.valuesIn(state)];
+    const version = this.#hash(JSON.stringify(secrets.map((each) => this.#hashes.get(each) ?? each)));
+    return { version, secrets };
+  }
+
+  /** A version appears in URLs. Without the key, it does not help to guess a password. */
+  #hash(text: string): string {
+    const message = new TextEncoder().encode(`known secrets\n${text}`);
+    return toHex(this.#components.host.compute.hmacSha256(this.#key, message));
   }
 
   #learn(source: object, fields: () => unknown): void {

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -48,4 +48,25 @@ it.each([
   ['has not begun', { measure: () => Promise.reject(new Error('killed')) }],
 ])('an interrupted run that %s leaves nothing', async (_, task) => {
   expect(readdirSync(join((await interrupt(task)).path, 'runs'))).toEqual([]);
+});
+
+it('a bundle has no secret of the cluster, and keeps the times of its logs', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'skep-perform-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const folder = StudyFolder.open(join(root, 'study'), study);
+  const { path } = await performRun({
+    study,
+    run,
+    bundle: folder.begin(run),
+    async measure(listener) {
+      listener.secrets!.add({ kind: 'secret', name: 'pin', value: btoa('4711\n') });
+      listener.secrets!.add({ kind: 'env', name: 'MODE', value: 'gossipsub' });
+      listener.onLog('peer-1', '4711.000 gossipsub refuses 4711\n');
+      return inconclusiveRecord(study, run, 'gossipsub refuses 4711');
+    },
+  });
+  expect(readFileSync(join(path!, 'logs/peer-1.log'), 'utf8')).toBe(
+    '4711.000 gossipsub refuses [secret pin]\n',
+  );
+  expect(folder.savedRecordOf(run)!.problem).toBe('[env MODE] refuses [secret pin]');
 });

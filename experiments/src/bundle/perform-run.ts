@@ -1,10 +1,20 @@
 /** Every run that leaves a bundle passes through here: single runs, studies, hunts and the control API's queue. */
 
-import { type RunEvent, type RunRecord, runnerAbilities, type ScenarioPlan } from '@skep/contract';
+import {
+  codeUsersOf,
+  RunEvent,
+  RunRecord,
+  RunSample,
+  runnerAbilities,
+  type ScenarioPlan,
+} from '@skep/contract';
+import type { KnownSecrets } from '@skep/contract/cluster/known-secrets';
+import { mapLogTexts } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import { type GeneratedContentOptions, generatedContent } from '../cluster/generated-content.ts';
 import { enterCluster } from '../cluster/lasting-cluster.ts';
+import { followingSecrets, verbatimClient } from '../cluster/verbatim-client.ts';
 import { type PlannedRun, type StudyPlan, studyWarnings } from '../plan/plan.ts';
 import { secretsOfPlan } from '../plan/plan-secrets.ts';
 import type { Collector } from '../record/monitor.ts';
@@ -21,6 +31,8 @@ import { LoadMeter } from './load-meter.ts';
 
 export interface RunListener extends Required<Collector> {
   onProgress(progress: Partial<ExperimentProgress>, virtualMs?: number): void;
+  /** The values that the results hide. A run adds those of its cluster, before it passes on any data that can contain them. */
+  readonly secrets?: KnownSecrets;
   onTrace?(entry: object): void;
   /** Shows an event of a remote run at once. `onEvent` gets all events when that run has ended. `index` counts from 0. */
   readonly onLiveEvent?: ((event: RunEvent, index: number) => void) | undefined;
@@ -60,10 +72,10 @@ const interruption = {
  */
 export async function performRun(task: RunTask): Promise<SavedRun> {
   const { study, run, bundle, signal, watcher, keeps = () => true } = task;
-  // Every report and summary is made from the record, the events and the samples. Only the logs stay as they were printed.
-  const env = secretsOfPlan(run.variant.plan, run.variant.name);
+  // Every report, summary and finding is made from the data that passes here, after the run has judged it.
+  const known = secretsOfPlan(run.variant.plan, run.variant.name);
   const save = (measured: RunRecord): SavedRun => {
-    const record = env.hideIn(completed(measured, task));
+    const record = known.hideIn(completed(measured, task), { schema: RunRecord });
     return keeps(record) ? bundle.finish(record) : { record };
   };
   let partial: RunRecord | undefined;
@@ -71,8 +83,9 @@ export async function performRun(task: RunTask): Promise<SavedRun> {
   const listener: RunListener = {
     onProgress() {},
     ...watcher,
+    secrets: known,
     onEvent(original) {
-      const event = env.hideIn(original);
+      const event = known.hideIn(original, { schema: RunEvent });
       events.saved += 1;
       bundle.event(event);
       if (events.saved > events.shown) watcher?.onEvent?.(event);
@@ -81,18 +94,20 @@ export async function performRun(task: RunTask): Promise<SavedRun> {
       watcher?.onEvent &&
       ((event, index) => {
         events.shown = index + 1;
-        watcher.onEvent!(env.hideIn(event));
+        watcher.onEvent!(known.hideIn(event));
       }),
-    onSample(sample) {
-      bundle.sample(env.hideIn(sample));
+    onSample(original) {
+      const sample = known.hideIn(original, { schema: RunSample });
+      bundle.sample(sample);
       watcher?.onSample?.(sample);
     },
-    onLog(slot, text) {
+    onLog(slot, original) {
+      const text = mapLogTexts(original, (line) => known.hide(line, 'passwords'));
       bundle.log(slot, text);
       watcher?.onLog?.(slot, text);
     },
     onTable: (name, text) => bundle.table(name, text),
-    onHistory: (history) => bundle.history(env.hideIn(history)),
+    onHistory: (history) => bundle.history(known.hideIn(history)),
     onInterrupt(record) {
       partial = record;
     },
@@ -127,16 +142,26 @@ function completed(record: RunRecord, { study, file, isShared }: RunTask): RunRe
   };
 }
 
+interface ClusterRunParts extends Pick<ExperimentComponents, 'api'> {
+  readonly host: Host;
+  readonly listener: ExperimentListener & Pick<RunListener, 'secrets'>;
+}
+
 /**
  * Runs a scenario on the real machines of a control API. If they share this computer, the record has its load.
  * See `runExperiment` and `generatedContent`. After a run on a lasting cluster, the caller must call `endRun`.
  */
 export async function runOnCluster(
   plan: ScenarioPlan,
-  { host, api: client, listener }: Pick<ExperimentComponents, 'api' | 'listener'> & { readonly host: Host },
+  { host, api: given, listener }: ClusterRunParts,
   options: ExperimentOptions & GeneratedContentOptions,
 ): Promise<RunRecord> {
   const { cluster, seed } = options;
+  const { secrets } = listener;
+  // Without `secrets` and a lasting cluster, the plan itself has all values.
+  const needsList = plan.target !== undefined || codeUsersOf(plan).some((group) => group.secrets);
+  const verbatim = verbatimClient(given);
+  const client = needsList && secrets ? followingSecrets(verbatim, secrets) : verbatim;
   const entered =
     plan.target && (await enterCluster(client, { cluster, limitMs: plan.limitMs, random: host.random }));
   const api = entered?.api ?? client;
@@ -151,7 +176,9 @@ export async function runOnCluster(
     ...listener,
     onProgress(progress) {
       meter?.update(progress.phase);
-      listener.onProgress(progress);
+      // The obstacle can quote a ready command.
+      const { obstacle } = progress;
+      listener.onProgress(obstacle && secrets ? { ...progress, obstacle: secrets.hide(obstacle) } : progress);
     },
     onInterrupt: (record) => listener.onInterrupt?.(withLoad(record)),
   };

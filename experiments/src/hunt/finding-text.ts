@@ -22,7 +22,7 @@ import {
   type TimedFault,
   timedEntries,
 } from '../plan/hunt/targets.ts';
-import { ENV_NOTE, hasEnv, jsonWithoutEnv, secretsOfPlan } from '../plan/plan-secrets.ts';
+import { hasSecrets, jsonWithoutEnv, SECRETS_NOTE, secretsOfPlan } from '../plan/plan-secrets.ts';
 import { shellCommand } from '../plan/shell-command.ts';
 import { type Finding, repeats } from './hunt.ts';
 import { courseInWords, firstStageInWords, listed } from './symptoms.ts';
@@ -354,7 +354,7 @@ export function findingReport(finding: Finding, facts: ReportFacts): string {
     `# ${targets.plan.name}: ${failure}${kinds.length > 0 ? `, after ${listed(kinds)}` : ''}`,
     findingInWords(finding, targets),
     '## Set-up',
-    ...(hasEnv(targets.plan) ? [ENV_NOTE] : []),
+    ...(hasSecrets(targets.plan) ? [SECRETS_NOTE] : []),
     ...setUpOf(targets.plan, scripts.values()),
     '## Steps',
     stepsOf(finding, targets),

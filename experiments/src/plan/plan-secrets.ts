@@ -1,22 +1,19 @@
-/** A group's `env` often holds passwords. Results that are written to be shared must not have its values. */
-import { codeUsersOf, type KnownSecret } from '@skep/contract';
+/** Results that are written to be shared must not have the values of `secrets`, or those of `env`, which often holds passwords. */
+import { codeUsersOf } from '@skep/contract';
 import { envIn, KnownSecrets, placeholderOf } from '@skep/contract/cluster/known-secrets';
 
 type Versions = Parameters<typeof codeUsersOf>[0];
 
-export const ENV_NOTE =
-  'This report leaves out the values of env. The saved scenario, the logs and the data of the nodes may have them, so keep those private.';
+export const SECRETS_NOTE =
+  'This report leaves out the values of env and secrets. The saved scenario, the logs and the data of the nodes may have them, so keep those private.';
 
-export const hasEnv = (plan: Versions): boolean => envIn(codeUsersOf(plan)).length > 0;
-
-/** Whether a value is part of the `variant`'s name, as in `MODE=gossipsub`. The user has chosen that label, so it stays. */
-const isLabel = ({ name, value }: KnownSecret, variant: string): boolean =>
-  `${variant},`.includes(`${name}=${value},`);
+export const hasSecrets = (plan: Versions): boolean =>
+  codeUsersOf(plan).some(({ env, secrets }) => Object.keys({ ...env, ...secrets }).length > 0);
 
 /** The `env` of all versions of a scenario. Only the control API knows the values of `secrets`. */
 export function secretsOfPlan(plan: Versions, variant = ''): KnownSecrets {
-  const known = new KnownSecrets();
-  for (const secret of envIn(codeUsersOf(plan))) if (!isLabel(secret, variant)) known.add(secret);
+  const known = new KnownSecrets(variant);
+  for (const secret of envIn(codeUsersOf(plan))) known.add(secret);
   return known;
 }
 

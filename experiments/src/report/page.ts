@@ -3,7 +3,7 @@ import { failuresOf } from '@skep/contract/events/node-rows';
 import { firstLineOf } from '@skep/contract/words';
 import { type ComponentChild, h } from 'preact';
 import { renderToString } from 'preact-render-to-string';
-import { ENV_NOTE, hasEnv } from '../plan/plan-secrets.ts';
+import { hasSecrets, SECRETS_NOTE } from '../plan/plan-secrets.ts';
 import { analyse } from '../statistics/analyse.ts';
 import { describeFault, faultsBeforeFailure } from '../statistics/first-failure.ts';
 import { formatValue } from '../statistics/format.ts';
@@ -188,7 +188,7 @@ function Facts({ results, summary }: ReportProps): ComponentChild {
           'This uses the saved copy of your scenario. Put it beside your program first, because its paths are relative.',
         ),
       h('pre', null, command),
-      results.variants.some(({ plan }) => hasEnv(plan)) && h('p', { class: 'note' }, ENV_NOTE),
+      results.variants.some(({ plan }) => hasSecrets(plan)) && h('p', { class: 'note' }, SECRETS_NOTE),
     ),
   );
 }
