@@ -101,7 +101,9 @@ it.each(['stops', 'starts'])(
     const before = await inspect(runner.skepOld);
     const old = record('control-api');
     const { child, finished } = startCli(['upgrade'], state);
-    const hasNewOwner = () => record('control-api/owner').pid !== old.pid;
+    // The file is empty for a moment, so this does not parse it.
+    const hasNewOwner = () =>
+      !readFileSync(join(state, 'control-api/owner.json'), 'utf8').includes(`:${old.pid},`);
     await vi.waitUntil(moment === 'stops' ? () => !isAlive(old) : hasNewOwner, {
       timeout: 60_000,
       interval: 2,
@@ -146,6 +148,22 @@ it('each release changes the members of etcd, with the agents of both', async ()
   expect([await voters(), await inspect(skepOld)]).toEqual(['3\n', before]);
 });
 
+it('`skep run --keep` works with the previous release, unless it would have to hide secrets there', async () => {
+  const { skep, skepOld, folder, writeSpec } = newState();
+  const scenario = join(folder, 'kept.yaml');
+  function runWith(fields: object) {
+    const app = { command: 'exec sleep 1d', ...fields };
+    writeFileSync(scenario, JSON.stringify({ name: 'kept', for: '1s', cluster: { groups: { app } } }));
+    return skep('run', scenario, '--keep', '--runner', 'process', '--out', join(folder, 'runs'));
+  }
+  expectSuccess(await skepOld('up', writeSpec()));
+  expectSuccess(await runWith({}));
+  writeFileSync(join(folder, 'key'), 'from-the-file');
+  const { code, stdout, stderr } = await runWith({ secrets: { key: 'key' } });
+  expect([code === 0, stdout + stderr]).toEqual([false, expect.stringContaining('run `skep upgrade`')]);
+  expectSuccess(await skep('down', '-c', /run-\w+/.exec(stderr)![0]));
+});
+
 it('`skep up` upgrades first, and Skep’s own nodes follow in turn', async () => {
   const { skep, skepOld, status, writeSpec, starts, record } = newState();
   const spec = writeSpec({}, { bootstrap: 3, peers: 1 });
@@ -153,7 +171,7 @@ it('`skep up` upgrades first, and Skep’s own nodes follow in turn', async () =
   const before = await starts();
   const { url } = record('control-api');
   expect(expectSuccess(await skep('up', spec, '--dry-run'))).toMatch(
-    new RegExp(`control API +from ${PREVIOUS_VERSION}\n +to +${version}`),
+    new RegExp(`control API +from ${PREVIOUS_VERSION}.*\n +to +${version}`),
   );
   expect((await status()).version).toBe(PREVIOUS_VERSION);
   expect(expectSuccess(await skep('up', spec))).toMatch(

@@ -23,6 +23,17 @@ it.each([
   ['postgres://ada:plum@db/production', 'postgres is in production', 'postgres is in production'],
   ['{"address":"a1b2c3d4"}', '{"address":"a9"}', '{"address":"a9"}'],
   ['secret', 'a secret', 'a [secret key]'],
+  [
+    'port 6379\nrequirepass Tr0ub4dor3xy\n',
+    'on port 6379 with Tr0ub4dor3xy',
+    'on [secret key] with [secret key]',
+  ],
+  ['requirepass "plum and pear"', 'pw=plum and pear', 'pw=[secret key]'],
+  ["USER=ada\nDB_PASSWORD='plum'\n", 'ada: plum', 'ada: [secret key]'],
+  ['{"user": "ada", "token":"plum"}', 'ada: plum', 'ada: [secret key]'],
+  ['postgres://ada:plum@db/production', 'ada: plum', 'ada: [secret key]'],
+  ['auth: true', 'that is true', 'that is true'],
+  ['seed 0123456789abcdef0123', 'it is 0123456789abcdef0123', 'it is [secret key]'],
 ])('hides the secret %j in %j', (content, text, hidden) => {
   const known = listOf([content]);
   expect([known.hide(text), known.hide(hidden)]).toEqual([hidden, hidden]);

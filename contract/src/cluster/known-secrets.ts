@@ -7,8 +7,16 @@ const MIN_LENGTH = 8;
 const MIN_SECRET_LENGTH = 4;
 /** A part of a password that has this length is no ordinary word, wherever it was cut. */
 const LONG_PART = 16;
-const urlWithPassword = /:\/\/[^/@:\s]*:[^/@\s]+@/;
-const secretName = /(pass|password|passwd|passphrase|pwd?|secret|token|key|auth|credentials?|pin)$/i;
+const urlWithPassword = /:\/\/[^/@:\s]*:([^/@\s]+)@/;
+const SECRET_WORD = '(?:pass|password|passwd|passphrase|pwd?|secret|token|key|auth|credentials?|pin)';
+const secretName = new RegExp(`${SECRET_WORD}$`, 'i');
+/** A password in a file of settings, as in `requirepass X`, `DB_PASSWORD='X'` or `"token": "X"`, or in a URL. */
+const passwordInFile = new RegExp(
+  `${SECRET_WORD}["']?[ \\t=:]+(?:"([^"\\n]+)"|'([^'\\n]+)'|(\\S+))|${urlWithPassword.source}`,
+  'gi',
+);
+/** A setting such as `auth true` has no password. */
+const switchValue = /^(true|false|none|null)\W*$/i;
 /** The node replaces the variables in a value, and a log splits its lines. So only the parts between them can be found. */
 const separator = /\$\{\w+\}|\$[A-Z_][A-Z0-9_]*|\r?\n/;
 
@@ -64,7 +72,7 @@ function keyAt(text: string, at: number): number {
   return key;
 }
 
-/** The texts to look for: the whole value and its longer lines, in all spellings. */
+/** The texts to look for: the whole value, its longer lines and the passwords in them, in all spellings. */
 function textsOf({ kind, name, value }: KnownSecret): string[] {
   if (kind === 'env')
     return [value, ...value.split(separator)]
@@ -73,7 +81,12 @@ function textsOf({ kind, name, value }: KnownSecret): string[] {
   const text = new TextDecoder().decode(fromBase64(value)).trim();
   if (text.length < MIN_SECRET_LENGTH) return [];
   const lines = text.split('\n').map((line) => line.trim());
-  const parts = [text, ...lines.filter((line) => line.length >= MIN_LENGTH)];
+  const passwords = Array.from(text.matchAll(passwordInFile), (match) => match.slice(1).join(''));
+  const parts = [
+    text,
+    ...lines.filter((line) => line.length >= MIN_LENGTH),
+    ...passwords.filter((password) => password.length >= MIN_SECRET_LENGTH && !switchValue.test(password)),
+  ];
   return [...parts.flatMap(spellingsOf), withoutPadding(value)];
 }
 
@@ -166,7 +179,9 @@ function rangeAt(
   if (!entry.isPassword || entry.text === entry.placeholder || to - from < MIN_LENGTH) return undefined;
   // A short part is more likely an ordinary text, unless it stops in the middle of one of the password's words.
   const isCutAt = (edge: number) => isInsideWord(entry.text, edge) && !isInsideWord(text, start + edge);
-  return to - from >= LONG_PART || isCutAt(from) || isCutAt(to) ? range : undefined;
+  if (to - from < LONG_PART && !isCutAt(from) && !isCutAt(to)) return undefined;
+  // The space before the last word of a line often matches by chance.
+  return entry.text[from] === ' ' ? [start + from + 1, start + to] : range;
 }
 
 /** Whether a word goes on across this place. The last character of an escape, such as `%2F` or `\n`, belongs to no word. */

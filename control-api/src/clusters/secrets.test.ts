@@ -70,8 +70,8 @@ it('lets two clusters share a secret, unless it is one node’s own', async () =
   await apply('ants', { key: 'token' });
 });
 
-it('hides passwords from an admin too, unless the call asks for the exact text', async () => {
-  const { world, admin } = await openWorld();
+it('hides passwords from an admin too, also after a rotation and a restart', async () => {
+  const { world, values, admin } = await openWorld();
   const env = { PASSWORD: 'plum', MODE: 'gossipsub' };
   const db = { command: 'db plum', count: 1, secrets: perNode, env };
   await admin.applySpec({ params, body: { groups: { db } } });
@@ -90,12 +90,32 @@ it('hides passwords from an admin too, unless the call asks for the exact text',
     return events.find((each) => each.kind === 'program-event')!.data.message;
   };
   expect(await messageFor(ADMIN_TOKEN, false)).toBe('gossipsub [env PASSWORD] [secret key]');
-  expect(await messageFor(ADMIN_TOKEN, true)).toBe(words);
   expect(await messageFor(VIEWER_TOKEN, true)).toBe('[env MODE] [env PASSWORD] [secret key]');
   expect(await admin.getCluster({ params })).toMatchObject({
     spec: { groups: { db } },
     nodes: [{ tags: { words } }],
   });
+
+  Object.assign(world.launcher, { logs: async () => words });
+  const logOf = async (isVerbatim: boolean) =>
+    (await admin.nodeLogs({ params: { ...params, slot: 'db-1' }, isVerbatim })).text();
+  expect([await logOf(false), await logOf(true)]).toEqual(['gossipsub [env PASSWORD] [secret key]', words]);
+
+  values.set('keys/db-1', 'rotated');
+  await world.restart();
+  expect(await messageFor(VIEWER_TOKEN, false)).toBe('[env MODE] [env PASSWORD] [secret key]');
+});
+
+it('keeps the exact events of a run, which judges them', async () => {
+  const { world, admin } = await openWorld();
+  const groups = { db: { command: 'db', secrets: { key: 'token' } } };
+  await admin.createCluster({ query: { owner: 'run' }, body: { name: 'bees', groups } });
+  const agent = await world.agent('db-1');
+  await agent.serve();
+  const data = { message: 'value of token' };
+  await agent.report('serving', { events: [{ kind: 'program-event', data, sequence: 1, lamport: 1 }] });
+  const events = await admin.listEvents({ params, isVerbatim: true });
+  expect(events.find(({ kind }) => kind === 'program-event')).toMatchObject({ data });
 });
 
 it('tells a run the secrets of its own cluster whenever they change, and audits that', async () => {

@@ -1,10 +1,19 @@
 /** Hides secrets in all answers to people, so that no handler has to remember it. */
-import { type EndpointName, endpoints, isTokenRole, StudyRefusal } from '@skep/contract';
+import {
+  type EndpointName,
+  endpoints,
+  isTokenRole,
+  Report,
+  rulesOf,
+  runsProgram,
+  StudyRefusal,
+} from '@skep/contract';
 import { VERBATIM_HEADER } from '@skep/contract/api/client';
 import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
 import { type KnownSecrets, mapTexts } from '@skep/contract/cluster/known-secrets';
 import type * as z from 'zod';
 import { ProblemError } from '../decisions/problem-error.ts';
+import type { AboutRow } from '../decisions/rows.ts';
 import { inChunks } from '../page/pages.ts';
 import type { Call, Handlers } from './handler-types.ts';
 import type { SecretCollector } from './secret-collector.ts';
@@ -31,7 +40,7 @@ const hideInText = (known: KnownSecrets, text: string) => hideUrlSecrets(known.h
 interface Mask {
   data<T>(data: T, schema?: z.ZodType): T;
   /** For an answer that is neither JSON nor an event stream. */
-  file(response: Response): Response | Promise<Response>;
+  file(response: Response, endpoint: EndpointName): Promise<Response>;
 }
 
 const viewerMask = (known: KnownSecrets): Mask => ({
@@ -55,13 +64,34 @@ const viewerMask = (known: KnownSecrets): Mask => ({
 
 /**
  * An admin may read everything, but the failure of a program often goes into the log of a CI job. Specs, metrics and tags
- * stay complete, because clients compute with them. So do logs, copies and `skep exec`, whose content the admin has asked for.
+ * stay complete, because clients compute with them. So do files, copies and `skep exec`, whose content the admin has asked for.
  */
 const adminMask = (known: KnownSecrets): Mask => ({
   data: (data, schema) =>
     known.hideIn(data, { scope: 'passwords', except: ['spec', 'metrics', 'tags'], schema }),
-  file: (response) => response,
+  async file(response, endpoint) {
+    if (endpoint !== 'nodeLogs') return response;
+    return new Response(known.hide(await response.text(), 'passwords'), response);
+  },
 });
+
+/**
+ * Keeps passwords out of the events and the rows of a lasting cluster. A later control API could not hide them, because it
+ * does not know the earlier values of a secret. A run must judge the exact text, so its reports stay as they are.
+ */
+export async function hideInReport(
+  collector: SecretCollector,
+  about: AboutRow,
+  report: Report,
+): Promise<Report> {
+  if (!rulesOf(about).raisesAlarms || about.runKey !== undefined || !runsProgram(report.machine.slot))
+    return report;
+  if (report.events.length > 0) {
+    collector.learnEnv();
+    await collector.learnSecrets();
+  }
+  return collector.known.hideIn(report, { scope: 'passwords', except: ['metrics', 'tags'], schema: Report });
+}
 
 /** Each chunk of an event stream has whole events. */
 function hideInEvents(collector: SecretCollector, mask: Mask, response: Response): Response {
@@ -98,7 +128,7 @@ export function hideSecrets(handlers: Handlers, collector: SecretCollector): Han
       .catch((error) => Promise.reject(hideInError(mask, error)));
     const { response } = endpoints[name];
     if (response === 'text/event-stream') return hideInEvents(collector, mask, answer as Response);
-    if (answer instanceof Response) return mask.file(answer);
+    if (answer instanceof Response) return mask.file(answer, name);
     return typeof response === 'string' ? answer : mask.data(answer, response);
   };
   const entries = Object.entries(handlers) as [EndpointName, Handler][];
