@@ -258,7 +258,7 @@ it.each(['viewer', 'operator'] as const)(
 
 it('does not begin the tail of a log inside a value', async () => {
   const node = { ...params, slot: 'app-1' };
-  const log = await (await clientOf(server).nodeLogs({ params: node })).text();
+  const log = await (await clientOf(server).nodeLogs({ params: node, isVerbatim: true })).text();
   const tailBytes = Buffer.byteLength(log.slice(log.lastIndexOf(planted('secret')) + 1));
   const viewer = clientOf(server, await tokenOf(server, 'viewer'));
   const tail = await (await viewer.nodeLogs({ params: node, query: { tailBytes } })).text();
@@ -296,7 +296,9 @@ it('hides secrets that the nodes have fetched before the control API has restart
     .then(() => admin.listNodes({ params }))
     .then((nodes) => nodes.find(({ slot }) => slot === node.slot)!);
   await expect
-    .poll(() => admin.nodeLogs({ params: node }).then((log) => log.text()), { timeout: 30_000 })
+    .poll(() => admin.nodeLogs({ params: node, isVerbatim: true }).then((log) => log.text()), {
+      timeout: 30_000,
+    })
     .toContain(planted('secret'));
   server.child.kill('SIGKILL');
   await once(server.child, 'exit');

@@ -123,7 +123,8 @@ describe('a stack with programs', { timeout: STEP_MS }, () => {
       await skep('events'),
     ]);
     expect(texts.includes('keys/$SKEP_SLOT')).toBe(true);
-    const forms = [...planted.values()].flatMap((text) => [text, btoa(text)]);
+    // A placeholder would show that the stored text has the value.
+    const forms = [...planted.values().flatMap((text) => [text, btoa(text)]), '[secret '];
     expect(forms.filter((text) => texts.includes(text))).toEqual([]);
   });
 

@@ -129,6 +129,7 @@ export async function expectSecretsAndAccess(runner: SecretRunner): Promise<void
   const saved = await runner.saved();
   expect(saved.includes('keys/$SKEP_SLOT')).toBe(true);
   const seen = [refused, checked, saved, ...(await Promise.all(answers.map((args) => run(...args))))].join();
-  const forms = planted.flatMap((text) => [text, btoa(text)]);
+  // A placeholder would show that the stored text has the value.
+  const forms = [...planted.flatMap((text) => [text, btoa(text)]), '[secret '];
   expect(forms.filter((text) => seen.includes(text))).toEqual([]);
 }
