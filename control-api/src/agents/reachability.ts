@@ -11,7 +11,7 @@ import { currentMachine } from '../decisions/decision.ts';
 import type { Liveness } from './liveness.ts';
 
 /** A tick that is delayed by more than this means that the process was stalled. */
-const STALL_MS = 1_000;
+export const STALL_MS = 1_000;
 /** Max delay before an agent retries a failed report. See `slowRetryMs` for the peers of a large cluster. */
 const MAX_RETRY_MS = 1_000;
 

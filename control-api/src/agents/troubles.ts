@@ -9,6 +9,7 @@ import { decideTroubles } from '../decisions/troubles.ts';
 import type { Liveness } from './liveness.ts';
 import { observeNode } from './node-views.ts';
 import { healthOverTime } from './program-health.ts';
+import { maxReportGapMs, STALL_MS } from './reachability.ts';
 
 const TICK_MS = 250;
 const RETRY_MS = 5_000;
@@ -23,6 +24,8 @@ export class TroubleWatch {
   readonly #components: Components;
   #timer: Timer | undefined;
   #isStopped = false;
+  /** The end of this process's latest stall, as after a computer's sleep. No report could arrive before it. */
+  #awakeSinceMs = -Infinity;
 
   constructor(components: Components) {
     this.#components = components;
@@ -38,7 +41,13 @@ export class TroubleWatch {
   }
 
   #wait(delayMs: number): void {
-    if (!this.#isStopped) this.#timer = this.#components.clock.setTimer(delayMs, () => void this.#check());
+    if (this.#isStopped) return;
+    const { clock, clusters } = this.#components;
+    const dueMs = clusters.now() + delayMs;
+    this.#timer = clock.setTimer(delayMs, () => {
+      if (clusters.now() > dueMs + STALL_MS) this.#awakeSinceMs = clusters.now();
+      void this.#check();
+    });
   }
 
   async #check(): Promise<void> {
@@ -49,7 +58,7 @@ export class TroubleWatch {
     const results = await Promise.allSettled(
       lasting.map((record) =>
         clusters.transact(record, (state, now) =>
-          decideTroubles(state, observeTroubles(state, liveness, now)),
+          decideTroubles(state, observeTroubles(state, liveness, this.#awakeSinceMs, now)),
         ),
       ),
     );
@@ -59,7 +68,12 @@ export class TroubleWatch {
 }
 
 /** By slot. */
-function observeTroubles(state: ClusterState, liveness: Liveness, now: number): Map<string, TroubleRow> {
+function observeTroubles(
+  state: ClusterState,
+  liveness: Liveness,
+  awakeSinceMs: number,
+  now: number,
+): Map<string, TroubleRow> {
   const found = new Map<string, TroubleRow>();
   for (const row of state.slots.values()) {
     const { slot, generation } = row;
@@ -67,7 +81,9 @@ function observeTroubles(state: ClusterState, liveness: Liveness, now: number): 
     const isOnItsWay = node.health === 'starting' || node.health === 'restarting';
     // After a restart of the control API, a silent node stays so until its first report.
     const staysSilent = node.health === 'silent' && state.troubles.get(slot)?.trouble === 'silent';
-    if (node.isSilent || staysSilent) found.set(slot, { slot, generation, trouble: 'silent' });
+    const hasHadTime = now - awakeSinceMs > maxReportGapMs(state, row.role);
+    if ((node.isSilent && hasHadTime) || staysSilent)
+      found.set(slot, { slot, generation, trouble: 'silent' });
     else if (isOnItsWay && healthOverTime(state, node, now) === 'unready')
       found.set(slot, { slot, generation, trouble: 'overdue' });
   }

@@ -5,7 +5,7 @@ import { statusAt, statusesOf } from '@skep/contract/events/node-statuses';
 import { isAboutTrouble } from '@skep/contract/events/raw-data';
 import { inOrderOfTime, storyOf } from '@skep/contract/events/story';
 import fc from 'fast-check';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { ignoreRefusal, Lab, params } from './lab.ts';
 
 const spec = (command: string, count = 3) => ({
@@ -115,6 +115,10 @@ it('agrees about each node under faults, stops, removals, returns and updates', 
   );
 });
 
+async function troublesIn({ api }: Lab): Promise<string[]> {
+  return (await api.listEvents({ params })).filter(isAboutTrouble).map(({ kind, slot }) => `${slot} ${kind}`);
+}
+
 it('keeps a silence open through a restart of the control API, and records its end', async () => {
   const lab = await Lab.open();
   onTestFinished(() => lab.close());
@@ -124,10 +128,22 @@ it('keeps a silence open through a restart of the control API, and records its e
   await lab.pass(4);
   await lab.world.restart();
   await lab.pass(4);
-  const troubles = async () =>
-    (await lab.api.listEvents({ params })).filter(isAboutTrouble).map(({ kind, slot }) => `${slot} ${kind}`);
-  expect(await troubles()).toEqual(['db-2 node-silent']);
+  expect(await troublesIn(lab)).toEqual(['db-2 node-silent']);
   lab.isCutOff = () => false;
   await lab.pass(2);
-  expect(await troubles()).toEqual(['db-2 node-silent', 'db-2 trouble-ended']);
+  expect(await troublesIn(lab)).toEqual(['db-2 node-silent', 'db-2 trouble-ended']);
+});
+
+it('blames no node for a stall of the control API, and still finds a silent one afterwards', async () => {
+  const lab = await Lab.open();
+  onTestFinished(() => lab.close());
+  await lab.api.applySpec({ params, body: spec('serve') });
+  await lab.pass(5);
+  const { clock } = lab.world.host;
+  const now = clock.now.bind(clock);
+  vi.spyOn(clock, 'now').mockImplementation(() => now() + 30_000);
+  await lab.world.advance(500);
+  lab.isCutOff = (name) => name === 'db-2';
+  await lab.pass(4);
+  expect(await troublesIn(lab)).toEqual(['db-2 node-silent']);
 });
