@@ -38,7 +38,7 @@ const example = parse(readFileSync(join(root, 'examples/members/store.yaml'), 'u
 /** Each member writes its own keys, and lists the acknowledged ones durably. `starts` has a line for each start of etcd. */
 const WRITER = `n=0; while sleep 0.5; do n=$((n + 1)); key=key-$SKEP_SLOT-$SKEP_INCARNATION-$n
 etcdctl put $key x >/dev/null 2>&1 && echo $key >>$SKEP_DATA/acknowledged && sync $SKEP_DATA/acknowledged; done`;
-const COMMAND = `echo $SKEP_INCARNATION $$ >>$SKEP_DATA/starts; (${WRITER}) & ${example.command}`;
+const COMMAND = `echo $SKEP_INCARNATION $$ >>$SKEP_DATA/starts; sync $SKEP_DATA/starts; (${WRITER}) & ${example.command}`;
 /**
  * Prints the lost keys, and whether the etcd of the last start runs. The list is read first, so the store must have all of it.
  * A power cut can leave zeros in place of the list's last line.
