@@ -28,11 +28,12 @@ import { identityOf } from '@skep/control-api/identity';
 import { DynamoDbStore } from '@skep/control-api/stores';
 import { createNodeHost } from '@skep/host/node';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { type Emulator, freePort } from '../../tools/aws-local/account/emulator.ts';
+import type { Emulator } from '../../tools/aws-local/account/emulator.ts';
 import type { Instance } from '../../tools/aws-local/account/front/instances.ts';
 import { Metadata } from '../../tools/aws-local/account/front/metadata.ts';
 import { startMiniStack } from '../../tools/aws-local/account/ministack.ts';
 import { currentBuild } from '../../tools/current-build.ts';
+import { freePort } from '../setup/free-port.ts';
 import { until } from '../setup/waiting.ts';
 import { createTable } from './table.ts';
 

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from 'skep/basics/free-port';
 import { expect, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
+import { freePort } from '../setup/free-port.ts';
 import { type DiskRunner, patiently } from './kept-data.ts';
 
 const guide = readFileSync(join(import.meta.dirname, '../../docs/how-to/operate-a-cluster.md'), 'utf8');

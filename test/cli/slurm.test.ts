@@ -3,23 +3,15 @@ import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync, globSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { shim } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { studyBench } from '../../cli/src/testing/study-bench.ts';
+import { freePort } from '../setup/free-port.ts';
 
 const patiently = { timeout: 200_000, interval: 250 };
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
-}
 
 /** Starts the daemons with all their files in `root`. Returns a function that runs Slurm's commands. */
 async function startSlurm(root: string) {

@@ -9,8 +9,8 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { freePort } from '../../tools/aws-local/account/emulator.ts';
 import { Registry } from '../aws/machine/registry.ts';
+import { freePort } from '../setup/free-port.ts';
 import { until } from '../setup/waiting.ts';
 import { baseImage, freeSubnet } from './image.ts';
 import { dockerSocket } from './socket.ts';

@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { type ApiClient, createApiClient, type NodeView } from '@skep/contract';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePort } from '../interop/clients/client.ts';
 import { fetchOnNewConnection } from '../setup/fetch.ts';
+import { freePort } from '../setup/free-port.ts';
 import { until } from '../setup/waiting.ts';
 import { freeSubnet, productImage } from './image.ts';
 import { dockerSocket } from './socket.ts';
@@ -73,7 +73,7 @@ describe('compose.yaml (needs docker-compose)', { timeout: TEST_MS }, () => {
     writeFileSync(join(content, 'file.bin'), bytes);
     chmodSync(content, 0o755);
     const { subnet, rest } = freeSubnet();
-    port = await freePort('127.0.0.1');
+    port = await freePort();
     env = {
       ...process.env,
       SKEP_IMAGE: productImage(),

@@ -13,8 +13,9 @@ import { createDht, type Dht } from '@skep/p2p-core/discovery/dht';
 import { scrape } from '@skep/p2p-core/discovery/tracker';
 import { startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, type TestContext, test, vi } from 'vitest';
+import { freePort } from '../setup/free-port.ts';
 import { aria2 } from './clients/aria2.ts';
-import { type Client, type ClientJob, freePort, waitForPort } from './clients/client.ts';
+import { type Client, type ClientJob, waitForPort } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 import { openTestNetwork } from './clients/network.ts';
 import { opentracker } from './clients/opentracker.ts';
@@ -106,7 +107,7 @@ class Fixture {
         await this.skep('torrent', 'create', join(this.original, this.name), '-o', file, ...more).line(),
       );
     const { infoHash } = await create();
-    const port = await freePort('127.0.0.1');
+    const port = await freePort();
     const magnet = `magnet:?xt=urn:btih:${infoHash}`;
     if (method === '.torrent and a direct peer') {
       return {

@@ -1,13 +1,13 @@
 /** Tests the tracker client with a real opentracker. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { toHex } from '@skep/host/bytes';
 import { createNodeHost } from '@skep/host/node';
 import { announce, scrape } from '@skep/p2p-core/discovery/tracker';
 import { afterAll, afterEach, expect, test } from 'vitest';
+import { freePort } from '../setup/free-port.ts';
 
 const host = createNodeHost();
 afterAll(() => host.close());
@@ -16,15 +16,6 @@ const cleanups: (() => void | Promise<void>)[] = [];
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
-
-/** Returns a currently free port, because opentracker cannot choose one itself. */
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await new Promise((resolve) => server.once('listening', resolve));
-  const { port } = server.address() as { port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
 
 async function startTracker(infoHash: Uint8Array): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'skep-tracker-'));

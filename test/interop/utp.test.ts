@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { freePort, type RunningClient } from './clients/client.ts';
+import { freePort } from '../setup/free-port.ts';
+import type { RunningClient } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 
 const HOST = '127.0.0.1';

@@ -16,7 +16,8 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { digests, isDone, LocalSwarm } from '../../p2p-core/src/testing/local-swarm.ts';
 import type { HashRange } from '../../p2p-core/src/wire/hash-messages.ts';
 import { decodeMessage, encodeHandshake, encodeMessage } from '../../p2p-core/src/wire/peer-messages.ts';
-import { freePort, waitForPort } from './clients/client.ts';
+import { freePort } from '../setup/free-port.ts';
+import { waitForPort } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 
 const swarm = new LocalSwarm();

@@ -10,7 +10,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { freePort, killAndWait } from '../../test/interop/clients/client.ts';
+import { killAndWait } from '../../test/interop/clients/client.ts';
+import { freePort } from '../../test/setup/free-port.ts';
 import { median, printRows, skepProgram, timed } from './measure.ts';
 
 const { values } = parseArgs({
@@ -38,7 +39,7 @@ async function seed(name: string, files: number) {
   }
   const torrent = `${folder}.torrent`;
   timed(process.execPath, [skepProgram, 'torrent', 'create', folder, '-o', torrent], env);
-  const port = String(await freePort('127.0.0.1'));
+  const port = String(await freePort());
   const args = [skepProgram, 'seed', folder, '--torrent', torrent, '--port', port, ...isolated];
   const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'ignore'] });
   stops.push(() => killAndWait(child));

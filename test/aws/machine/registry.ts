@@ -2,9 +2,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePort } from '../../setup/free-port.ts';
 import { docker, until } from './machines.ts';
 
 const PROGRAM = 'docker-registry';
@@ -22,7 +22,7 @@ export class Registry {
 
   static async start(): Promise<Registry> {
     const directory = mkdtempSync(join(tmpdir(), 'skep-registry-'));
-    const port = await freePort();
+    const port = await freePort('0.0.0.0');
     const settings = {
       version: 0.1,
       log: { level: 'error' },
@@ -66,12 +66,4 @@ export class Registry {
     await ended;
     rmSync(this.#directory, { recursive: true, force: true });
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0);
-  await once(server, 'listening');
-  const { port } = server.address() as { port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }

@@ -16,9 +16,9 @@ import {
   keptRingAddress,
   type SlotRow,
 } from '@skep/control-api/decisions';
-import { findFreePorts, ProcessDirectories, ProcessLauncher } from '@skep/control-api/launchers';
-import { createNodeHost } from '@skep/host/node';
+import { ProcessDirectories, ProcessLauncher } from '@skep/control-api/launchers';
 import { currentBuild } from '../../../tools/current-build.ts';
+import { freePort } from '../../setup/free-port.ts';
 
 // The control API runs from its sources here, but it still needs the agent and the pages of the build.
 const source = `export const builtFile = (name) => ${JSON.stringify(`${await currentBuild()}/`)} + name;`;
@@ -29,16 +29,7 @@ registerHooks({
 
 const MAX_GENERATIONS = 200;
 /** Health checks are always served on 127.0.0.1, so each generation needs a different port. */
-const healthPorts = [...(await freePorts())];
-
-async function freePorts(): Promise<readonly number[]> {
-  const host = createNodeHost();
-  try {
-    return (await findFreePorts(host.random, '127.0.0.1', MAX_GENERATIONS, new Set())) ?? [];
-  } finally {
-    await host.close();
-  }
-}
+const healthPorts = await Promise.all(Array.from({ length: MAX_GENERATIONS }, () => freePort()));
 
 const { stop } = ProcessLauncher.prototype;
 ProcessLauncher.prototype.stop = async function (machine, options) {

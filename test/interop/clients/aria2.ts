@@ -1,5 +1,7 @@
 /** Runs aria2 and polls its RPC API, because aria2 reports completion only after it stops seeding. */
-import { type Client, freePort, isRunnable, spawnClient, watchUntil } from './client.ts';
+
+import { freePort } from '../../setup/free-port.ts';
+import { type Client, isRunnable, spawnClient, watchUntil } from './client.ts';
 
 export const aria2: Client = {
   name: 'aria2',
@@ -8,7 +10,7 @@ export const aria2: Client = {
   isInstalled: () => isRunnable('aria2c', '--version'),
   start: async (job) => {
     const { torrent, directory, stateDirectory, host, port, dhtNode } = job;
-    const rpcPort = await freePort('127.0.0.1');
+    const rpcPort = await freePort();
     const dht =
       dhtNode || job.hasUdpTracker
         ? [

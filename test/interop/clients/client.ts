@@ -1,8 +1,6 @@
 /** Common interface and helpers for running other BitTorrent clients as child processes. */
 import { type ChildProcess, type StdioOptions, spawn, spawnSync } from 'node:child_process';
-import { randomInt } from 'node:crypto';
-import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
+import { connect } from 'node:net';
 
 export interface ClientJob {
   /** Path of a .torrent file, or a magnet link. */
@@ -60,24 +58,6 @@ export function spawnClient(
 ): ChildProcess {
   const [command, ...rest] = [...job.commandPrefix, program, ...args];
   return spawn(command!, rest, { stdio });
-}
-
-/** Below Linux's ephemeral ports. An outgoing connection could take one of those before the program binds it. */
-const [FIRST_PORT, PORTS] = [20_000, 12_000];
-let nextPort = randomInt(PORTS);
-
-/** Returns a currently free port, for programs that cannot choose one themselves. */
-export async function freePort(host: string): Promise<number> {
-  const port = FIRST_PORT + (nextPort++ % PORTS);
-  const server = createServer().listen(port, host);
-  const error = await once(server, 'listening').then(
-    () => undefined,
-    (cause: NodeJS.ErrnoException) => cause,
-  );
-  if (error?.code === 'EADDRINUSE') return freePort(host);
-  if (error !== undefined) throw error;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 /** Polls until the port accepts connections. */

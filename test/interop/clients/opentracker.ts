@@ -2,7 +2,8 @@
 import { spawn } from 'node:child_process';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePort, isRunnable, killAndWait, waitForPort } from './client.ts';
+import { freePort } from '../../setup/free-port.ts';
+import { isRunnable, killAndWait, waitForPort } from './client.ts';
 
 export const opentracker = {
   // opentracker has no option that exits with status 0, so check the PATH instead.

@@ -1,7 +1,8 @@
 /** Runs qBittorrent and polls its web API. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Client, freePort, isRunnable, spawnClient, watchUntil } from './client.ts';
+import { freePort } from '../../setup/free-port.ts';
+import { type Client, isRunnable, spawnClient, watchUntil } from './client.ts';
 
 export const qbittorrent: Client = {
   name: 'qBittorrent',
@@ -10,7 +11,7 @@ export const qbittorrent: Client = {
   isInstalled: () => isRunnable('qbittorrent-nox', '--version'),
   start: async (job) => {
     const { torrent, directory, stateDirectory, host, port, transport } = job;
-    const webPort = await freePort('127.0.0.1');
+    const webPort = await freePort();
     const settings = String.raw`[LegalNotice]
 Accepted=true
 [Network]

@@ -1,7 +1,8 @@
 /** Runs the Transmission daemon and controls it through its RPC API. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Client, freePort, isRunnable, killAndWait, pause, spawnClient } from './client.ts';
+import { freePort } from '../../setup/free-port.ts';
+import { type Client, isRunnable, killAndWait, pause, spawnClient } from './client.ts';
 
 export const transmission: Client = {
   name: 'Transmission',
@@ -10,7 +11,7 @@ export const transmission: Client = {
   isInstalled: () => isRunnable('transmission-daemon', '--version'),
   start: async (job) => {
     const { torrent, directory, stateDirectory, host, port, dhtNode } = job;
-    const rpcPort = await freePort('127.0.0.1');
+    const rpcPort = await freePort();
     mkdirSync(stateDirectory, { recursive: true });
     const settings = {
       'bind-address-ipv4': host,

@@ -8,7 +8,8 @@ import { type SwarmCounts, scrape } from '@skep/p2p-core/discovery/tracker';
 import { formatMagnet, magnetOf, parseMetainfo } from '@skep/p2p-core/metainfo';
 import { startCli } from 'skep/testing';
 import { serveFolder } from '../../../p2p-core/src/testing/web-server.ts';
-import { freePort, pause } from '../clients/client.ts';
+import { freePort } from '../../setup/free-port.ts';
+import { pause } from '../clients/client.ts';
 import type { TestNetwork } from '../clients/network.ts';
 import { type Cell, knowsV2 } from './cells.ts';
 
@@ -134,7 +135,7 @@ class CellRun {
       stateDirectory,
       host,
       commandPrefix,
-      port: await freePort('127.0.0.1'),
+      port: await freePort(),
       hasUdpTracker: source === 'magnet',
       transport: link === 'utp' ? 'utp' : 'tcp',
       ...(link === 'encrypted' && { encryption: 'require' }),

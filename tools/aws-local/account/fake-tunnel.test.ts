@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { freePort } from './emulator.ts';
+import { freePort } from '../../../test/setup/free-port.ts';
 
 it.each(['portNumber=7701,localPortNumber=PORT', '{"portNumber":["7701"],"localPortNumber":["PORT"]}'])(
   'opens a tunnel with --parameters %s',
