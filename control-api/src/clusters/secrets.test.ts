@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ADMIN_TOKEN, createWorld, VIEWER_TOKEN } from '../testing/world.ts';
+import { ADMIN_TOKEN, createWorld, FakeAgent, VIEWER_TOKEN } from '../testing/world.ts';
 
 async function openWorld() {
   const values = new Map(['keys/db-1', 'keys/db-2', 'token'].map((name) => [name, `value of ${name}`]));
@@ -104,6 +104,27 @@ it('hides passwords from an admin too, also after a rotation and a restart', asy
   values.set('keys/db-1', 'rotated');
   await world.restart();
   expect(await messageFor(VIEWER_TOKEN, false)).toBe('[env MODE] [env PASSWORD] [secret key]');
+});
+
+it('stores no text of a program whose replaced secret it no longer knows', async () => {
+  const { world, values, admin, apply } = await openWorld();
+  await apply('bees', perNode, 1);
+  const { launched } = await world.agent('db-1');
+  await new FakeAgent(world, launched).serve();
+  await world.advance(1_000);
+  values.set('keys/db-1', 'rotated');
+  await world.restart();
+  const agent = new FakeAgent(world, launched);
+  const fields = { secretsFingerprint: '0'.repeat(64) };
+  await agent.report('serving', { fields });
+  await apply('bees', perNode, 1);
+  const data = { message: 'value of keys/db-1' };
+  await agent.report('serving', {
+    fields,
+    events: [{ kind: 'program-event', data, sequence: 1, lamport: 1 }],
+  });
+  const events = await admin.listEvents({ params });
+  expect(events.find((each) => each.kind === 'program-event')!.data.message).toContain('skep logs db-1');
 });
 
 it('keeps the exact events of a run, which judges them', async () => {

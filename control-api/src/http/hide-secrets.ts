@@ -1,22 +1,14 @@
 /** Hides secrets in all answers to people, so that no handler has to remember it. */
-import {
-  type EndpointName,
-  endpoints,
-  isTokenRole,
-  Report,
-  rulesOf,
-  runsProgram,
-  StudyRefusal,
-} from '@skep/contract';
+import { type EndpointName, endpoints, isTokenRole, Report, rulesOf, StudyRefusal } from '@skep/contract';
 import { VERBATIM_HEADER } from '@skep/contract/api/client';
 import { METRICS_CONTENT_TYPE } from '@skep/contract/api/metrics-text';
 import { type KnownSecrets, mapTexts } from '@skep/contract/cluster/known-secrets';
 import type * as z from 'zod';
+import { type ClusterState, currentMachine } from '../decisions/decision.ts';
 import { ProblemError } from '../decisions/problem-error.ts';
-import type { AboutRow } from '../decisions/rows.ts';
 import { inChunks } from '../page/pages.ts';
 import type { Call, Handlers } from './handler-types.ts';
-import type { SecretCollector } from './secret-collector.ts';
+import { mayQuoteUnknownSecrets, type SecretCollector } from './secret-collector.ts';
 import { hideUrlSecrets } from './url-secrets.ts';
 
 type Handler = (call: Call) => Promise<unknown>;
@@ -81,16 +73,26 @@ const adminMask = (known: KnownSecrets): Mask => ({
  */
 export async function hideInReport(
   collector: SecretCollector,
-  about: AboutRow,
+  state: ClusterState,
   report: Report,
+  startedMs: number,
 ): Promise<Report> {
-  if (!rulesOf(about).raisesAlarms || about.runKey !== undefined || !runsProgram(report.machine.slot))
-    return report;
+  const { about, slots } = state;
+  const slot = slots.get(report.machine.slot);
+  if (!rulesOf(about).raisesAlarms || about.runKey !== undefined || slot?.role !== 'program') return report;
+  const except = ['metrics', 'tags', 'value', 'ending'];
+  if (mayQuoteUnknownSecrets(state, slot, currentMachine(state, slot), startedMs)) {
+    const note = `This text may have a secret that has been replaced. An admin can read \`skep logs ${slot.slot}\`.`;
+    return mapTexts(report, (text, isQuote) => (isQuote ? note : text), {
+      except: [...except, 'scripts'],
+      schema: Report,
+    });
+  }
   if (report.events.length > 0) {
     collector.learnEnv();
     await collector.learnSecrets();
   }
-  return collector.known.hideIn(report, { scope: 'passwords', except: ['metrics', 'tags'], schema: Report });
+  return collector.known.hideIn(report, { scope: 'passwords', except, schema: Report });
 }
 
 /** Each chunk of an event stream has whole events. */
