@@ -26,13 +26,10 @@ export function downgradeRefusal(theirs: string): CliError {
   );
 }
 
-/** `running` has the parts that are too old. */
-export function tooOldRefusal(running: string): CliError {
-  return new CliError(
-    'older-format',
-    exitCodes.refused,
-    `${printable(describeTooOld(running))} Nothing was changed.`,
-  );
+/** `running` has the parts that are too old. `shortcut` is a sentence with another remedy. */
+export function tooOldRefusal(running: string, shortcut?: string): CliError {
+  const sentences = [printable(describeTooOld(running)), shortcut, 'Nothing was changed.'];
+  return new CliError('older-format', exitCodes.refused, sentences.filter(Boolean).join(' '));
 }
 
 const HEALTH_MS = 10_000;

@@ -20,7 +20,7 @@ export const isTooOld = (other: string): boolean => isEarlier(other, PREVIOUS_RE
 /** Explains why an upgrade must wait. `running` has the parts that are too old, such as `the control API`. */
 export function describeTooOld(running: string): string {
   return (
-    `Skep ${version} works only with running software from ${PREVIOUS_RELEASE} on, and an earlier release runs ${running}. ` +
+    `Skep ${version} cannot work with a release before ${PREVIOUS_RELEASE}, and such a release still runs ${running}. ` +
     `First upgrade to ${PREVIOUS_RELEASE}, and run \`skep nodes redeploy GROUP\` there for each group. See docs/how-to/upgrade-skep.md.`
   );
 }

@@ -29,6 +29,7 @@ export interface PlannedUpgrade extends UpgradeStep {
 
 /** The records of this version name none. */
 const FIRST_VERSION = '0.1.0';
+const RESTART_SEEDBOX = 'A seedbox has no nodes, so you can also run `skep ui --stop`, and start it again.';
 
 /**
  * Plans for the local control API of a state directory. Resolves with undefined if there is none, or if it has the wanted version.
@@ -84,7 +85,8 @@ async function planWith(
 ): Promise<PlannedUpgrade | undefined> {
   const running = daemon && (await versionAt(daemon.url));
   refuseDowngrade(running ?? lastKnown, flags);
-  if (running !== undefined && isTooOld(running.version)) throw tooOldRefusal(`the ${part}`);
+  if (running !== undefined && isTooOld(running.version))
+    throw tooOldRefusal(`the ${part}`, part === 'seedbox' ? RESTART_SEEDBOX : undefined);
   const step = plan(running);
   if (step === undefined) return undefined;
   if (step.version !== undefined && isTooOld(step.version)) {
