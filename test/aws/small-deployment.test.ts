@@ -59,15 +59,19 @@ it('deploys, replaces a killed leader, keeps data through a second deployment an
   await cluster.api.rotateToken({ params: { tokenName: 'admin' }, body: {} });
   const rotated = await DeployedCluster.of(user, host, STACK);
   expect(await rotated.api.getSession({})).toMatchObject({ name: 'admin' });
+  // A deployment repeats its order for each minute that it waits, so it may leave several entries.
+  const countApplied = async ({ api }: DeployedCluster) =>
+    (await api.listAudit({ query: { by: `stack ${STACK}` } })).filter(({ action }) => action === 'applySpec')
+      .length;
+  const appliedByFirst = await countApplied(rotated);
+  expect(appliedByFirst).toBeGreaterThan(0);
   await cluster.setAdminSecret('a-token-that-the-owner-of-the-stack-has-chosen');
   const expectRevoked = expect.poll(() => rotated.api.getSession({}).catch(String), {
     timeout: 60_000,
     interval: 1_000,
   });
   await Promise.all([deployVersion(2), expectRevoked.toContain('unknown token')]);
-  const { api } = await DeployedCluster.of(user, host, STACK);
-  const entries = await api.listAudit({ query: { by: `stack ${STACK}` } });
-  expect(entries.filter(({ action }) => action === 'applySpec')).toHaveLength(2);
+  expect(await countApplied(await DeployedCluster.of(user, host, STACK))).toBeGreaterThan(appliedByFirst);
   const script = { source: 'test $SKEP_SLOT != app-1 || test $(cat $SKEP_DATA/versions) = 12' };
   const answer = await cluster.invoke(
     cluster.outputs.RunTestsFunction!,
