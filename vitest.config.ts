@@ -1,9 +1,11 @@
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { needTags } from './test/setup/needs.ts';
 import { ByRecordedTime } from './test/setup/sequencer.ts';
 
 const testsIn = (folders: string) => `{${folders}}/**/*.test.ts`;
+const cores = availableParallelism();
 const notSources = ['**/node_modules/**', '**/dist/**'];
 
 /** The projects besides `unit`, which has all other tests. CONTRIBUTING.md says what each one needs. */
@@ -48,9 +50,9 @@ export default defineConfig({
         test: {
           name,
           include,
-          // Each project runs alone. System tests wait for about half of their time, so four of them fill two
-          // cores. More would be too many, because a real cluster that waits for a core replaces its own nodes.
-          maxWorkers: name === 'system' ? 4 : 2,
+          // These are only upper limits. `test/setup/core-queue.ts` decides how many files run at once.
+          maxWorkers: name === 'simulation' ? cores : 3 * cores,
+          env: { SKEP_TEST_QUEUE: '1' },
           sequence: { groupOrder: index + 1 },
           ...(name === 'simulation' && { testTimeout: SIMULATION_MS, hookTimeout: SIMULATION_MS }),
         },
@@ -64,7 +66,12 @@ export default defineConfig({
     sequence: { sequencer: ByRecordedTime },
     // Build once, before parallel tests start `skep`.
     globalSetup: ['test/setup/build.ts', 'test/setup/shared-folders.ts'],
-    setupFiles: ['test/setup/compare-bytes.ts', 'test/setup/seed.ts', 'test/setup/skip-unmet-needs.ts'],
+    setupFiles: [
+      'test/setup/share-cores.ts',
+      'test/setup/compare-bytes.ts',
+      'test/setup/seed.ts',
+      'test/setup/skip-unmet-needs.ts',
+    ],
     testTimeout: 60_000,
     hookTimeout: 60_000,
     // The default of one second is too short for a busy machine.

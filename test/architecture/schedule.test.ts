@@ -1,29 +1,20 @@
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { root } from '../../tools/current-build.ts';
-import { recordedTimes, schedule } from '../setup/sequencer.ts';
+import { admitted } from '../setup/core-queue.ts';
 
-it('the schedule starts slow files first, and spreads those for AWS over the run', () => {
-  const times = new Map([
-    ['test/aws/slowest', 900],
-    ['test/aws/slow', 800],
-    ['test/cli/a', 100],
-    ['test/cli/b', 90],
-    ['test/cli/c', 80],
-  ]);
-  expect(schedule(['test/cli/new', ...[...times.keys()].reverse()], times)).toEqual([
-    'test/cli/a',
-    'test/aws/slowest',
-    'test/cli/b',
-    'test/aws/slow',
-    'test/cli/c',
-    'test/cli/new',
-  ]);
+const loadsOfAdmitted = (loads: number[], cores: number) => {
+  const queue = loads.map((load, sinceMs) => ({ sinceMs, load, usesContainers: false }));
+  return admitted(queue.toReversed(), cores).map(({ load }) => load);
+};
+
+it('starts test files in their order, as long as their loads fit', () => {
+  expect(loadsOfAdmitted([0.4, 0.4, 0.4, 0.4, 0.4], 2)).toEqual([0.4, 0.4, 0.4, 0.4]);
+  expect(loadsOfAdmitted([1, 1, 1], 2)).toEqual([1, 1]);
 });
 
-it('.ci/times names only files that exist', () => {
-  const paths = [...recordedTimes().keys()];
-  expect(paths).not.toEqual([]);
-  expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);
+it('lets no light file overtake a heavy one, which could then wait forever', () => {
+  expect(loadsOfAdmitted([1, 1.8, 0.1], 2)).toEqual([1]);
+});
+
+it('starts a file that needs more than all cores, when it is the first', () => {
+  expect(loadsOfAdmitted([4, 0.1], 1)).toEqual([4]);
 });

@@ -28,10 +28,10 @@ function failure(name: string, errors: readonly SerializedError[]): string[] {
   return texts.length === 0 ? [] : [`FAILED ${name}`, texts.join('\n').replace(/^/gm, '  ')];
 }
 
-/** The time for which a file occupied its worker, with imports and hooks. */
+/** The time of a file with its imports and hooks, but without its wait in the queue for the cores. */
 function secondsOf(file: TestModule): string {
-  const { setupDuration, collectDuration, duration } = file.diagnostic();
-  return ((setupDuration + collectDuration + duration) / 1000).toFixed(2);
+  const { collectDuration, duration } = file.diagnostic();
+  return ((collectDuration + duration) / 1000).toFixed(2);
 }
 
 export default class CiReporter implements Reporter {
