@@ -2,9 +2,10 @@
 import { StoreError } from '@skep/control-api';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { EndUnconfirmed, type Launcher } from '../../control-api/src/ports/launcher.ts';
+import { sized } from '../bug-search/soak/size.ts';
 import { Lab, params } from '../bug-search/spec-changes/lab.ts';
 
-const OUTAGE_SECONDS = 6 * 3_600;
+const OUTAGE_SECONDS = sized(900, 6 * 3_600);
 
 async function start(runner: 'aws' | 'kubernetes', bootstrap = 0) {
   const lab = await Lab.open(runner);
@@ -50,7 +51,7 @@ describe.each([
   ['aws', 0],
   ['kubernetes', 1],
 ] as const)('on %s with %i bootstrap nodes', (runner, bootstrap) => {
-  it.each(Object.keys(outages))('survives six hours without %s', async (name) => {
+  it.each(Object.keys(outages))('survives a long time without %s', async (name) => {
     const lab = await start(runner, bootstrap);
     await outages[name]!(lab);
     // One node returns later than the others.
@@ -74,7 +75,7 @@ it.each(['the runner confirms its end', '--force'])(
     const stop = launcher.stop.bind(launcher);
     launcher.stop = (machine, options) =>
       options.needsProof ? Promise.reject(new EndUnconfirmed('Its node is silent.')) : stop(machine, options);
-    await cutOff(lab, /db-1/, 3_600);
+    await cutOff(lab, /db-1/, sized(900, 3_600));
     expect(await lab.world.node('lab', 'db-1')).toMatchObject({
       state: 'failed',
       reason: expect.stringContaining('redeploy db-1 --force'),

@@ -1,8 +1,9 @@
 /** The limits of the `shares` policy, on a few random seeds. The reputation study checks them on 20. */
 import { expect, test } from 'vitest';
+import { sized } from '../bug-search/soak/size.ts';
 import { median, type Others, runSwarm, type SwarmResult } from './reputation-swarm.ts';
 
-async function measure(policy: 'none' | 'shares', others: Others, seeds = 2) {
+async function measure(policy: 'none' | 'shares', others: Others, seeds = sized(1, 2)) {
   const runs: SwarmResult[] = [];
   for (let seed = 1; seed <= seeds; seed++) runs.push(await runSwarm(policy, others, seed));
   return {
@@ -13,9 +14,9 @@ async function measure(policy: 'none' | 'shares', others: Others, seeds = 2) {
   };
 }
 
-const compare = async (others: Others) => ({
-  none: await measure('none', others),
-  shares: await measure('shares', others),
+const compare = async (others: Others, seeds?: number) => ({
+  none: await measure('none', others, seeds),
+  shares: await measure('shares', others, seeds),
 });
 
 test('without an attack, reputation costs at most 3 % of time and 0.5 % of traffic', async () => {
@@ -31,7 +32,8 @@ test('free riders take 1.9 times as long', async () => {
   expect(shares.honestMs).toBeLessThanOrEqual(1.05 * none.honestMs);
 });
 
-test('colluders cannot exploit the policy', async () => {
+// This needs 20 swarms, so only the soak runs it.
+test.runIf(sized(false, true))('colluders cannot exploit the policy', async () => {
   // Their slowdown ranges from 1 to 2.7 between seeds, so two seeds would say nothing.
   const seeds = 10;
   // `none` reads no reports, so its free riders are also the baseline for colluders.
@@ -42,6 +44,6 @@ test('colluders cannot exploit the policy', async () => {
 });
 
 test('honest peers that join late lose at most 10 %', async () => {
-  const { none, shares } = await compare('late');
+  const { none, shares } = await compare('late', 2);
   expect(shares.othersMs).toBeLessThanOrEqual(1.1 * none.othersMs);
 });

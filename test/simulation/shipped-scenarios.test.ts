@@ -1,4 +1,4 @@
-/** Runs the cheaper shipped scenarios. `npm run results` runs all of them with all their repeats. */
+/** Runs the cheapest shipped scenarios, and more in the soak. `npm run results` runs all of them with all their repeats. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +6,7 @@ import { planStudy } from '@skep/experiments';
 import { runInSim } from '@skep/sim';
 import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished } from 'vitest';
+import { sized } from '../bug-search/soak/size.ts';
 
 const scenarios = join(import.meta.dirname, '../../scenarios');
 
@@ -19,8 +20,8 @@ async function expectToPass(name: string): Promise<void> {
   expect(code, stdout).toBe(0);
 }
 
-it.each(['all-bootstraps-die', 'leader-dies', 'partition'])('%s passes', expectToPass);
-it.each(['bootstrap-dies', 'distribution-bound', 'kraken', 'leech-resumes'])('%s passes', expectToPass);
+const slower = ['all-bootstraps-die', 'bootstrap-dies', 'distribution-bound', 'kraken', 'partition'];
+it.each(['leader-dies', 'leech-resumes', ...sized([], slower)])('%s passes', expectToPass);
 
 async function expectToPassOnEc2(name: string): Promise<void> {
   const text = readFileSync(join(scenarios, `${name}.yaml`), 'utf8');
@@ -33,8 +34,8 @@ async function expectToPassOnEc2(name: string): Promise<void> {
 }
 
 // Each of these waits for a machine to start or stop, so it depends on the speeds.
-it.each(['all-bootstraps-die', 'leader-dies'])('%s passes at the speeds of EC2', expectToPassOnEc2);
-it.each(['bootstrap-dies', 'churn', 'false-alarms', 'fidelity', 'healing-steps', 'index-heals', 'partition'])(
+const slowerOnEc2 = ['churn', 'false-alarms', 'fidelity', 'healing-steps', 'index-heals', 'leader-dies'];
+it.each(['all-bootstraps-die', 'bootstrap-dies', 'partition', ...sized([], slowerOnEc2)])(
   '%s passes at the speeds of EC2',
   expectToPassOnEc2,
 );

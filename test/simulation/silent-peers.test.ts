@@ -2,6 +2,7 @@
 import { CONTROL_API_NODE, ENDLESS_ORPHAN_MS, type Fault } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
+import { sized } from '../bug-search/soak/size.ts';
 
 async function pass(cluster: ClusterWorld, forMs: number): Promise<void> {
   await cluster.world.run({ untilMs: cluster.nowMs + forMs });
@@ -36,21 +37,25 @@ it('the leader keeps its lease and heals the ring first while 200 peers wait for
   expect([...cluster.ledger.slots.values()].filter(({ generation }) => generation === 2)).toHaveLength(41);
 });
 
-it.each([1, 2, 3, 4])('no living node is replaced in two minutes of heavy loss (seed %i)', async (seed) => {
-  const cluster = await serving({
-    seed,
-    spec: { bootstrap: 1, peers: 5, index: 1 },
-    network: { latencyMs: 25, lossRate: 0.2 },
-  });
-  await pass(cluster, 120_000);
-  expect(cluster.ledger.events.filter(({ kind }) => kind === 'redeployment-accepted')).toEqual([]);
-  expect(cluster.violations).toEqual([]);
-});
+it.each(sized([1], [1, 2, 3, 4]))(
+  'no living node is replaced in two minutes of heavy loss (seed %i)',
+  async (seed) => {
+    const cluster = await serving({
+      seed,
+      spec: { bootstrap: 1, peers: 5, index: 1 },
+      network: { latencyMs: 25, lossRate: 0.2 },
+    });
+    await pass(cluster, 120_000);
+    expect(cluster.ledger.events.filter(({ kind }) => kind === 'redeployment-accepted')).toEqual([]);
+    expect(cluster.violations).toEqual([]);
+  },
+);
 
-it('real agents outlive six hours without the control API, and heal afterwards', async () => {
+it('real agents outlive a long outage of the control API, and heal afterwards', async () => {
+  const outageMs = sized(20 * 60_000, 6 * 3_600_000);
   const cluster = await serving({ spec: { bootstrap: 3, peers: 1, orphanMs: ENDLESS_ORPHAN_MS } });
-  cluster.control.crash(6 * 3_600_000);
-  await pass(cluster, 6 * 3_600_000 + 60_000);
+  cluster.control.crash(outageMs);
+  await pass(cluster, outageMs + 60_000);
   cluster.inject({ kind: 'crash', nodes: ['peer-1'] });
   await pass(cluster, 30_000);
   await healed(cluster);

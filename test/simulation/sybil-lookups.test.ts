@@ -1,14 +1,13 @@
 /** A small version of `npm run bench -- sybil`. */
 import { expect, it } from 'vitest';
 import { runSybilAttack } from '../../tools/bench/sim/sybils.ts';
+import { sized } from '../bug-search/soak/size.ts';
 
-/** Each test simulates about a thousand nodes for up to half a minute. This leaves room for a busy computer. */
-
-const small = { nodes: 700, hostilePerKey: 32, lookups: 60, seed: 1 };
+const small = { nodes: sized(400, 700), hostilePerKey: 32, lookups: 60, seed: 1 };
 
 // With this seed, liars capture the join of some nodes. Those nodes must still find their honest neighbours.
 it('lookups succeed among 20 % colluding nodes', async () => {
-  const network = { nodes: 1_200, lookups: 500, seed: 2 };
+  const network = { nodes: 1_200, lookups: sized(200, 500), seed: 2 };
   const [result] = await runSybilAttack({ ...small, ...network, sybilShare: 0.2, keys: 0, bep42: false });
   expect(result!.found).toBeGreaterThanOrEqual(0.99);
 });

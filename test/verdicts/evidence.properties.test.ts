@@ -9,10 +9,11 @@ import type { MeasureEntry, RunRecord } from '@skep/contract';
 import { readResultsFor } from '@skep/experiments/study';
 import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
+import { sized } from '../bug-search/soak/size.ts';
 import { type ProgramScript, type ScriptedRun, scriptedRun, TICK_MS } from './scripted-run.ts';
 
 const FOR_MS = 24_000;
-const numRuns = Number(process.env.SKEP_VERDICT_RUNS ?? 40);
+const numRuns = Number(process.env.SKEP_VERDICT_RUNS ?? sized(12, 40));
 
 const time = (minMs: number, maxMs: number) =>
   fc.integer({ min: minMs / TICK_MS, max: maxMs / TICK_MS }).map((ticks) => ticks * TICK_MS);

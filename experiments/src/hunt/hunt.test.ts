@@ -25,6 +25,9 @@ import { formsWithoutLuck } from './shrink.ts';
 import { timelineInWords } from './symptoms.ts';
 import { isSearch, type Trial, type TrialResult } from './trials.ts';
 
+/** `npm run soak -- properties` sets the variable. */
+const SEEDS = process.env.SKEP_SOAK === '1' ? 200 : 6;
+
 const studyOf = (text: string) => planStudy(text, { seed: '1', runner: 'process', version: '' });
 const programs = (hunt = '', more = '', count = 3) => `# My test
 name: store
@@ -495,7 +498,7 @@ describe('a hunt', () => {
       { tags: ['slow'], timeout: 300_000 },
       async (_, harmfulIn) => {
         const lucky: string[] = [];
-        for (let seed = 1; seed <= 200; seed++) {
+        for (let seed = 1; seed <= SEEDS; seed++) {
           const { findings, words } = await huntStore(String(seed), harmfulIn);
           const { run } = findings[0]!;
           if (!slots.every((primary) => hitOf(run, primary))) lucky.push(`seed ${seed}: ${words[0]}`);

@@ -121,6 +121,9 @@ const fleets = {
   jumps: 2,
 };
 
+/** `npm run soak -- properties` sets the variable. */
+const SEEDS = process.env.SKEP_SOAK === '1' ? 1_500 : 200;
+
 describe('concurrent deploy and teardown', () => {
   const exploreAllWith = (teardown: Race['teardown']) => async () => {
     const orders = await exploreAll((schedule) => race(schedule, { ...one, teardown }));
@@ -132,7 +135,7 @@ describe('concurrent deploy and teardown', () => {
   it.each(['machine', 'cluster'] as const)(
     'leave no instance with three deploys of the same machine (%s)',
     async (teardown) => {
-      for (let seed = 1; seed <= 1_500; seed++) {
+      for (let seed = 1; seed <= SEEDS; seed++) {
         await race(randomSchedule(seed), { ...one, deploys: 3, jumps: 2, teardown });
       }
     },
@@ -141,7 +144,7 @@ describe('concurrent deploy and teardown', () => {
   it.each(['machine', 'cluster'] as const)(
     'make at most one instance per token through EC2 Fleet, and leave none (%s)',
     async (teardown) => {
-      for (let seed = 1; seed <= 1_500; seed++) await race(randomSchedule(seed), { ...fleets, teardown });
+      for (let seed = 1; seed <= SEEDS; seed++) await race(randomSchedule(seed), { ...fleets, teardown });
     },
   );
 });

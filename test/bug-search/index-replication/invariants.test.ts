@@ -1,11 +1,15 @@
 /** The short form of `npm run soak -- index-replication`. */
 import { expect, it } from 'vitest';
+import { sized } from '../soak/size.ts';
 import { invariants, runWithFaults } from './faulty-run.ts';
 
-it.each(Array.from({ length: 40 }, (_, at) => at + 1))('the invariants hold with seed %i', async (seed) => {
-  const { violations, story } = await runWithFaults(seed);
-  expect(violations, story.join('\n')).toEqual([]);
-});
+it.each(Array.from({ length: sized(8, 40) }, (_, at) => at + 1))(
+  'the invariants hold with seed %i',
+  async (seed) => {
+    const { violations, story } = await runWithFaults(seed);
+    expect(violations, story.join('\n')).toEqual([]);
+  },
+);
 
 it('a seed repeats its run', async () => {
   const first = await runWithFaults(1);

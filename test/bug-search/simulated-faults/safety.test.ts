@@ -40,10 +40,6 @@ describe('safety', () => {
     expect(sum(elections)).toBeGreaterThan(15);
   });
 
-  it('holds for seeds 11 to 50', async () => {
-    await expectSafe(seedsFrom(11, 50));
-  });
-
   it.runIf(found.length > 0)('holds for seeds that exposed bugs in the past', async () => {
     await expectSafe(found);
   });

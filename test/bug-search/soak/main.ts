@@ -81,7 +81,8 @@ const searches: Readonly<Record<string, Search>> = {
     run: soakApi,
   },
   properties: {
-    description: 'run the property tests and the random kills with random seeds, instead of their fixed seed',
+    description:
+      'run the property tests, the long simulations and the random kills at a large size, with random seeds',
     options: '[--rounds N] | --seed SEED',
     run: soakProperties,
   },

@@ -1,4 +1,4 @@
-/** `npm run soak -- properties` runs the property tests with random seeds. */
+/** `npm run soak -- properties` runs the tests that have a large size at that size, and the property tests with random seeds. */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
@@ -30,10 +30,17 @@ function readSeeds(args: readonly string[]): number[] {
 
 async function runProperties(seeds: readonly number[]): Promise<number> {
   const files = testFilesWith(/from '(fast-check|.*\/setup\/seed\.ts)'/);
+  // These files choose their own seeds, so one round is enough.
+  const fixed = testFilesWith(/SKEP_SOAK|\/soak\/size\.ts'/).filter((file) => !files.includes(file));
+  console.log(`Running ${fixed.length} files at their large size.`);
+  if (!vitest(fixed, {})) {
+    console.log('To repeat this failure: SKEP_SOAK=1 npx vitest run FILE');
+    return 1;
+  }
   for (const seed of seeds) {
     console.log(`Running ${files.length} files with seed ${seed}.`);
     if (vitest(files, { SKEP_TEST_SEED: String(seed), SKEP_CHAOS_ROUNDS: '10' })) continue;
-    console.log(`To repeat this failure: SKEP_TEST_SEED=${seed} npx vitest run FILE`);
+    console.log(`To repeat this failure: SKEP_SOAK=1 SKEP_TEST_SEED=${seed} npx vitest run FILE`);
     return 1;
   }
   return 0;
@@ -43,7 +50,7 @@ async function runProperties(seeds: readonly number[]): Promise<number> {
 function vitest(args: readonly string[], env: Record<string, string>): boolean {
   const { status } = spawnSync('npx', ['vitest', 'run', ...args], {
     cwd: root,
-    env: { ...process.env, ...env },
+    env: { ...process.env, SKEP_SOAK: '1', ...env },
     stdio: 'inherit',
   });
   return status === 0;

@@ -6,6 +6,7 @@ import type { Launcher, Row } from '@skep/control-api';
 import { sleep } from '@skep/host/timing';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { sized } from '../soak/size.ts';
 import { ignoreRefusal, Lab, params } from './lab.ts';
 
 const slot = fc.constantFrom('db-1', 'db-2', 'db-3');
@@ -203,7 +204,8 @@ const keepsItsDisks = (plant?: (lab: Lab) => void) =>
     }
   });
 
-it('only a request to delete a disk deletes it', () => fc.assert(keepsItsDisks(), { numRuns: 150 }));
+it('only a request to delete a disk deletes it', () =>
+  fc.assert(keepsItsDisks(), { numRuns: sized(30, 150) }));
 
 function forgetWithDisks({ world: { launcher } }: Lab): void {
   (launcher as Launcher).forget = async (uid) => {

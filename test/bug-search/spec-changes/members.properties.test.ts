@@ -2,6 +2,7 @@
 import { isUpdating, type NodeView } from '@skep/contract';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { sized } from '../soak/size.ts';
 import { etcdSpec, type Trouble, troubles } from './etcd.ts';
 import { ignoreRefusal, Lab, params } from './lab.ts';
 import type { ModelDisk } from './machine-members.ts';
@@ -240,4 +241,4 @@ const keepsOneQuorum = fc.asyncProperty(firstCount, story, lastCount, async (fir
 });
 
 it('a group keeps one quorum through any changes of its members', () =>
-  fc.assert(keepsOneQuorum, { numRuns: 50 }));
+  fc.assert(keepsOneQuorum, { numRuns: sized(15, 50) }));

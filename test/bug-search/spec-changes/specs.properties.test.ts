@@ -13,6 +13,7 @@ import type { Launcher } from '@skep/control-api';
 import { inPhase, recordsOf, type Tables, withRecords } from '@skep/control-api/decisions';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { sized } from '../soak/size.ts';
 import { ignoreRefusal, Lab, params } from './lab.ts';
 import { badCommands, type Machine } from './machine.ts';
 
@@ -403,7 +404,7 @@ const followsItsSpec = (bug?: Bug) =>
     }
   });
 
-it('a cluster follows any sequence of specs', () => fc.assert(followsItsSpec(), { numRuns: 60 }));
+it('a cluster follows any sequence of specs', () => fc.assert(followsItsSpec(), { numRuns: sized(15, 60) }));
 
 const healWithNewestSpec: Bug = ({ slots, redeployments }, { specVersion, spec }) => {
   if (slots && redeployments && spec.groups![prefixOf(slots.slot)]) Object.assign(slots, { specVersion });

@@ -14,6 +14,7 @@ import { parse } from 'yaml';
 import { GUESSED_LOSS } from '../../../experiments/src/evidence/workload/guess.ts';
 import type { Targets } from '../../../experiments/src/plan/hunt/targets.ts';
 import { kindsOf } from '../../../experiments/src/plan/hunt/timelines.ts';
+import { sized } from '../../bug-search/soak/size.ts';
 import { messages, update, workload } from './scenarios.ts';
 import type { Bug } from './scripted-store.ts';
 import { simulatedRun, storeScenario } from './simulated-run.ts';
@@ -51,7 +52,7 @@ async function hunted(fields: object, bug: Bug, seed = '1') {
   return { finding: finding!, words, sentence, report: findingReport(finding!, facts), trials, shown };
 }
 
-it.each(['1', '2', '3'])(
+it.each(sized(['1'], ['1', '2', '3']))(
   'saves the one fault that breaks a slow program, although a later one cures it (seed %s)',
   async (seed) => {
     const fields = { messages, recovery: '30s', hunt: { faults: ['power'] } };

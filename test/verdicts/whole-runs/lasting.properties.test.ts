@@ -3,11 +3,12 @@ import type { RunRecord } from '@skep/contract';
 import { ScenarioError } from '@skep/experiments';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { sized } from '../../bug-search/soak/size.ts';
 import { workload } from './scenarios.ts';
 import type { Bug } from './scripted-store.ts';
 import { type LastingCluster, withLastingCluster } from './simulated-run.ts';
 
-const numRuns = Number(process.env.SKEP_VERDICT_RUNS ?? 15);
+const numRuns = Number(process.env.SKEP_VERDICT_RUNS ?? sized(3, 15));
 const timeout = 120_000 + numRuns * 10_000;
 
 const textOf = ({ verdict, problem, expectations }: RunRecord) =>

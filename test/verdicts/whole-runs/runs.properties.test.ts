@@ -4,12 +4,13 @@ import { ScenarioError } from '@skep/experiments';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ScenarioForm } from '../../../contract/src/scenario/scenario.ts';
+import { sized } from '../../bug-search/soak/size.ts';
 import * as parts from './scenarios.ts';
 import type { Bug } from './scripted-store.ts';
 import { simulatedRun } from './simulated-run.ts';
 
 const { examplesOf, workload, messages } = parts;
-const numRuns = Number(process.env.SKEP_VERDICT_RUNS ?? 15);
+const numRuns = Number(process.env.SKEP_VERDICT_RUNS ?? sized(4, 15));
 const timeout = 120_000 + numRuns * 10_000;
 
 const failuresOf = ({ expectations }: RunRecord) =>
