@@ -6,7 +6,7 @@ updates:
     # The packages of a group must have matching versions.
     groups:
       aws-sdk: { patterns: ['@aws-sdk/*'] }
-      aws-cdk: { patterns: [aws-cdk, aws-cdk-lib, cdk-nag, constructs] }
+      aws-cdk: { patterns: [aws-cdk, aws-cdk-lib, "@aws-cdk/*", cdk-nag, constructs] }
       vitest: { patterns: [vitest, '@vitest/*'] }
     # Skep moves to a new major version of Node by hand.
     ignore:

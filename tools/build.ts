@@ -27,6 +27,7 @@ const commandPrograms = {
   skep: 'skep/command-line',
   supervisor: 'skep/supervisor',
   'sim-worker': 'skep/sim-worker',
+  'cdk-worker': 'skep/cdk-worker',
   'check-worker': '@skep/conformance/worker',
 };
 

@@ -100,7 +100,7 @@ function packLibrary(manifest: Workspace['manifest'], workspaces: Iterable<Works
  */
 async function packConstructs(
   { name, version }: Workspace['manifest'],
-  { yaml, zod }: Record<string, string>,
+  { '@aws-cdk/toolkit-lib': toolkit, yaml, zod }: Record<string, string>,
 ) {
   const [own] = resolveDependencies(name).workspaces;
   const typesOnly = { emitDeclarationOnly: true };
@@ -124,11 +124,12 @@ async function packConstructs(
   mkdirSync(join(OUTPUT, 'functions'));
   bundleFunctions(resolve(OUTPUT, 'functions'));
   await addImageSource();
-  // `skep aws deploy` uses this file.
+  // `skep aws deploy` uses this file, and the CDK's toolkit beside it.
   writeJson(join(OUTPUT, 'cdk.json'), { ...readJson(join(root, 'cdk.json')), app: 'node lib/app.js' });
   const main = `${OUTPUT}lib/index.js`;
   const exports = { '.': main, './cdk.json': `${OUTPUT}cdk.json` };
-  return { type: 'commonjs', main, exports, engines: { node: '>=22' }, dependencies: { yaml, zod } };
+  const dependencies = { '@aws-cdk/toolkit-lib': toolkit, yaml, zod };
+  return { type: 'commonjs', main, exports, engines: { node: '>=22' }, dependencies };
 }
 
 /**

@@ -1,15 +1,17 @@
 /** One stack of the acceptance run, with the commands that deploy it, reach it and remove it. */
+import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { type ClusterView, createApiClient } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { createNodeHost } from '@skep/host/node';
 import { parseContext } from 'skep/runners/aws/app-context';
-import { runCdk, STACK_ID } from 'skep/runners/aws/cdk';
 import type { AppContext } from 'skep/runners/interface/flags';
 import { type Running, startCli } from 'skep/testing';
+import { root } from '../current-build.ts';
 import { flags, instanceType, isLocalBuild, option } from './options.ts';
 import { stackLogs } from './stack-logs.ts';
 import { account, report, signal, step, WAIT_MS } from './steps.ts';
@@ -113,15 +115,24 @@ export class TrialStack {
       controlInstanceType: instanceType,
       expiresAt: expiresAt.toISOString(),
     };
-    const { exitCode, stderr } = await runCdk(['deploy', STACK_ID, '--require-approval', 'never', ...args], {
-      context,
-      region: await account().region(),
-      profile: flags.profile,
-      logFile: join(this.folder, 'cdk.log'),
-      onLine: (line) => report.log(line),
+    const options = [
+      ...Object.entries(context).flatMap(([name, value]) => option('context', `${name}=${value}`)),
+      ...option('profile', flags.profile),
+      ...option('output', join(this.folder, 'assembly')),
+    ];
+    const cdk = [
+      join(root, 'node_modules/aws-cdk/bin/cdk'),
+      'deploy',
+      '--require-approval=never',
+      '--no-notices',
+    ];
+    const env = { ...process.env, AWS_REGION: await account().region(), CDK_DISABLE_CLI_TELEMETRY: 'true' };
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [...cdk, ...options, ...args], {
+      cwd: root,
+      env,
       signal,
     });
-    if (exitCode !== 0) throw new Error(`The CDK exited with ${exitCode}: ${stderr}`);
+    report.log(stderr + stdout);
   }
 
   async #disconnect(): Promise<void> {

@@ -21,7 +21,7 @@ import { readSpec } from '../../operations/scenario/spec-file.ts';
 import { describeReleasedAddresses, type Stack } from '../../runners/aws/account.ts';
 import { adviseDeployment, requireAccount } from '../../runners/aws/account-advice.ts';
 import { costSettings, parseContext } from '../../runners/aws/app-context.ts';
-import { findCdk, STACK_ID } from '../../runners/aws/cdk.ts';
+import { findCdkApp } from '../../runners/aws/cdk.ts';
 import type { Cost } from '../../runners/aws/cost/cost.ts';
 import { printCost } from '../../runners/aws/cost/cost-table.ts';
 import {
@@ -30,14 +30,14 @@ import {
   withoutCluster,
 } from '../../runners/aws/cost/deployment-size.ts';
 import { nativeArchitecture } from '../../runners/aws/deploy-options.ts';
-import { resolveDeployment, type TargetDeployment } from '../../runners/aws/deployment.ts';
+import { resolveDeployment } from '../../runners/aws/deployment.ts';
 import { describeKept, diskOptions, openDisks } from '../../runners/aws/disks.ts';
 import { checkZones, withStackOptions } from '../../runners/aws/flags.ts';
 import { canDescribeCluster, requireMigration } from '../../runners/aws/format-1.ts';
 import { describeDeployment, firstPlan, type Plan, planUpdate, withDisks } from '../../runners/aws/plan.ts';
 import { pushedDigest, pushToEcr, repositoryOf } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
-import { changeStack } from '../../runners/aws/stack-change.ts';
+import { type StackApp, type StackTarget, withStackApp } from '../../runners/aws/stack-app.ts';
 import { deployStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../runners/aws/stack-outputs.ts';
 import type { AppContext, StackFlags } from '../../runners/interface/flags.ts';
@@ -53,6 +53,8 @@ interface DeployFlags extends StackFlags {
 }
 
 const HOUR_MS = 3_600_000;
+/** A plan of this age is deployed as it is. After a longer wait, the stack gets a new expiry, so that it has its whole time to live. */
+const FRESH_PLAN_MS = 60_000;
 
 export function deployCommand(perform: Perform): Command {
   return withStackOptions(new Command('deploy'))
@@ -74,9 +76,15 @@ export function deployCommand(perform: Perform): Command {
 }
 
 async function deploy(context: Context, specPath: string | undefined, flags: DeployFlags): Promise<void> {
-  const { host, output } = context;
+  const request = await checkRequest(context, specPath, flags);
+  await withStackApp(context, request.target, (app) => planAndDeploy(context, app, flags, request));
+}
+
+/** Checks the spec, the options and the account, and prints the cost. */
+async function checkRequest(context: Context, specPath: string | undefined, flags: DeployFlags) {
+  const { output } = context;
   // Report a missing CDK before asking for credentials or confirmation.
-  findCdk();
+  findCdkApp();
   const { spec, setup, givenName } = await readSpec(context, specPath);
   if (setup !== undefined)
     throw usageError('A deployment runs no setup. Run it yourself, and remove the field.');
@@ -118,24 +126,34 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   const own = defined({ spec: specPath, controlInstanceType, instanceTypes: instanceType, replace });
   const target = { deployment, account: identity.account };
   const contexts = imageContexts(context, target, { ...own, ...appContext }, localBuild);
-  const declaredSpec = hasCluster ? spec : undefined;
+  return { target, spec, declared, existing, replace, contexts, needs, cost };
+}
+
+async function planAndDeploy(
+  context: Context,
+  app: StackApp,
+  flags: DeployFlags,
+  request: Awaited<ReturnType<typeof checkRequest>>,
+): Promise<void> {
+  const { host, output } = context;
+  const { target, spec, declared, existing, replace, contexts, needs, cost } = request;
+  const { deployment } = target;
+  const { account, stack, region } = deployment;
+  const declaredSpec = declared === undefined ? undefined : spec;
   const expiry = () => new Date(host.clock.wallTime() + flags.ttl * HOUR_MS).toISOString();
-  const synthesize = (values: AppContext, skipsValidation = false) => {
-    const args = ['synth', STACK_ID, '--quiet'];
-    const appValues = { ...values, stack, expiresAt: expiry() };
-    return changeStack(context, { ...target, args, context: appValues, skipsValidation });
-  };
+  const plannedMs = host.clock.now();
+  const plannedExpiry = expiry();
   // A build takes minutes, so the CDK app checks the options first.
-  const checked = await synthesize(contexts.forCheck);
+  const checked = await app.synthesize({ ...contexts.forCheck, expiresAt: plannedExpiry });
   let plan = firstPlan(declaredSpec);
   if (canDescribeCluster(existing)) {
-    const { template } = localBuild ? await synthesize(await contexts.forPlan(), true) : checked;
-    plan = await planUpdate(template!, target, declaredSpec);
+    const { template } = await app.synthesize({ ...(await contexts.forPlan()), expiresAt: plannedExpiry });
+    plan = await planUpdate(template, target, declaredSpec);
   }
   const store = await openDisks(account, stack);
   const disks = await store.list();
   if (declared !== undefined) {
-    const zones = appContext.network ? undefined : zoneNamesOf(spec.placement);
+    const zones = needs.context.network ? undefined : zoneNamesOf(spec.placement);
     const situation = {
       disks,
       zones,
@@ -153,7 +171,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   for (const warning of checked.warnings) output.note(`Warning: ${warning}`);
   const action = replace === undefined ? 'Deploy' : `Delete the cluster ${replace}, and deploy`;
   await confirm(context, {
-    text: `${action} the stack ${stack} to ${region} in account ${identity.account}?`,
+    text: `${action} the stack ${stack} to ${region} in account ${target.account}?`,
     yes: flags.yes === true,
   });
   await waitForVerification(account, host.clock, (text) => output.note(text));
@@ -161,9 +179,9 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
   // The user has confirmed the plan with its risks.
   const accepted = Object.fromEntries(plan.risks.map(({ parameter }) => [parameter, 'true']));
   const withImage = { ...(await contexts.forDeployment()), ...accepted };
-  const expiresAt = expiry();
-  const change = { ...target, expiresAt, context: withImage, givenContext: flags.set, isValidated: true };
-  const outputs = await deployStack(context, change).catch(async (error) => {
+  const expiresAt = host.clock.now() - plannedMs < FRESH_PLAN_MS ? plannedExpiry : expiry();
+  const change = { expiresAt, context: withImage, givenContext: flags.set };
+  const outputs = await deployStack(context, app, change).catch(async (error) => {
     const isFirst = existing?.bucket === undefined && !context.interrupts.signal.aborted;
     // A disk from before this deployment may hold data, so nothing advises deleting it.
     const stay = isFirst ? await store.list().catch(() => []) : [];
@@ -182,7 +200,7 @@ async function deploy(context: Context, specPath: string | undefined, flags: Dep
     );
   });
   const tookMs = Math.round(host.clock.now() - startedMs);
-  report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost, plan });
+  report(context, { stack, region, account: target.account, expiresAt, tookMs, outputs, cost, plan });
   for (const line of describeKept(replace ? await store.list({ cluster: replace }) : [], deployment))
     output.line(line);
 }
@@ -213,7 +231,7 @@ const NEW_DIGEST = `sha256:${'0'.repeat(64)}`;
  */
 function imageContexts(
   context: Context,
-  { deployment, account }: { deployment: TargetDeployment; account: string },
+  { deployment, account }: StackTarget,
   given: AppContext,
   localBuild = false,
 ) {

@@ -22,6 +22,7 @@ import { releaseBucket } from './kept-buckets.ts';
 import { waitForVerification } from './region-verification.ts';
 import { RemoteApi } from './remote-api.ts';
 import { requireSessionManager } from './session-manager.ts';
+import { withStackApp } from './stack-app.ts';
 import { deployStack, destroyStack } from './stack-lifecycle.ts';
 import type { StackOutputs } from './stack-outputs.ts';
 import { adminSecret } from './token-source.ts';
@@ -172,13 +173,14 @@ export class AwsSession {
     const { clock } = this.#context.host;
     await waitForVerification(deployment.account, clock, this.#options.note);
     this.#deployStarted = true;
-    return deployStack(this.#context, {
-      deployment,
-      account,
+    const options = {
       expiresAt: new Date(clock.wallTime() + TEMPORARY_STACK_HOURS * HOUR_MS).toISOString(),
       // The demo creates the cluster itself.
       context: { ...this.#options.context, cluster: 'false' },
-    });
+    };
+    return withStackApp(this.#context, { deployment, account }, (app) =>
+      deployStack(this.#context, app, options),
+    );
   }
 
   async #open(remote: RemoteApi): Promise<void> {

@@ -1,12 +1,18 @@
-/** The CDK CLI's messages come from real runs (testdata/) and from its source code. */
-import { readFileSync } from 'node:fs';
+/** The CDK's messages come from real runs and from its source code. */
 import { describe, expect, it } from 'vitest';
 import { cdkError } from './cdk-failure.ts';
 
-const recorded = (name: string) => readFileSync(new URL(`testdata/${name}`, import.meta.url), 'utf8');
-const errorOf = (stderr: string, failures: readonly string[] = []) =>
+const NOT_BOOTSTRAPPED =
+  "SSM parameter /cdk-bootstrap/hnb659fds/version not found. Has the environment been bootstrapped? Please run 'cdk bootstrap'";
+const RESOURCE_FAILED = `Bad failed: DeploymentError: Resource updates failed:
+Bad/X  (AWS::IAM::InstanceProfile X)
+  'int' object is not iterable
+Source Location: file:///app/bad.mjs:4 (:)
+                 ...node internals...`;
+
+const errorOf = (message: string, failures: readonly string[] = []) =>
   cdkError({
-    stderr,
+    message,
     failures,
     stack: 'Skep',
     account: '123456789012',
@@ -15,8 +21,8 @@ const errorOf = (stderr: string, failures: readonly string[] = []) =>
   });
 
 describe('cdkError', () => {
-  it('takes the reason from the CDK’s summary if the CDK has printed no event for the failure', () => {
-    const wrapped = recorded('deploy-fails.stderr.txt').replace(' is not', '\n  is not');
+  it('takes the reason from the CDK’s summary if the CDK has sent no event for the failure', () => {
+    const wrapped = RESOURCE_FAILED.replace(' is not', '\n  is not');
     const { message } = errorOf(
       `${wrapped}\n  CloudTrail delivery can lag up to 15 minutes behind the failure.`,
     );
@@ -24,13 +30,7 @@ describe('cdkError', () => {
   });
 
   it.each([
-    [
-      'not-bootstrapped',
-      5,
-      recorded('not-bootstrapped.stderr.txt'),
-      [],
-      /npx cdk bootstrap aws:\/\/123456789012\/eu-west-1/,
-    ],
+    ['not-bootstrapped', 5, NOT_BOOTSTRAPPED, [], /npx cdk bootstrap aws:\/\/123456789012\/eu-west-1/],
     [
       'no-credentials',
       5,
@@ -38,14 +38,7 @@ describe('cdkError', () => {
       [],
       /aws configure/,
     ],
-    ['not-found', 3, 'No stacks match the name(s) Skep', [], /no stack Skep/],
-    [
-      'unreachable',
-      4,
-      'Skep: connect ECONNREFUSED 127.0.0.1:9\n‣ Error: connect ECONNREFUSED 127.0.0.1:9',
-      [],
-      /ECONNREFUSED/,
-    ],
+    ['unreachable', 4, 'connect ECONNREFUSED 127.0.0.1:9', [], /ECONNREFUSED/],
     [
       'quota',
       5,
@@ -58,7 +51,7 @@ describe('cdkError', () => {
     [
       'cdk',
       1,
-      recorded('deploy-fails.stderr.txt'),
+      RESOURCE_FAILED,
       ["X: 'int' object is not iterable"],
       /^X: 'int' object is not iterable\. CloudFormation rolls back.*\/x\.log/,
     ],
@@ -69,16 +62,10 @@ describe('cdkError', () => {
       [],
       /^Error: expiresAt is invalid: x\. The CDK's output/,
     ],
-    [
-      'cdk',
-      1,
-      'c7a.medium is x86_64.\nnode infra/bin/skep.ts: Subprocess exited with error 1\n',
-      [],
-      /^c7a.medium is x86_64\. The CDK's/,
-    ],
+    ['cdk', 1, 'c7a.medium is x86_64.\n', [], /^c7a.medium is x86_64\. The CDK's/],
     ['cdk', 1, '', [], /without an error message/],
-  ] as const)('returns %s with exit status %i', (code, exitCode, stderr, failures, message) => {
-    const error = errorOf(stderr, failures);
+  ] as const)('returns %s with exit status %i', (code, exitCode, text, failures, message) => {
+    const error = errorOf(text, failures);
     expect(error).toMatchObject({ code, exitCode });
     expect(error.message).toMatch(message);
     expect(error.message).not.toContain('\n');

@@ -1,4 +1,4 @@
-/** Converts the output of a failed CDK CLI run to an error with advice. */
+/** Converts a failure of the CDK to an error with advice. */
 import { CROSS_BUILD_ADVICE } from '@skep/contract';
 import { type ExitCode, exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
@@ -6,7 +6,8 @@ import { withoutLogStream } from './cdk-progress.ts';
 import { logGroupOf } from './stack-outputs.ts';
 
 export interface CdkFailure {
-  readonly stderr: string;
+  /** The error of the CDK, or the error output of the app. */
+  readonly message: string;
   /** Resource failures that CloudFormation reported. */
   readonly failures: readonly string[];
   /** Whether CloudFormation has restored the last deployment. */
@@ -17,9 +18,9 @@ export interface CdkFailure {
   readonly logFile: string;
 }
 
-/** The CDK does not always print the event of a failure. Its summary at the end has the reasons too, in wrapped lines. */
-function summarisedFailures(stderr: string): string[] {
-  const summary = stderr.split('Resource updates failed:\n')[1] ?? '';
+/** The CDK does not always send the event of a failure. Its error has the reasons too, in wrapped lines. */
+function summarisedFailures(message: string): string[] {
+  const summary = message.split('Resource updates failed:\n')[1] ?? '';
   const blocks = summary.matchAll(/^(\S+) {2}\(.*\)\n((?: {2}.*\n?)+)/gm);
   return [...blocks].map(
     ([, path, reason]) => `${path}: ${withoutLogStream(reason!.trim().replace(/\s+/g, ' '))}`,
@@ -28,11 +29,11 @@ function summarisedFailures(stderr: string): string[] {
 
 export function cdkError(given: CdkFailure): CliError {
   const failure =
-    given.failures.length > 0 ? given : { ...given, failures: summarisedFailures(given.stderr) };
-  const { stderr, failures, stack, account, region, logFile } = failure;
-  const output = [stderr, ...failures].join('\n');
-  const reason = failures[0] ?? lastErrorLine(stderr);
-  const fail = (code: string, exitCode: ExitCode, message: string) => new CliError(code, exitCode, message);
+    given.failures.length > 0 ? given : { ...given, failures: summarisedFailures(given.message) };
+  const { message, failures, account, region, logFile } = failure;
+  const output = [message, ...failures].join('\n');
+  const reason = failures[0] ?? lastErrorLine(message);
+  const fail = (code: string, exitCode: ExitCode, text: string) => new CliError(code, exitCode, text);
   if (/environment been bootstrapped|not been bootstrapped|requires bootstrap stack version/i.test(output)) {
     return fail(
       'not-bootstrapped',
@@ -47,12 +48,9 @@ export function cdkError(given: CdkFailure): CliError {
       'AWS credentials are missing. Run `aws configure` or `aws sso login`, or choose a profile with --profile.',
     );
   }
-  if (/Failed to build asset/.test(stderr)) {
+  if (/Failed to build asset/.test(message)) {
     const problem = `Docker could not build a group's image on this computer, so nothing was changed. See ${logFile}.`;
     return fail('cdk', exitCodes.failed, `${problem} ${CROSS_BUILD_ADVICE}`);
-  }
-  if (/No stacks match/.test(output)) {
-    return fail('not-found', exitCodes.notFound, `The CDK app has no stack ${stack}. See ${logFile}.`);
   }
   if (/LimitExceeded|QuotaExceeded|limit .*exceeded|exceeded .*(limit|quota)/i.test(output)) {
     return fail(
@@ -80,13 +78,12 @@ function nextSteps({ isRolledBack, failures, stack, region, logFile }: CdkFailur
   return `CloudFormation rolls back its changes, but keeps the logs: ${logs}. The rollback of a first deployment deletes its built image. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
 }
 
-/** Returns the last line that is neither part of a stack trace nor the CDK's remark that the app has failed. */
-function lastErrorLine(stderr: string): string {
-  const lines = stderr
+/** Returns the last line that is not part of a stack trace. */
+function lastErrorLine(message: string): string {
+  const lines = message
     .split('\n')
-    .map((line) => line.replace(/^[\s‣❌]+/u, '').trim())
-    .filter((line) => line !== '' && !/^(at |Source Location|\.\.\.)/.test(line))
-    .filter((line) => !/Subprocess exited with error|^(Synthesis finished with|Found) errors/.test(line));
+    .map((line) => line.trim())
+    .filter((line) => line !== '' && !/^(at |Source Location|\.\.\.)/.test(line));
   return (lines.at(-1) ?? 'The CDK failed without an error message').replace(/\.$/, '');
 }
 

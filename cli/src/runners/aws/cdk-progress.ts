@@ -1,15 +1,13 @@
-/**
- * Derives a deployment's progress from the output of the CDK CLI (`--progress events --ci`). Unknown lines
- * are ignored, so a newer CDK cannot break the command.
- */
+/** Derives a deployment's progress from the events of the CDK. */
 import type { BoardRow } from '../../basics/terminal/board.ts';
+import type { CdkEvent } from './cdk.ts';
 
 export interface CdkProgress {
   readonly phase: 'synthesis' | 'assets' | 'resources';
   readonly done: number;
   /** Undefined if the CDK reports no total, as during a deletion. */
-  readonly total?: number;
-  /** Resources being created or deleted, oldest first. Maps logical id to type. */
+  readonly total?: number | undefined;
+  /** Resources being created or deleted, oldest first. Maps the construct's path to its type. */
   readonly busy: ReadonlyMap<string, string>;
   readonly finished: ReadonlySet<string>;
   /** CloudFormation's failure messages, in order of arrival. */
@@ -24,39 +22,32 @@ export const noProgress: CdkProgress = {
   failures: [],
 };
 
-/** `Skep |  3/42 | 8:54:26 AM | CREATE_COMPLETE | AWS::SQS::Queue | Queue (Queue4A7E3555) reason`. */
-const eventLine =
-  /^\S+ \| +(?<done>\d+)(?:\/(?<total>\d+))? \| [^|]+ \| (?<status>[A-Z_]+) +\| (?<type>[\w:]+) +\| (?<id>\S+)(?: \([^)]+\))?(?: (?<reason>.+?))? *$/;
-
 /** The `lifecycle` function adds this to a reason. That stream only repeats the reason. */
 export const withoutLogStream = (reason: string): string =>
   reason.replace(/\.? CloudWatch Log Stream: failures\/\S+/, '');
 
-export function advanceProgress(progress: CdkProgress, line: string): CdkProgress {
-  const event = eventLine.exec(line)?.groups;
-  if (event === undefined) {
-    const startsAssets = progress.phase === 'synthesis' && /^\S+: start: (Building|Publishing) /.test(line);
-    return startsAssets ? { ...progress, phase: 'assets' } : progress;
-  }
-  const { done = '0', total, status = '', type = '', id = '', reason } = event;
+export function advanceProgress(progress: CdkProgress, event: CdkEvent): CdkProgress {
+  if (event.kind === 'asset')
+    return progress.phase === 'synthesis' ? { ...progress, phase: 'assets' } : progress;
+  const { done, total, status, type, path, reason } = event;
   const busy = new Map(progress.busy);
   const finished = new Set(progress.finished);
   // Skip the stack itself, which is always in progress. A finished resource stays finished, because events
   // with the same timestamp arrive in any order.
   if (type !== 'AWS::CloudFormation::Stack') {
     if (status.endsWith('_IN_PROGRESS')) {
-      if (!finished.has(id)) busy.set(id, type);
+      if (!finished.has(path)) busy.set(path, type);
     } else {
-      busy.delete(id);
-      finished.add(id);
+      busy.delete(path);
+      finished.add(path);
     }
   }
   const failures =
-    status.endsWith('_FAILED') && reason !== undefined ? [`${id}: ${withoutLogStream(reason)}`] : [];
+    status.endsWith('_FAILED') && reason !== undefined ? [`${path}: ${withoutLogStream(reason)}`] : [];
   return {
     phase: 'resources',
-    done: Math.max(progress.done, Number(done)),
-    ...(total === undefined ? {} : { total: Number(total) }),
+    done: Math.max(progress.done, done),
+    total,
     busy,
     finished,
     failures: [...progress.failures, ...failures],

@@ -1,43 +1,45 @@
 /**
- * Runs the CDK CLI that is installed with Skep, and never downloads it. The CDK gets its own process group,
- * so Ctrl-C reaches only `skep`, which then stops the CDK.
+ * Runs the CDK's toolkit in a worker process. The worker gets its own process group, so Ctrl-C reaches only `skep`,
+ * which then stops the worker.
  */
 
-import { spawn } from 'node:child_process';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeSync,
-} from 'node:fs';
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
-import { createInterface } from 'node:readline';
+import { delimiter, dirname } from 'node:path';
 import { exitCodes } from '../../basics/exit-codes.ts';
 import { CliError } from '../../basics/failure.ts';
-import { cloneRoot, isInstalled } from '../../basics/programs.ts';
+import { builtFile, cloneRoot, isInstalled } from '../../basics/programs.ts';
 
-export interface CdkOptions {
-  /** Passed to the app with `--context`. */
-  readonly context: Readonly<Record<string, string>>;
-  /** Skips the CDK's validation of the template, which takes longer than the rest of a synthesis. */
-  readonly skipsValidation?: boolean | undefined;
-  readonly region: string;
-  readonly profile?: string | undefined;
-  /** Receives all output. An existing file is overwritten. */
-  readonly logFile: string;
-  readonly onLine: (line: string) => void;
-  /** Stops the CDK CLI. CloudFormation continues any operation that has started. */
-  readonly signal: AbortSignal;
+/** `synth` and `destroy` run the CDK app with this context. `deploy` takes the assembly that `synth` has written. */
+export type CdkRequest =
+  | { readonly action: 'synth' | 'destroy'; readonly context: Readonly<Record<string, string>> }
+  | { readonly action: 'deploy' };
+
+/** All that the worker needs to know. */
+export interface CdkTask {
+  readonly request: CdkRequest;
+  readonly appDirectory: string;
+  /** The folder of the cloud assembly. */
+  readonly assembly: string;
+  readonly profile: string | undefined;
 }
 
-/** Construct id of the CDK app's only stack. The CloudFormation stack name can differ. */
-export const STACK_ID = 'Skep';
+/** The build or upload of an asset has begun, or CloudFormation has reported on a resource. */
+export type CdkEvent =
+  | { readonly kind: 'asset' }
+  | {
+      readonly kind: 'resource';
+      /** The construct's path in the stack. */
+      readonly path: string;
+      readonly type: string;
+      readonly status: string;
+      readonly reason?: string | undefined;
+      /** The number of finished resources. */
+      readonly done: number;
+      readonly total?: number | undefined;
+    };
 
 /** The parts of a CloudFormation template that Skep reads. */
 export interface Template {
@@ -46,103 +48,65 @@ export interface Template {
   readonly Outputs: Record<string, { readonly Value: unknown }>;
 }
 
+/** `synth` returns the template and the warnings, and `deploy` the outputs. */
 export interface CdkResult {
-  /** Undefined if the command has failed. */
-  readonly template: Template | undefined;
-  /** The warnings of Skep's own constructs. */
-  readonly warnings: readonly string[];
-  readonly exitCode: number | null;
-  /** The last part of the error output. */
-  readonly stderr: string;
+  readonly kind: 'done';
+  readonly template?: Template;
+  readonly warnings?: readonly string[];
+  readonly outputs?: Readonly<Record<string, string>>;
 }
 
-const MAX_STDERR_LENGTH = 20_000;
+export type CdkAnswer = CdkResult | { readonly kind: 'failed'; readonly message: string };
 
-/** Runs `cdk` and waits for it to exit. Rejects with `CliError` if it is not installed. */
-export async function runCdk(args: readonly string[], options: CdkOptions): Promise<CdkResult> {
-  options.signal.throwIfAborted();
-  const { program, appDirectory } = findCdk();
-  mkdirSync(dirname(options.logFile), { recursive: true, mode: 0o700 });
-  const log = openSync(options.logFile, 'w', 0o600);
-  // Use a temporary output folder, because the app's folder may be read-only or used by another command.
-  const assembly = mkdtempSync(join(tmpdir(), 'skep-assembly-'));
+interface CdkOptions extends Pick<CdkTask, 'assembly' | 'profile'> {
+  readonly region: string;
+  /** All output is appended to this file. */
+  readonly logFile: string;
+  readonly onEvent: (event: CdkEvent) => void;
+  /** Stops the worker. CloudFormation continues any operation that has started. */
+  readonly signal: AbortSignal;
+}
+
+/** Resolves when the worker has ended. Rejects with `CliError` if the CDK app is not installed. */
+export async function runCdk(request: CdkRequest, options: CdkOptions): Promise<CdkAnswer> {
+  const { assembly, profile, region, signal } = options;
+  signal.throwIfAborted();
+  const task: CdkTask = { request, assembly, profile, appDirectory: findCdkApp() };
+  const log = openSync(options.logFile, 'a', 0o600);
+  const worker = fork(builtFile('cdk-worker.mjs'), {
+    detached: true,
+    stdio: ['ignore', log, log, 'ipc'],
+    env: {
+      ...process.env,
+      // cdk.json starts the app with `node`.
+      PATH: [dirname(process.execPath), process.env.PATH].join(delimiter),
+      AWS_REGION: region,
+      AWS_DEFAULT_REGION: region,
+    },
+  });
+  closeSync(log);
+  let answer: CdkAnswer = { kind: 'failed', message: 'The CDK has ended without an answer' };
+  worker.on('message', (message: CdkEvent | CdkAnswer) => {
+    if (message.kind === 'done' || message.kind === 'failed') answer = message;
+    else options.onEvent(message);
+  });
+  worker.send(task);
+  const stop = () => process.kill(-worker.pid!, 'SIGTERM');
+  signal.addEventListener('abort', stop, { once: true });
+  worker.once('exit', () => signal.removeEventListener('abort', stop));
+  await once(worker, 'close');
+  return answer;
+}
+
+/** Returns the folder with cdk.json. Throws a `CliError` that says what to install. */
+export function findCdkApp(): string {
+  if (!isInstalled) return cloneRoot;
   try {
-    const child = spawn(process.execPath, [program, ...args, ...flagsOf(options), '--output', assembly], {
-      cwd: appDirectory,
-      detached: true,
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: environment(options),
-    });
-    const end = () => {
-      if (child.pid !== undefined) process.kill(-child.pid, 'SIGTERM');
-    };
-    options.signal.addEventListener('abort', end, { once: true });
-    let stderr = '';
-    createInterface(child.stdout).on('line', (line) => {
-      writeSync(log, `${line}\n`);
-      options.onLine(line);
-    });
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      writeSync(log, text);
-      stderr = (stderr + text).slice(-MAX_STDERR_LENGTH);
-    });
-    const exitCode = await new Promise<number | null>((resolve, reject) => {
-      child.once('error', reject);
-      child.once('close', resolve);
-    });
-    options.signal.removeEventListener('abort', end);
-    const read = (kind: string) => {
-      const file = join(assembly, `${STACK_ID}.${kind}.json`);
-      return exitCode === 0 && existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : undefined;
-    };
-    return { exitCode, stderr, template: read('template'), warnings: ownWarnings(read('metadata')) };
-  } finally {
-    closeSync(log);
-    rmSync(assembly, { recursive: true, force: true });
-  }
-}
-
-/** The CDK ends each warning with its id. Users cannot act on the CDK's own warnings, so those stay in the log. */
-function ownWarnings(metadata: Record<string, { type: string; data: string }[]> = {}): string[] {
-  return Object.values(metadata)
-    .flat()
-    .filter(({ type }) => type === 'aws:cdk:warning')
-    .flatMap(({ data }) => /^(.*) \[ack: skep:\w+\]$/s.exec(data)?.[1] ?? []);
-}
-
-function flagsOf({ context, profile }: CdkOptions): string[] {
-  return [
-    ...['--ci', '--no-color', '--no-notices'],
-    ...Object.entries(context).flatMap(([name, value]) => ['--context', `${name}=${value}`]),
-    ...(profile === undefined ? [] : ['--profile', profile]),
-  ];
-}
-
-/** Puts the current Node first on the PATH, because cdk.json starts the app with `node`. */
-function environment({ region, skipsValidation }: CdkOptions): NodeJS.ProcessEnv {
-  return {
-    ...process.env,
-    PATH: [dirname(process.execPath), process.env.PATH].join(delimiter),
-    AWS_REGION: region,
-    AWS_DEFAULT_REGION: region,
-    CDK_DISABLE_CLI_TELEMETRY: 'true',
-    ...(skipsValidation && { CDK_VALIDATION: 'false' }),
-  };
-}
-
-/** Finds the CDK CLI and the folder with cdk.json. Throws a `CliError` that says what to install. */
-export function findCdk(): { program: string; appDirectory: string } {
-  const folderOf = (file: string) => dirname(createRequire(import.meta.url).resolve(file));
-  try {
-    return {
-      program: join(folderOf('aws-cdk/package.json'), 'bin', 'cdk'),
-      appDirectory: isInstalled ? folderOf('@skep/infra/cdk.json') : cloneRoot,
-    };
+    return dirname(createRequire(import.meta.url).resolve('@skep/infra/cdk.json'));
   } catch (cause) {
-    const message = isInstalled
-      ? 'This command needs the CDK CLI and @skep/infra. Run `npm run pack -- @skep/infra` in a clone of Skep, ' +
-        'then `npm install aws-cdk path/to/skep-infra-*.tgz` where you installed skep.'
-      : 'The CDK CLI (aws-cdk) is not installed. Run `npm ci` in your clone of Skep.';
+    const message =
+      'This command needs @skep/infra. Run `npm run pack -- @skep/infra` in a clone of Skep, ' +
+      'then `npm install aws-cdk path/to/skep-infra-*.tgz` where you installed skep.';
     throw new CliError('no-cdk', exitCodes.machine, message, { cause });
   }
 }

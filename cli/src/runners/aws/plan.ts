@@ -27,7 +27,7 @@ import type { AwsAccount } from './account.ts';
 import type { Template } from './cdk.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { diskOptions } from './disks.ts';
-import type { StackChange } from './stack-change.ts';
+import type { StackTarget } from './stack-app.ts';
 
 export interface Plan extends ClusterPlan {
   readonly controlApi: 'starts' | 'restarts' | 'keeps running';
@@ -51,7 +51,7 @@ export function firstPlan(spec: ClusterSpec | undefined): Plan {
 /** Compares the new template with the deployed stack and its nodes. Rejects with `CliError` if the stack would refuse it. */
 export async function planUpdate(
   template: Template,
-  change: Pick<StackChange, 'account' | 'deployment'>,
+  change: StackTarget,
   spec: ClusterSpec | undefined,
 ): Promise<Plan> {
   const { account, stack } = change.deployment;
@@ -147,7 +147,7 @@ export function withDisks(
 function declaredIn(
   template: Template,
   resolved: { image: string; ami: string | undefined },
-  { account, deployment: { region } }: Pick<StackChange, 'account' | 'deployment'>,
+  { account, deployment: { region } }: StackTarget,
 ): DeclaredCluster {
   const properties = propertiesOf(template, 'Custom::SkepCluster');
   const pseudoParameters: Record<string, string> = {

@@ -27,7 +27,7 @@ const requirements: readonly Requirement[] = [
     fix: isInstalled ? 'npm install aws-cdk path/to/skep-infra-*.tgz' : 'npm ci',
     check: () =>
       import('./cdk.ts')
-        .then(({ findCdk }) => findCdk())
+        .then(({ findCdkApp }) => findCdkApp())
         .then(
           () => ({ state: 'ok' }),
           () => ({ state: 'missing' }),

@@ -1,92 +1,51 @@
 /** Deploys and destroys stacks. The caller asks the user for confirmation first. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { Context } from '../../basics/context.ts';
 import { CliError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { until } from '../../basics/timing.ts';
 import type { AppContext } from '../interface/flags.ts';
-import { STACK_ID } from './cdk.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { forgetDeployment, rememberDeployment } from './deployments.ts';
 import { findLeftovers, type Leftovers } from './leftovers.ts';
 import { deletePushedImages } from './pushed-images.ts';
-import { changeStack } from './stack-change.ts';
-import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
+import { type StackApp, type StackTarget, withStackApp } from './stack-app.ts';
+import type { StackOutputs } from './stack-outputs.ts';
 
 export interface DeployOptions {
-  readonly deployment: TargetDeployment;
-  readonly account: string;
   /** ISO 8601 time after which the reaper Lambda terminates the instances. */
   readonly expiresAt: string;
-  /** Extra context values for the CDK app. */
+  /** Further context values for the CDK app. */
   readonly context: AppContext;
   /** The values that the user has given with `--set`. */
   readonly givenContext?: AppContext | undefined;
-  /** Whether an earlier synthesis has validated this stack. */
-  readonly isValidated?: boolean;
 }
 
 const POLL_MS = 5_000;
 
-/** Runs `cdk deploy`. Rejects with `CliError` or `Interrupted`. */
-export async function deployStack(
-  context: Context,
-  { deployment, account, expiresAt, ...more }: DeployOptions,
-): Promise<StackOutputs> {
-  const { stack, region, profile } = deployment;
-  const directory = mkdtempSync(join(tmpdir(), 'skep-outputs-'));
-  const outputsFile = join(directory, 'outputs.json');
-  try {
-    // Save the record first, so that later commands find the stack even if the deployment fails.
-    rememberDeployment(stateDirectory(context.env), {
-      stack,
-      region,
-      profile,
-      expiresAt,
-      context: more.givenContext,
-    });
-    await changeStack(context, {
-      args: [
-        ...['deploy', STACK_ID, '--require-approval', 'never', '--progress', 'events'],
-        ...['--outputs-file', outputsFile],
-      ],
-      deployment,
-      account,
-      context: { ...more.context, stack, expiresAt },
-      skipsValidation: more.isValidated,
-    });
-    const written: unknown = JSON.parse(readFileSync(outputsFile, 'utf8'));
-    return stackOutputs(stack, Object.values(written as Record<string, unknown>)[0]);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+/** Rejects with `CliError` or `Interrupted`. */
+export function deployStack({ env }: Context, app: StackApp, options: DeployOptions): Promise<StackOutputs> {
+  const { stack, region, profile } = app.target.deployment;
+  const { expiresAt, context, givenContext } = options;
+  // Save the record first, so that later commands find the stack even if the deployment fails.
+  rememberDeployment(stateDirectory(env), { stack, region, profile, expiresAt, context: givenContext });
+  return app.deploy({ ...context, expiresAt });
 }
 
-export interface DestroyOptions {
-  readonly deployment: TargetDeployment;
-  readonly account: string;
+export interface DestroyOptions extends StackTarget {
   /** Used to find leftover resources by their tag. */
   readonly stackArn: string;
   /** Maximum time to wait for leftover resources to disappear. */
   readonly timeoutMs: number;
 }
 
-/** Runs `cdk destroy`. Resolves with any resources that AWS still lists after the timeout. */
+/** Resolves with any resources that AWS still lists after the timeout. */
 export async function destroyStack(
   context: Context,
   { deployment, account, ...more }: DestroyOptions,
 ): Promise<Leftovers> {
   const { stack } = deployment;
   const logGroup = await deployment.account.logGroup(stack);
-  await changeStack(context, {
-    args: ['destroy', STACK_ID, '--force', '--progress', 'events'],
-    deployment,
-    account,
-    context: { stack },
-    skipsValidation: true,
-  });
+  await withStackApp(context, { deployment, account }, (app) => app.destroy());
   await deleteLogs(deployment, logGroup);
   await deletePushedImages(deployment);
   const left = await waitForCleanup(context, deployment, more);
