@@ -1,12 +1,20 @@
 /** Checks the ECR repository, the CodeBuild project and the source asset. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Match, Template } from 'aws-cdk-lib/assertions';
-import { Stack } from 'aws-cdk-lib/core';
+import { App, Stack } from 'aws-cdk-lib/core';
 import { afterAll, describe, expect, it } from 'vitest';
-import { newApp } from '../testing/synthesis.ts';
+import { newApp, skepStack } from '../testing/synthesis.ts';
 import { readBuildSpec } from './build-project.ts';
 import { deploymentLogs } from './deployment-logs.ts';
 import { ImageBuilder, type ImageBuilderProps } from './image-builder.ts';
@@ -117,4 +125,19 @@ it('pulls the base image again if the registry limits the rate', () => {
     env: { ...process.env, SKEP_BASE_IMAGE: 'node' },
   });
   expect([status, stdout]).toEqual([0, 'pull node\n'.repeat(3)]);
+});
+
+it('localBuild makes Skep’s image an asset of the CDK, and needs no CodeBuild', { tags: ['slow'] }, () => {
+  const stack = skepStack({ localBuild: true, baseImage: 'registry.example/node:24', architecture: 'arm64' });
+  const template = Template.fromStack(stack);
+  template.resourceCountIs('AWS::CodeBuild::Project', 0);
+  const assets = JSON.parse(readFileSync(join(App.of(stack)!.outdir, 'Skep.assets.json'), 'utf8'));
+  const source = {
+    platform: 'linux/arm64',
+    dockerBuildArgs: { BASE_IMAGE: 'registry.example/node:24', CLIENTS: '1' },
+  };
+  expect(Object.values(assets.dockerImages)).toMatchObject([{ source }]);
+  expect(JSON.stringify(template.findResources('AWS::EC2::LaunchTemplate'))).toContain(
+    Object.keys(assets.dockerImages)[0],
+  );
 });

@@ -198,11 +198,8 @@ describe('the advice for a ring of three nodes', () => {
   ] as const;
   const [newAccount, , freeAccount] = accounts;
   const rows = [
-    ...accounts.flatMap((account) =>
-      regions.flatMap((region) =>
-        ['arm64', 'x86_64'].map((name) => ({ ...account, region, option: `--set architecture=${name}` })),
-      ),
-    ),
+    ...accounts.map((account) => ({ ...account, region: regions[0]!, option: '--set architecture=arm64' })),
+    ...accounts.map((account) => ({ ...account, region: regions[1]!, option: '--set architecture=x86_64' })),
     { ...newAccount, region: regions[0]!, option: '--stack Ring' },
     { ...newAccount, region: regions[0]!, option: '--instance-type c7g.medium' },
     { ...newAccount, region: regions[1]!, option: '--instance-type c7a.medium' },

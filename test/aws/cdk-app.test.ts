@@ -1,13 +1,13 @@
 /** Runs the app in a child process, as the CDK CLI does. */
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { bundleFunctions } from '@skep/infra/function-code';
 import { stackOutputs } from 'skep/runners/aws/stack-outputs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { pathOf } from '../../tools/aws-local/account/emulator.ts';
-import { SourceCopy } from './source-copy.ts';
+import { copySource } from './source-copy.ts';
 
 const repository = join(import.meta.dirname, '../..');
 const TIMEOUT_MS = 180_000;
@@ -89,11 +89,11 @@ describe('the app', () => {
   it('bundles the functions again after a change to a module that they import', {
     timeout: TIMEOUT_MS,
   }, () => {
-    const source = new SourceCopy({ environment: { HOME: scratch }, state: scratch });
+    const source = copySource(scratch);
     const hasNewLine = () => {
       const { directory } = synthesise({
         context,
-        root: source.root,
+        root: source,
         environment: { CDK_VALIDATION: 'false' },
       });
       return Object.values(contents(join(directory, functionsIn(directory)))).some((text) =>
@@ -101,7 +101,7 @@ describe('the app', () => {
       );
     };
     expect(hasNewLine()).toBe(false);
-    source.replace('contract/src/aws/lambdas.ts', /$/, "console.log('new line 7');");
+    appendFileSync(join(source, 'contract/src/aws/lambdas.ts'), "console.log('new line 7');");
     expect(hasNewLine()).toBe(true);
   });
 

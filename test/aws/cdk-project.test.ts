@@ -90,7 +90,7 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
   it('builds, and passes its Jest test and cfn-lint', async () => {
     expect(await shell('npx node --version')).toMatch(/^v22\./);
     const { dependencies } = JSON.parse(read('node_modules/@skep/infra/package.json'));
-    expect(Object.keys(dependencies)).toEqual(['yaml', 'zod']);
+    expect(Object.keys(dependencies)).toEqual(['@aws-cdk/toolkit-lib', 'yaml', 'zod']);
     write(
       'test/store.test.ts',
       `import type { GroupSpec } from '@skep/infra';
@@ -119,16 +119,16 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
     expect(new Set(zones).size).toBe(3);
   });
 
-  it('keeps the machines for a new env with a token', async () => {
+  it('refuses another id for the construct, which would replace the cluster', async () => {
     const before = user.machines();
-    edit(STACK_FILE, 'new Cluster', 'cluster.groups!.db!.env = { REGION: this.region };\nnew Cluster');
-    await deploy();
+    edit(STACK_FILE, "'Nodes', {", "'Database', {");
+    await expect(deploy()).rejects.toThrow('would replace the construct Nodes');
+    edit(STACK_FILE, "'Database', {", "'Nodes', {");
     expect(user.machines()).toEqual(before);
-    await expectOnEachNode(`test "$REGION" = ${user.account.region}`);
   });
 
-  it('brings a new image to each node, and loses no write', async () => {
-    const { instanceId } = user.controlInstance()!;
+  it('brings a new image and an env with a token to each machine, and loses no write', async () => {
+    const before = [user.machines(), user.controlInstance()];
     const flags = [
       '--cluster',
       'store',
@@ -142,13 +142,16 @@ describe('a project from cdk init', { timeout: STEP_MS }, () => {
     const run = startCli(['run', join(project, 'update.yaml'), ...flags], user.state, user.environment);
     await untilPrinted(run, 'update-awaited');
     edit('etcd/Dockerfile', '10000', '20000');
+    edit(STACK_FILE, 'new Cluster', 'cluster.groups!.db!.env = { REGION: this.region };\nnew Cluster');
     expect(await cdk('diff')).toMatch(/Custom::SkepCluster.*\.db:.*\.image:/s);
     await deploy();
     const { code, stdout, stderr } = await run.finished;
     expect(code, stderr + stdout).toBe(0);
     expect(stderr.match(/node-updated/g)).toHaveLength(3);
-    await expectOnEachNode('etcdctl get colour | grep -x blue && test $ETCD_SNAPSHOT_COUNT = 20000');
-    expect(user.controlInstance()!.instanceId).toBe(instanceId);
+    await expectOnEachNode(
+      `etcdctl get colour | grep -x blue && test "$ETCD_SNAPSHOT_COUNT $REGION" = "20000 ${user.account.region}"`,
+    );
+    expect([user.machines(), user.controlInstance()]).toEqual(before);
   });
 
   it('leaves only the disks and the results after cdk destroy, and the guide’s command deletes the disks', async () => {

@@ -1,6 +1,4 @@
 /** Test access to a deployed cluster through its control API, Lambda functions and containers. */
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
 import { AutoScalingClient, DescribeAutoScalingGroupsCommand } from '@aws-sdk/client-auto-scaling';
 import { CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
 import { DynamoDBClient, ListTablesCommand } from '@aws-sdk/client-dynamodb';
@@ -125,18 +123,7 @@ export class DeployedCluster {
   }
 
   /** Runs `work` while a function's role lacks one action. */
-  withoutPermission<T>(functionName: string, action: string, work: () => Promise<T>): Promise<T> {
-    const remove = (statements: Statement[]) =>
-      statements.map((each) => ({ ...each, Action: [each.Action].flat().filter((name) => name !== action) }));
-    return this.withChangedPolicy(functionName, remove, work);
-  }
-
-  /** Runs `work` while the policy of a function's role has other statements. */
-  async withChangedPolicy<T>(
-    FunctionName: string,
-    change: (statements: Statement[]) => Statement[],
-    work: () => Promise<T>,
-  ): Promise<T> {
+  async withoutPermission<T>(FunctionName: string, action: string, work: () => Promise<T>): Promise<T> {
     const [iam, lambda] = [new IAMClient(clientOf(this.#user)), new LambdaClient(clientOf(this.#user))];
     const { Role } = await lambda.send(new GetFunctionConfigurationCommand({ FunctionName }));
     const RoleName = Role!.split('/').at(-1);
@@ -144,7 +131,11 @@ export class DeployedCluster {
     const policy = { RoleName, PolicyName: PolicyNames[0] };
     const original = decodeURIComponent((await iam.send(new GetRolePolicyCommand(policy))).PolicyDocument!);
     const document = JSON.parse(original);
-    const changed = JSON.stringify({ ...document, Statement: change(document.Statement) });
+    const without = (each: Statement) => ({
+      ...each,
+      Action: [each.Action].flat().filter((name) => name !== action),
+    });
+    const changed = JSON.stringify({ ...document, Statement: document.Statement.map(without) });
     await iam.send(new PutRolePolicyCommand({ ...policy, PolicyDocument: changed }));
     try {
       return await work();
@@ -179,32 +170,10 @@ export class DeployedCluster {
     await this.#container(instance).kill();
   }
 
-  /** Runs `work` while the instance runs no code. */
-  async whileFrozen<T>(instance: Instance, work: () => Promise<T>): Promise<T> {
-    await this.#container(instance).pause();
-    try {
-      return await work();
-    } finally {
-      await this.#container(instance).unpause();
-    }
-  }
-
   /** Kills only the agent's container, not the instance. */
   async crashAgent(instance: Instance): Promise<void> {
     const crash = await this.#container(instance).exec({ Cmd: ['docker', 'rm', '--force', 'skep-agent'] });
     await crash.start({});
-  }
-
-  /** Runs a `skep` command in an instance's network, which this computer cannot reach. Resolves with its output. */
-  async runSkepOn(instance: Instance, args: readonly string[]): Promise<string> {
-    const { State } = await this.#container(instance).inspect();
-    const skep = [process.execPath, join(import.meta.dirname, '../../cli/bin/skep.js')];
-    const env = { ...process.env, SKEP_STATE: this.#user.state };
-    return new Promise((resolve) =>
-      execFile('nsenter', [`--target=${State.Pid}`, '--net', ...skep, ...args], { env }, (_, stdout) =>
-        resolve(stdout),
-      ),
-    );
   }
 
   #container({ instanceId }: Instance): Docker.Container {

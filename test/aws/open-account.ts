@@ -29,23 +29,12 @@ export function useAccount(prepare: (user: EmulatedUser) => unknown) {
     return JSON.parse(await tunnel.line()).api;
   }
 
-  /** Runs `skep aws deploy`, and connects if it has succeeded. */
-  async function deploy(...args: string[]) {
-    const finished = await skep('aws', 'deploy', ...args, ...user.settings);
-    if (finished.code === 0) await connect();
-    return finished;
-  }
-
-  /** Runs `cdk deploy` with these context values, and so without the checks of `skep aws deploy`. Rejects if it fails. */
-  function cdkDeploy(...values: string[]) {
-    const context = [...values, 'expiresAt=2100-01-01T00:00:00Z'].flatMap((each) => ['--context', each]);
+  /** Runs the CDK's own command with Skep's app, and so without the checks of `skep aws`. Rejects if it fails. */
+  function cdk(...args: string[]) {
     const output = ['--output', join(user.environment.HOME!, 'assembly')];
-    const args = ['deploy', ...user.context, ...context, '--require-approval=never', ...output];
     const env = { ...process.env, ...user.environment, CI: 'false', CDK_VALIDATION: 'false' };
-    return promisify(execFile)(process.execPath, ['node_modules/aws-cdk/bin/cdk', ...args], {
-      cwd: root,
-      env,
-    });
+    const command = ['node_modules/aws-cdk/bin/cdk', ...args, ...user.context, ...output, '--no-notices'];
+    return promisify(execFile)(process.execPath, command, { cwd: root, env });
   }
 
   beforeAll(async () => {
@@ -58,7 +47,7 @@ export function useAccount(prepare: (user: EmulatedUser) => unknown) {
     await disconnect();
     expect((await user?.stop()) ?? []).toEqual([]);
   }, STEP_MS);
-  return { start, skep, deploy, cdkDeploy, connect, disconnect };
+  return { start, skep, cdk, connect, disconnect };
 }
 
 /** For tests that are the steps of one journey. After a failure, the other steps would only fail for the same reason. */

@@ -23,6 +23,7 @@ import { rehearseRelease } from '../cli/releases.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
 import { STEP_MS, useAccount } from './open-account.ts';
+import { expectToRestoreVolumes } from './restores.ts';
 
 const ownArchitecture = process.arch === 'arm64' ? 'arm64' : 'amd64';
 /** Its command comes from the image, and needs a file that only the image has. */
@@ -256,6 +257,8 @@ describe('an EBS volume', { timeout: STEP_MS }, () => {
     expect(await run('nodes', 'redeploy', 'app-1', '--empty-disk', '--yes')).toMatch(/exit 0$/);
     await expectStarts('x');
   });
+
+  it('returns from a snapshot, and leaves a failed zone', () => expectToRestoreVolumes(user, ownCluster()));
 });
 
 // This comes last, because it ends the shared stack.

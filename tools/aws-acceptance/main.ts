@@ -1,6 +1,6 @@
 /**
  * `npm run aws:acceptance` tries Skep on an AWS account once, from the deployment to its removal. It writes one report
- * with timings and logs. end-to-end.test.ts and accepted-store.test.ts in test/aws run it against the emulator.
+ * with timings and logs. acceptance.test.ts and upgrade.test.ts in test/aws run it against the emulator.
  */
 import { requireSessionManager } from 'skep/runners/aws/session-manager';
 import { flags } from './options.ts';

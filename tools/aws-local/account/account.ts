@@ -3,6 +3,8 @@
  * resources share one label and are removed by `stop`.
  */
 import { randomBytes } from 'node:crypto';
+import { rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { EC2Client, RegisterImageCommand } from '@aws-sdk/client-ec2';
 import { PutParameterCommand, SSMClient } from '@aws-sdk/client-ssm';
@@ -40,6 +42,8 @@ export interface Account {
   readonly front: Front;
   /** Label and name prefix of the account's Docker resources. */
   readonly label: string;
+  /** Gives each later invocation of a Lambda function this time limit, whatever its stack says. */
+  limitFunctions(limitMs: number): void;
   /** Stops everything and returns the Docker resources that leaked. */
   stop(): Promise<readonly string[]>;
 }
@@ -52,7 +56,8 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
   const docker = new Docker();
   const label = `skep-aws-${randomBytes(4).toString('hex')}`;
   const network = await createVpcNetwork({ docker }, label);
-  const stops: (() => Promise<void>)[] = [network.remove];
+  const functionLimitFile = join(tmpdir(), `${label}-function-seconds`);
+  const stops: (() => unknown)[] = [network.remove, () => rmSync(functionLimitFile, { force: true })];
   const stop = async () => {
     for (const each of stops.splice(0).reverse()) await each();
   };
@@ -67,6 +72,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
         AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
         PATH: `${dirname(process.execPath)}:${process.env.PATH}`,
         NODE_PATH: join(import.meta.dirname, '../../../node_modules'),
+        SKEP_FUNCTION_LIMIT_FILE: functionLimitFile,
         PYTHONPATH: join(import.meta.dirname, 'cloudformation'),
       },
     });
@@ -99,6 +105,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
       label,
       cdkEnvironment: `aws://${ACCOUNT_ID}/${region}`,
       urlForInstances: `http://${network.gateway}:${port}`,
+      limitFunctions: (limitMs) => writeFileSync(functionLimitFile, String(limitMs / 1_000)),
       stop: async () => {
         await stop();
         return dockerLeftovers(docker, label);

@@ -16,7 +16,7 @@ import type { Instance } from './front/instances.ts';
 import { GROUP_TAG } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
 import { openSession, serveSessions } from './session.ts';
-import { buildSkepImage } from './skep-build.ts';
+import { buildSkepImage, type Program } from './skep-build.ts';
 import { installFakeTunnel } from './tunnel-programs.ts';
 
 export interface EmulatedUser {
@@ -32,6 +32,8 @@ export interface EmulatedUser {
   readonly controlUrl: string;
   /** The services that have a service-linked role now, and those that had one at the start of each build of Skep's image. */
   serviceLinkedRoles(): Promise<{ now: string[]; atBuilds: string[][] }>;
+  /** Makes this program crash in the next image of Skep. Returns the arguments with which `skep aws deploy` builds one. */
+  breakNextImage(program: Program): string[];
   /** Runs `cdk bootstrap`. */
   bootstrap(): Promise<void>;
   /** Ids of the nodes' instances that are not terminated. */
@@ -51,13 +53,14 @@ const CONTROL_PORT = 7701;
 export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUser> {
   const stopping = new AbortController();
   const atBuilds: string[][] = [];
+  const toBreak: Program[] = [];
   const account: Account = await startAccount({
     instanceImage: await buildInstanceImage(productImage(flavor)),
     build: async (job) => {
       const isForGroup = 'SKEP_PACKS' in job.environment;
       if (isForGroup) return runBuildspec(job, account.environment);
       atBuilds.push(await linkedServices(account));
-      await buildSkepImage(job, account.environment, flavor);
+      await buildSkepImage(job, account.environment, flavor, toBreak.shift());
     },
     onError: (message) => {
       if (!stopping.signal.aborted) console.error(message);
@@ -98,6 +101,10 @@ export async function emulatedUser(flavor: Flavor = 'plain'): Promise<EmulatedUs
     context: values.flatMap((each) => ['--context', each]),
     controlUrl: `http://127.0.0.1:${session.port}`,
     serviceLinkedRoles: async () => ({ now: await linkedServices(account), atBuilds }),
+    breakNextImage(program) {
+      toBreak.push(program);
+      return ['--set', `baseImage=broken-${program}`];
+    },
     async bootstrap() {
       const output = ['--output', join(directory, 'assembly')];
       const cdk = join(root, 'node_modules/aws-cdk/bin/cdk');

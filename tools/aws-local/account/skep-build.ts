@@ -13,11 +13,14 @@ import type { BuildJob } from './front/builds.ts';
 
 const execute = promisify(execFile);
 
-/** `account` has the variables that lead to the emulated account. */
+export type Program = 'agent' | 'control-api';
+
+/** `account` has the variables that lead to the emulated account. The program `broken` crashes when it starts. */
 export async function buildSkepImage(
   job: BuildJob,
   account: Readonly<Record<string, string>>,
   flavor: Flavor,
+  broken?: Program,
 ): Promise<void> {
   const source = await mkdtemp(join(tmpdir(), 'skep-codebuild-'));
   try {
@@ -25,10 +28,21 @@ export async function buildSkepImage(
     const image = imageName(flavor, source);
     const command = buildCommand(flavor, source).map((word) => `'${word}'`);
     if (!imageExists(image)) await runCommand(job, command.join(' '), source, process.env);
-    await push(image, `${localRepository(job, account)}:${job.environment.SKEP_IMAGE_TAG}`, job.signal);
+    const result = broken ? await withBroken(broken, image) : image;
+    await push(result, `${localRepository(job, account)}:${job.environment.SKEP_IMAGE_TAG}`, job.signal);
   } finally {
     await rm(source, { recursive: true, force: true });
   }
+}
+
+/** Adds one layer to the image, and returns the id of the result. */
+async function withBroken(program: Program, image: string): Promise<string> {
+  const crash = `throw new Error("The ${program} is broken.");`;
+  const building = execute('docker', ['build', '--quiet', '-']);
+  building.child.stdin!.end(
+    `FROM ${image}\nUSER 0\nRUN sed --in-place --follow-symlinks '1a ${crash}' /usr/local/bin/${program}\nUSER 10001:10001\n`,
+  );
+  return (await building).stdout.trim();
 }
 
 async function unpack(url: string, folder: string): Promise<void> {

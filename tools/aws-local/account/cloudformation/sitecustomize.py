@@ -189,6 +189,17 @@ def _kill_workers(original: KillWorkers) -> KillWorkers:
     return kill_workers
 
 
+def _invoke_with_limit(original: Callable[..., Properties], limit_file: Path) -> Callable[..., Properties]:
+    """Replaces the time limit of each function with the seconds in a file, once a test has written it."""
+
+    def invoke(worker: Any, *arguments: object, **options: object) -> Properties:
+        if limit_file.exists():
+            worker.config = {**worker.config, "Timeout": float(limit_file.read_text())}
+        return original(worker, *arguments, **options)
+
+    return invoke
+
+
 def _create_service_linked_role(original: Action, error: Callable[..., Response]) -> Action:
     """
     AWS answers InvalidInput if the role exists, and not EntityAlreadyExists:
@@ -322,6 +333,8 @@ def _patch() -> None:
     # The services import this function by name, so replace it before they load.
     lambda_runtime.execution_credentials = _execution_credentials(lambda_runtime.execution_credentials)
     lambda_runtime.kill_workers = _kill_workers(lambda_runtime.kill_workers)
+    limit_file = Path(os.environ["SKEP_FUNCTION_LIMIT_FILE"])
+    lambda_runtime.Worker.invoke = _invoke_with_limit(lambda_runtime.Worker.invoke, limit_file)
 
     from ministack.services import codebuild, ec2, ecr, iam, s3
     from ministack.services.cloudformation import _stacks, provisioners, stacks

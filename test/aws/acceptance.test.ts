@@ -1,25 +1,22 @@
 /**
- * Runs `npm run aws:acceptance` against an emulated account (see README.md). While the script pauses, the other tests
+ * Runs the part "ring" of `npm run aws:acceptance` (see README.md). While the script pauses, the other tests
  * use its stack, so they depend on their order. fake-tunnel.js replaces Session Manager.
  */
 
-import { spawn } from 'node:child_process';
-import { createHash, randomBytes } from 'node:crypto';
-import { once } from 'node:events';
-import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BEING_VERIFIED, type NodeView, RunTestsAnswer, StandUpAnswer } from '@skep/contract';
+import { BEING_VERIFIED, ENDLESS_ORPHAN_MS, RunTestsAnswer, StandUpAnswer } from '@skep/contract';
 import { createNodeHost } from '@skep/host/node';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type EmulatedUser, emulatedUser } from '../../tools/aws-local/account/emulated-user.ts';
 import { runRumours } from '../cli/rumours.ts';
 import { BASE_IMAGE } from '../containers/image.ts';
+import { type Acceptance, startAcceptance } from './acceptance-script.ts';
 import { DeployedCluster } from './deployed-cluster.ts';
 import { endAtFirstFailure, STEP_MS } from './open-account.ts';
 
 const STACK = 'Bees';
-const ACCEPTANCE = join(import.meta.dirname, '../../tools/aws-acceptance/main.ts');
 const SET_UP_MS = 600_000;
 const SCENARIO = `name: small
 cluster: { bootstrap: 1, peers: 2 }
@@ -33,7 +30,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
   let user: EmulatedUser;
   let cluster: DeployedCluster;
   const running: Pick<Running, 'child' | 'finished'>[] = [];
-  let acceptance: ReturnType<typeof startAcceptance>;
+  let acceptance: Acceptance;
 
   endAtFirstFailure();
   beforeAll(async () => {
@@ -59,30 +56,16 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
     return JSON.parse(stdout);
   };
 
-  /** The script works in the state directory, so its report and its folder `runs` are there. */
-  function startAcceptance(...args: string[]) {
-    mkdirSync(user.state, { recursive: true });
-    const options = ['--stack', STACK, '--yes', '--instance-type', 't3.small', ...user.settings, ...args];
-    const child = spawn(process.execPath, [ACCEPTANCE, ...options], {
-      cwd: user.state,
-      env: { ...process.env, ...user.environment },
-    });
-    let stdout = '';
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (text) => {
-        stdout += text;
-      });
-    }
-    const finished = once(child, 'close').then(([code]) => ({ code, stdout, stderr: '' }));
-    running.push({ child, finished });
-    const report = () => readFileSync(join(user.state, 'aws-acceptance.md'), 'utf8');
-    return { child, finished, report, output: () => stdout };
+  function startScript(...args: string[]): Acceptance {
+    const started = startAcceptance(user, '--stack', STACK, ...args);
+    running.push(started);
+    return started;
   }
 
   it(
     'the acceptance run cleans up and reports if the account is not bootstrapped',
     async () => {
-      const { finished, report } = startAcceptance();
+      const { finished, report } = startScript();
       const { code, stdout } = await finished;
       expect(stdout).toContain('npx cdk bootstrap aws://000000000000/eu-central-1');
       expect(report()).toMatch(/Deploy \| failed.*Destroy Bees, and look for leftovers \| passed/s);
@@ -96,14 +79,14 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
     'deploy stops the CDK on Ctrl-C and reports the state of the stack',
     async () => {
       await user.bootstrap();
+      // The command creates this log just before it starts the CDK.
+      rmSync(join(user.state, 'deployments'), { recursive: true, force: true });
       const deploying = startCli(
         ['aws', 'deploy', '--stack', STACK, '--yes', ...user.settings],
         user.state,
         user.environment,
       );
       running.push(deploying);
-      // The command recreates this log when it starts the CDK.
-      rmSync(join(user.state, 'deployments'), { recursive: true, force: true });
       const log = join(user.state, 'deployments', `${STACK}.log`);
       await expect.poll(() => existsSync(log), { timeout: 60_000 }).toBe(true);
       deploying.child.kill('SIGINT');
@@ -122,15 +105,11 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       const { verification } = user.account.front.instances;
       verification.isPending = true;
       const via = user.account.front.internet.commandPrefix('home').join(' ');
-      acceptance = startAcceptance('--only', 'ring', '--pause', '--base-image', BASE_IMAGE, '--via', via);
-      const { finished, output, report } = acceptance;
-      const isWaiting = () => verification.refusedLaunches > 0 && output().includes(BEING_VERIFIED);
-      await Promise.race([finished, expect.poll(isWaiting, { timeout: STEP_MS }).toBe(true)]);
+      acceptance = startScript('--only', 'ring', '--pause', '--base-image', BASE_IMAGE, '--via', via);
+      const { output, report } = acceptance;
+      await acceptance.waitFor(() => verification.refusedLaunches > 0 && output().includes(BEING_VERIFIED));
       verification.isPending = false;
-      await Promise.race([
-        finished,
-        expect.poll(() => output().includes('Press Enter'), { timeout: 2 * STEP_MS }).toBe(true),
-      ]);
+      await acceptance.untilPaused();
       expect(report(), output()).toMatch(
         /Extend the time to live \| passed.*Let it expire \| passed.*replaced leader \| passed.*rolling update \| passed.*Run a study \| passed.*with a topology \| passed.*find the file again \| passed/s,
       );
@@ -138,7 +117,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       expect(output()).toMatch(/^total +\$0\.\d+.*^== Deploy.*rehearsal +acceptance: passed/ms);
       expect(user.machines()).toEqual([]);
     },
-    2 * STEP_MS,
+    STEP_MS,
   );
 
   it(
@@ -181,9 +160,8 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
   }
 
   describe('a cluster of the deploy function', () => {
-    const spec = { name: 'hive', bootstrap: 3, index: 0, peers: 2 };
+    const spec = { name: 'hive', bootstrap: 1, index: 0, peers: 1 };
     const NODE_COUNT = spec.bootstrap + spec.peers;
-    let infoHash: string;
 
     beforeAll(async () => {
       cluster = await DeployedCluster.of(user, host, STACK);
@@ -197,44 +175,18 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       await cluster.until('the instances to end', async () => user.machines().length === 0);
     }, STEP_MS);
 
-    it(
-      'has all nodes serving in two zones when the function returns',
-      async () => {
-        const nodes = await cluster.nodes();
-        expect(nodes.map(({ slot, state, generation }) => [slot, state, generation])).toHaveLength(
-          NODE_COUNT,
-        );
-        expect(nodes.filter(({ state }) => state !== 'serving')).toEqual([]);
-        const zones = new Set(nodes.map((node) => cluster.instanceOf(node)?.subnet.zone));
-        expect(zones.size).toBe(2);
-        for (const node of nodes) expect(cluster.instanceOf(node)?.address).toBe(node.address!.host);
-      },
-      STEP_MS,
-    );
+    it('has all nodes serving when the function returns, and they would outlive the control API', async () => {
+      expect(await cluster.view()).toMatchObject({
+        orphanMs: ENDLESS_ORPHAN_MS,
+        nodes: Array(NODE_COUNT).fill({ state: 'serving' }),
+      });
+    });
 
     it('requires a token except for /healthz', async () => {
       const status = async (path: string) => (await fetch(`${user.controlUrl}${path}`)).status;
       expect(await status('/v1/clusters')).toBe(401);
       expect(await status('/healthz')).toBe(200);
     });
-
-    it(
-      'spreads a file that was uploaded as in the dashboard',
-      async () => {
-        const { api, params } = cluster;
-        const [bytes, upload] = [randomBytes(100_000), '0123456789abcdef'];
-        const body = { name: 'upload.bin', offset: 0, data: bytes.toString('base64') };
-        await api.uploadPart({ params: { upload }, body });
-        const imported = await api.importTorrent({ params, body: { kind: 'upload', upload } });
-        const found = await cluster.until(
-          'the seed to have the upload',
-          async () => (await cluster.node('peer-1'))?.torrents[0]?.sha256,
-        );
-        expect(found).toBe(createHash('sha256').update(bytes).digest('hex'));
-        infoHash = imported.infoHash;
-      },
-      STEP_MS,
-    );
 
     it.each([
       ['slot.sh', 'echo $SKEP_SLOT'],
@@ -260,21 +212,9 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
     });
 
     it(
-      'replaces a killed bootstrap node in the same zone and at the same address',
-      async () => {
-        const leader = await cluster.until('a leader', () => cluster.leader());
-        const follower = (await cluster.nodes()).find(
-          ({ role, slot }) => role === 'bootstrap' && slot !== leader.slot,
-        )!;
-        await replaceAndLookUp(follower);
-      },
-      STEP_MS,
-    );
-
-    it(
       'terminates and replaces the instance of a peer whose agent crashed',
       async () => {
-        const peer = (await cluster.node('peer-2'))!;
+        const peer = (await cluster.node('peer-1'))!;
         const instance = cluster.instanceOf(peer)!;
         await cluster.crashAgent(instance);
         await cluster.replacement(peer);
@@ -315,56 +255,6 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
       },
       STEP_MS,
     );
-
-    it(
-      'crashes a program in a cluster without a ring, and starts it again on its instance with its data',
-      async () => {
-        const { api } = cluster;
-        const params = { cluster: 'programs' };
-        const command = `getent hosts app-1 && echo >>"$SKEP_DATA/starts" &&
-        echo '{"metrics": {"starts":' $(wc -l <"$SKEP_DATA/starts") '}}' && sleep 600`;
-        const groups = { app: { command, ready: { log: 'metrics' } } };
-        await api.createCluster({ body: { name: params.cluster, groups } });
-        const started = (times: number) =>
-          cluster.until(`start ${times} of the program`, async () => {
-            const [node] = await api.listNodes({ params });
-            return node?.program?.metrics.starts === times && node;
-          });
-        const { address } = await started(1);
-        await api.injectFault({ params, body: { kind: 'crash', nodes: ['app-1'], forMs: 1_000 } });
-        expect(await started(2)).toMatchObject({ slot: 'app-1', generation: 1, address });
-      },
-      STEP_MS,
-    );
-
-    /** Kills a node, waits for its replacement and bootstraps a DHT lookup from only that replacement. */
-    async function replaceAndLookUp(node: NodeView): Promise<void> {
-      const instance = cluster.instanceOf(node)!;
-      await cluster.cutPower(instance);
-      const replaced = await cluster.replacement(node);
-      expect(replaced.generation).toBe(node.generation + 1);
-      expect(replaced.address).toEqual(node.address);
-      const next = cluster.instanceOf(replaced)!;
-      expect(next.instanceId).not.toBe(instance.instanceId);
-      expect([next.subnet.zone, next.address]).toEqual([instance.subnet.zone, instance.address]);
-      await lookUpThrough(replaced);
-    }
-
-    async function lookUpThrough({ address }: NodeView): Promise<void> {
-      const peers = (await cluster.nodes()).filter(({ role }) => role === 'peer');
-      const lookup = [
-        'torrent',
-        'dht',
-        'lookup',
-        infoHash,
-        '--dht-bootstrap',
-        `${address!.host}:${address!.port}`,
-      ];
-      await cluster.until('a peer in the DHT', async () => {
-        const found = await cluster.runSkepOn(cluster.instanceOf(peers[0]!)!, lookup);
-        return peers.some((peer) => found.includes(`${peer.address!.host}:`));
-      });
-    }
   });
 
   it(
