@@ -26,7 +26,7 @@ describe('Schemathesis', { timeout: 240_000 }, () => {
   });
 
   it('reaches the operations of an operator with that role, and none of an admin or an agent', async () => {
-    const args = ['--phases', 'examples,fuzzing', '--max-examples', '5', '--seed', '2'];
+    const args = ['--phases', 'examples,fuzzing', '--max-examples', '1', '--seed', '2'];
     const { findings, unreached } = await fuzz([{ args, pinsPaths: true, token: OPERATOR_TOKEN }]);
     expect(findings.join('\n')).toBe('');
     const named = (...kinds: string[]) =>

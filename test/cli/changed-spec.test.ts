@@ -1,13 +1,9 @@
-/** `skep up` on a cluster of processes that already runs. */
-import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { NodeView } from '@skep/contract';
-import { runCli, startCli } from 'skep/testing';
+import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { expectToFollowItsSpec } from './changed-spec.ts';
-import { expectToManageDisks, patiently } from './kept-data.ts';
+import { COUNTER, openProject, patiently } from './kept-data.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -27,35 +23,41 @@ function newState() {
     writeFileSync(join(folder, 'lab.yaml'), JSON.stringify({ groups }));
     return join(folder, 'lab.yaml');
   }
-  const start = (...args: string[]) => startCli(args, join(folder, 'state'));
-  return { skep, start, json, fileWith };
+  return { skep, json, fileWith };
 }
 
-it('a cluster follows its spec', () => {
+it('a node whose disk has vanished gets an empty one only on request', async () => {
   const { skep } = newState();
-  return expectToFollowItsSpec({ deploy: (...args) => skep('up', ...args), skep, code: 'files' });
+  const { apply, run, disks } = openProject({ deploy: (...args) => skep('up', ...args), skep });
+  const groups = { app: { command: COUNTER, ready: { log: 'starts' }, minReady: '1s', disk: '1GiB' } };
+  expect(await apply(groups)).toMatch(/exit 0$/);
+  await expect.poll(() => run('nodes'), patiently).toMatch(/DISK.*\napp-1 .* \d+ ?% of /);
+  expect(await run('nodes', 'remove', 'app-1')).toMatch(/Its disk stays.*exit 0$/s);
+  await expect.poll(() => run('status'), patiently).toContain('Unused disks: app-1');
+  rmSync((await disks())[0]!.folder!, { recursive: true });
+  expect(await apply(groups)).toMatch(/disk of app-1 is lost.*--empty-disk.*exit [^0]$/s);
+  expect(await run('nodes', 'redeploy', 'app-1', '--empty-disk')).toMatch(/Use --yes.*exit 2$/s);
+  expect(await run('nodes', 'redeploy', 'app-1', '--empty-disk', '--yes')).toMatch(/exit 0$/);
+  expect(await run('exec', 'app-1', 'cat $SKEP_DATA/starts')).toBe('xexit 0');
 });
 
-it('a node leaves, returns and loses its disk', () => {
-  const { skep } = newState();
-  return expectToManageDisks({ deploy: (...args) => skep('up', ...args), skep }, ({ folder }) =>
-    rmSync(folder!, { recursive: true }),
-  );
-});
-
-it('a program with its own user keeps its data if a reboot empties /tmp', async () => {
+it('another user gets the data of the program, and keeps it if a reboot empties /tmp', async () => {
   const { skep, json, fileWith } = newState();
-  const app = { user: 'nobody', command: 'echo x >>$SKEP_DATA/starts; exec sleep 1d', minReady: '1s' };
-  await json('up', fileWith({ app }));
+  const command = 'umask 077; id -un >>$SKEP_DATA/users && exec sleep 600';
+  const upAs = (user?: string) => json('up', fileWith({ app: { command, user, minReady: '1s' } }));
+  await upAs();
+  await upAs('nobody');
   const [{ id }] = await json('disks');
   rmSync(`/tmp/skep-${id.slice(-8)}-app-1`, { recursive: true, force: true });
   await json('nodes', 'redeploy', 'app');
-  expect((await skep('exec', 'app-1', 'cat $SKEP_DATA/starts')).stdout).toBe('x\nx\n');
+  await upAs();
+  expect((await skep('exec', 'app-1', 'cat $SKEP_DATA/users')).stdout).toBe('root\nnobody\nnobody\nroot\n');
 });
 
-it('`skep up` mentions a crash that a restart has hidden', async () => {
+it('`skep up` mentions a hidden crash, and each command that stops a program says if it had to kill it', async () => {
   const { skep, json, fileWith } = newState();
-  const file = fileWith({ app: { command: 'echo $$ >$SKEP_DATA/pid; exec sleep 1d' } });
+  const command = 'echo $$ >$SKEP_DATA/pid; trap "" TERM; exec sleep 1d';
+  const file = fileWith({ app: { command, stopGracePeriod: '1s', minReady: '1s' } });
   await json('up', file);
   await skep('exec', 'app-1', 'kill -9 $(cat $SKEP_DATA/pid)');
   await expect.poll(() => json('nodes'), patiently).toMatchObject([{ program: { starts: 2 } }]);
@@ -63,6 +65,15 @@ it('`skep up` mentions a crash that a restart has hidden', async () => {
     code: 0,
     stderr: expect.stringContaining('app-1: 1 failure'),
   });
+  const commands = [
+    ['redeploy', 'app-1'],
+    ['redeploy', 'app-1', '--force'],
+    ['remove', 'app-1'],
+  ];
+  for (const [at, words] of commands.entries()) {
+    await json('up');
+    expect((await skep('nodes', ...words)).stderr).toContain(`Skep killed the program of app-1@${at + 1}`);
+  }
 });
 
 it('`skep update` shows and cancels a rolling update, and says if there is none', async () => {
@@ -104,69 +115,4 @@ it('an option changes only its own field, and a dry run nothing', async () => {
   const { plan } = await json('up', '--peers', '2', '--dry-run');
   expect(plan).toMatchObject({ changed: ['peers'], add: ['peer-2'], replace: [] });
   expect(await json('up', '--peers', '2')).toMatchObject({ plan, cluster: { spec: { ...spec, peers: 2 } } });
-});
-
-it('another user gets the data of the program', async () => {
-  const { skep, json, fileWith } = newState();
-  const command = 'umask 077; id -un >>$SKEP_DATA/users && exec sleep 600';
-  for (const user of [undefined, 'nobody', undefined])
-    await json('up', fileWith({ app: { command, user, minReady: '1s' } }));
-  expect((await skep('exec', 'app-1', '--', 'sh', '-c', 'cat $SKEP_DATA/users')).stdout).toBe(
-    'root\nnobody\nroot\n',
-  );
-});
-
-it('one `skep up` repairs three etcd members that are all down, with their data', async () => {
-  const { skep, json, fileWith } = newState();
-  const etcd = `exec etcd --name $SKEP_SLOT --data-dir $SKEP_DATA/etcd \\
-    --initial-cluster db-1=http://db-1:2380,db-2=http://db-2:2380,db-3=http://db-3:2380 \\
-    --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://$SKEP_SLOT:2380`;
-  const group = {
-    count: 3,
-    minReady: '1s',
-    ready: { command: 'etcdctl --command-timeout 1s endpoint health' },
-  };
-  await json('up', fileWith({ db: { ...group, command: `[ ! -e $SKEP_DATA/broken ] && ${etcd}` } }));
-  await skep('exec', 'db-1', 'etcdctl put colour green');
-  const health = async () => (await json('nodes')).map((node: NodeView) => node.health).join(' ');
-  const breakNode = (slot: string) => skep('exec', slot, 'touch $SKEP_DATA/broken');
-  for (const slot of ['db-1', 'db-2', 'db-3']) await breakNode(slot);
-  await json('fault', '{ kind: restart, disk: keep, nodes: [db-1, db-2] }');
-  await expect.poll(health, patiently).toBe('failed failed unready');
-  expect((await skep('status')).stdout).toMatch(
-    /problem db-3: its ready command ended with exit code 1.*unhealthy/,
-  );
-  await json('fault', '{ kind: restart, disk: keep, nodes: db-3 }');
-  await expect.poll(health, patiently).toBe('failed failed failed');
-
-  await json('up', fileWith({ db: { ...group, command: etcd } }));
-  expect((await skep('exec', 'db-3', 'etcdctl get colour --print-value-only')).stdout).toBe('green\n');
-});
-
-it('each command that stops a program says if it had to kill it', async () => {
-  const { skep, json, fileWith } = newState();
-  const app = { command: 'trap "" TERM; exec sleep 600', stopGracePeriod: '1s', minReady: '1s' };
-  await json('up', fileWith({ app }));
-  const commands = [
-    ['redeploy', 'app-1'],
-    ['redeploy', 'app-1', '--force'],
-    ['remove', 'app-1'],
-  ];
-  for (const [at, words] of commands.entries()) {
-    await json('up');
-    expect((await skep('nodes', ...words)).stderr).toContain(`Skep killed the program of app-1@${at + 1}`);
-  }
-});
-
-it('Redis in protected mode accepts a forwarded port, at whichever address it listens', async () => {
-  const { skep, start, json, fileWith } = newState();
-  const redis = (options: string) => ({ command: `redis-server ${options}`, ready: { tcp: 6379 } });
-  await json('up', fileWith({ any: redis(''), own: redis('--bind $SKEP_ADDRESS') }));
-  await skep('fault', '{kind: partition, nodes: own-1, for: 5m}');
-  for (const node of ['any-1', 'own-1']) {
-    const forward = start('port-forward', node, ':6379', '--json');
-    onTestFinished(() => void forward.child.kill('SIGINT'));
-    const { port } = JSON.parse(await forward.line());
-    expect(execFileSync('redis-cli', ['-p', String(port), 'ping'], { encoding: 'utf8' })).toBe('PONG\n');
-  }
 });

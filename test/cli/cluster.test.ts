@@ -38,6 +38,8 @@ const TIMEOUT = 120_000;
 /** Each try starts a command, so the tries need a pause between them. */
 const patiently = { timeout: 60_000, interval: 500 };
 
+const smallest = ['--peers', '2', '--index', '0'];
+
 function startDemo(...args: string[]): Running {
   const fewer = ['--peers', '3', '--content', content];
   const demo = startCli(['demo', ...fewer, ...args], join(directory, 'state'), { TMPDIR: scratch });
@@ -79,36 +81,36 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout: TIMEOUT },
     const { code, stdout, stderr } = await demo.finished;
     expect({ code, stderr }).toMatchObject({ code: 0 });
     expect(JSON.parse(stdout)).toMatchObject({ ok: true });
-    await expectNothingLeft(scratch, 1_000);
+    await expectNothingLeft(scratch);
   });
 
   it('cleans up when interrupted during startup', async () => {
-    const demo = startDemo('--json');
+    const demo = startDemo(...smallest, '--json');
     await printed(demo, 'each node is a process');
     demo.child.kill('SIGINT');
     const { code, stdout } = await demo.finished;
     expect(code).toBe(130);
     expect(JSON.parse(stdout)).toMatchObject({ ok: false, error: { code: 'interrupted' } });
-    await expectNothingLeft(scratch, 1_000);
+    await expectNothingLeft(scratch);
   });
 
   it('is cleaned up when killed', async () => {
-    const demo = startDemo();
+    const demo = startDemo(...smallest);
     await printed(demo, 'All nodes are serving');
     demo.child.kill('SIGKILL');
     await demo.finished;
-    await expectNothingLeft(scratch, 20_000);
+    await expectNothingLeft(scratch);
   });
 
   it('continues when its control API is killed', async () => {
-    const demo = startDemo('--exit', '--json');
+    const demo = startDemo(...smallest, '--exit', '--json');
     await printed(demo, 'All nodes are serving');
     process.kill(controlApiOf(demo), 'SIGKILL');
     const { code, stdout, stderr } = await demo.finished;
     expect({ code, stderr }).toMatchObject({ code: 0 });
     expect(stderr).toContain('starting it again');
     expect(JSON.parse(stdout)).toMatchObject({ ok: true });
-    await expectNothingLeft(scratch, 1_000);
+    await expectNothingLeft(scratch);
   });
 
   it('fails early if the content does not exist', async () => {
@@ -182,7 +184,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect(JSON.parse(down.stdout)).toEqual({ cluster: 'lab', controlApiStopped: true });
     }
     expect((await run('status')).code).toBe(4);
-    await expectNothingLeft(scratch, 2_000);
+    await expectNothingLeft(scratch);
   });
 
   it('runs self-tests, names the failing node, and accepts clients with a URL and token', async () => {
@@ -267,7 +269,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     } finally {
       await run('down', '-c', 'lab');
     }
-    await expectNothingLeft(scratch, 2_000);
+    await expectNothingLeft(scratch);
   });
 
   it('keeps its nodes when the control API is killed, and starts again after a reboot', async () => {
@@ -307,10 +309,10 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     } finally {
       expect((await run('down')).code).toBe(0);
     }
-    await expectNothingLeft(scratch, 2_000);
+    await expectNothingLeft(scratch);
   });
 
-  it('sends no token to a program that takes over the port of its dead control API', async () => {
+  it('sends no token to a program that takes over the port of its dead control API, and works without a port', async () => {
     const state = join(directory, 'state');
     const skep = async (...args: string[]) => {
       const { code, stdout, stderr } = await runCli(args, state, { TMPDIR: scratch });
@@ -340,17 +342,12 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     } finally {
       impostor.close();
     }
-    await skep('down');
-  });
 
-  it("can be listed and deleted while the control API's port cannot be reached", async () => {
-    const state = join(directory, 'state');
-    const run = (...args: string[]) => runCli(args, state, { TMPDIR: scratch });
-    await run('up', '--bootstrap', '1', '--peers', '1');
-    // A local program can cause this by holding every source port. Nothing listens at port 1.
+    // A local program can also make the port unreachable, by holding every source port. Nothing listens at port 1.
     const file = join(state, 'control-api.json');
     const record = readFileSync(file, 'utf8');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(record), url: 'http://127.0.0.1:1' }));
+    const run = (command: string) => runCli([command], state, { TMPDIR: scratch });
     const [status, down] = [await run('status'), await run('down')];
     if (down.code !== 0) {
       writeFileSync(file, record);
@@ -358,7 +355,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     }
     expect(status.stdout).toContain('2 serving');
     expect(down.code).toBe(0);
-    await expectNothingLeft(scratch, 2_000);
+    await expectNothingLeft(scratch);
   });
 
   it('is removed if its creation is interrupted', async () => {
@@ -370,7 +367,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     up.child.kill('SIGINT');
     const { code, stderr } = await up.finished;
     expect({ code, stderr }).toEqual({ code: 130, stderr: expect.stringContaining('Removing') });
-    await expectNothingLeft(scratch, 2_000);
+    await expectNothingLeft(scratch);
   });
 
   it('leaves nothing behind if interrupted before creation', async () => {
@@ -379,13 +376,13 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     while (processesOf(scratch).length < 2) await new Promise((resolve) => setTimeout(resolve, 5));
     up.child.kill('SIGINT');
     expect((await up.finished).code).toBe(130);
-    await expectNothingLeft(scratch, 2_000);
+    await expectNothingLeft(scratch);
   });
 
   it('leaves no control API running if its name is invalid', async () => {
     const state = join(directory, 'state');
     const { code } = await runCli(['up', '-c', 'Wrong Name'], state, { TMPDIR: scratch });
     expect(code).toBe(2);
-    await expectNothingLeft(scratch, 2_000);
+    await expectNothingLeft(scratch);
   });
 });

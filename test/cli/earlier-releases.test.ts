@@ -7,10 +7,14 @@ import { runCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { checkoutOf, FORMAT_1, FORMAT_2, PREVIOUS, runRelease } from '../compatibility/releases.ts';
 import { expectSuccess } from '../compatibility/upgrade-journey.ts';
-import { ETCD, patiently } from './kept-data.ts';
+import { patiently } from './kept-data.ts';
 
 vi.setConfig({ testTimeout: 400_000 });
 
+const counter = {
+  command: 'printf x >>$SKEP_DATA/starts; echo ready; exec sleep 1d',
+  ready: { log: 'ready' },
+};
 const refusalFor = (running: string) => ({
   code: 5,
   stderr: expect.stringMatching(
@@ -43,28 +47,25 @@ function newState(db: object) {
   return { spec, skep, skepOf, killControlApi, killMachines };
 }
 
-it('etcd of format 1 stays untouched while it runs, and starts with its keys once it is down', async () => {
-  const ready = { command: 'etcdctl endpoint health', within: '3m' };
-  const { spec, skep, skepOf, killControlApi, killMachines } = newState({ count: 3, command: ETCD, ready });
+it('a cluster of format 1 stays untouched while it runs, and starts with its data once it is down', async () => {
+  const { spec, skep, skepOf, killControlApi, killMachines } = newState({ ...counter, count: 2 });
   expectSuccess(await skepOf(FORMAT_1, 'up', spec));
-  expectSuccess(await skepOf(FORMAT_1, 'exec', 'db-1', 'etcdctl put colour blue'));
   for (const args of [['upgrade'], ['up', spec], ['down', '--yes'], ['status']])
     expect(await skep(...args)).toMatchObject(refusalFor('the control API'));
-  expect((await skepOf(FORMAT_1, 'status')).stdout).toContain('3 ready');
+  expect((await skepOf(FORMAT_1, 'status')).stdout).toContain('2 ready');
 
   await killControlApi();
-  expect((await skep('up', spec)).stderr).toContain('runs db-1, db-2, db-3 of lab. First upgrade');
+  expect((await skep('up', spec)).stderr).toContain('runs db-1, db-2 of lab. First upgrade');
   await killMachines();
   expect(expectSuccess(await skep('up', spec))).toContain(
-    'Migrated cluster lab to the format 2, with 3 disks.',
+    'Migrated cluster lab to the format 2, with 2 disks.',
   );
-  for (const slot of ['db-1', 'db-2', 'db-3'])
-    expect((await skep('exec', slot, 'etcdctl get colour --print-value-only')).stdout).toBe('blue\n');
+  for (const slot of ['db-1', 'db-2'])
+    expect((await skep('exec', slot, 'cat $SKEP_DATA/starts')).stdout).toBe('xx');
 });
 
 it('the steps of the refusal lead from format 2 to this version, which goes back only one release', async () => {
-  const command = 'printf x >>$SKEP_DATA/starts; echo ready; exec sleep 1d';
-  const { spec, skep, skepOf } = newState({ command, ready: { log: 'ready' } });
+  const { spec, skep, skepOf } = newState(counter);
   expectSuccess(await skepOf(FORMAT_2, 'up', spec));
   expect(await skep('upgrade')).toMatchObject(refusalFor('the control API'));
   expectSuccess(await skepOf(PREVIOUS, 'upgrade'));

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Finished } from 'skep/testing';
 import { expect, onTestFinished } from 'vitest';
 
-export const python = (source: string) => ({ command: ['python3', '-uc', source] });
+const python = (source: string) => ({ command: ['python3', '-uc', source] });
 
 /**
  * Holds one idle connection to the other node, and counts the resets at both ends. It also says whether the other node

@@ -56,13 +56,6 @@ it.concurrent.each([
   ['a check whose first line fails', {}, check({ command: 'false\ntrue' }), /^1 /],
   ['a file whose first line fails', {}, check({ file: './check.sh' }), /^1 /],
   [
-    'a check behind tee',
-    {},
-    check({ command: 'false | tee $SKEP_DATA/log' }),
-    /^9 .*exit code of its last part/s,
-  ],
-  ['a check whose pipe closes early', {}, check({ command: 'sh -c yes | grep -q y\nfalse || true' }), /^0 /],
-  [
     'a fault whose first line fails',
     {},
     { timeline: [{ at: '0s', fault: { kind: 'custom', name: 'mine', nodes: 'app', start: 'false\ntrue' } }] },
@@ -87,26 +80,7 @@ it.concurrent.each([
     },
     /^0 /,
   ],
-  [
-    "a program's own command whose first line fails",
-    { command: 'false\nexec sleep 1d' },
-    { for: '1s' },
-    /^0 /,
-  ],
   ['a check that sh cannot run', {}, check({ command: 'set -euo pipefail' }), /^9 .*runs in bash/s],
-  [
-    'an add behind tee',
-    {},
-    {
-      recovery: '2s',
-      workload: {
-        nodes: 'app',
-        add: 'sh -c "echo $SKEP_VALUE" | tee -a $SKEP_DATA/set',
-        read: 'cat $SKEP_DATA/set',
-      },
-    },
-    /^9 .*In the workload/s,
-  ],
   [
     'a traceback before another command',
     { command: 'sleep 2; python3 -c 1/0; echo done' },
@@ -114,29 +88,10 @@ it.concurrent.each([
     /^9 .*ZeroDivisionError/s,
   ],
   [
-    'jobs behind a plain wait',
-    { command: 'sleep 2 & false & wait' },
-    { for: '4s' },
-    /^9 .*wait for each one/s,
-  ],
-  [
-    'a job that has survived an error',
-    { command: 'sleep 2; sh -c "echo Error: retry"' },
-    { for: '4s' },
-    /^0 /,
-  ],
-  ['a crash behind a pipe', { command: `${crash} | cat` }, { for: '4s' }, /^9 .*Segmentation fault/s],
-  [
     'a crash before another command',
     { command: `${crash}; echo done` },
     { for: '4s' },
     /^9 .*Segmentation fault/s,
-  ],
-  [
-    'a job behind a pipe, with the advice',
-    { command: ['bash', '-eo', 'pipefail', '-c', 'sleep 2 | cat'] },
-    { for: '4s' },
-    /^0 /,
   ],
   [
     'a server that ignores its children',
@@ -144,7 +99,6 @@ it.concurrent.each([
     bound('app.cpuMs', '30s'),
     /^9 .*ignores SIGCHLD/s,
   ],
-  ['a server that waits for them', forking('lambda *_: os.wait()'), bound('app.cpuMs', '30s'), /^0 /],
   [
     'a leak in /dev/shm',
     sharing('m.close()'),
@@ -152,21 +106,31 @@ it.concurrent.each([
     // On a busy computer, a missed bound is inconclusive. Skep must still have seen the leak.
     /^(1 |9 .*starved the nodes.*app\.memoryBytes failed)/s,
   ],
-  [
-    'mapped files in /dev/shm, which count once',
-    sharing('globals()[i] = m'),
-    bound('app.memoryBytes', '110 MiB'),
-    /^0 /,
-  ],
 ])('judges %s', async (_, app, fields, result) => {
   expect(await resultOf(app, fields)).toMatch(result);
 });
 
-it.concurrent("lets a script's observations end with the script", async () => {
+it.concurrent('passes the programs and scripts that only look like such failures', async () => {
+  const groups = {
+    app: { command: `false\nwhile :; do echo '{"metrics": {"up": 1}}'; sleep 0.5; done` },
+    survivor: { command: 'sleep 2; sh -c "echo Error: retry"' },
+    advised: { command: ['bash', '-eo', 'pipefail', '-c', 'sleep 2 | cat'] },
+    parent: forking('lambda *_: os.wait()'),
+    mapper: sharing('globals()[i] = m'),
+  };
   const observe = `for n in $(seq 20); do echo '{"observe": {"getMs": 1}}'; sleep 0.1; done`;
-  const command = `while :; do echo '{"metrics": {"up": 1}}'; sleep 0.5; done`;
-  const timeline = [{ at: '0s', script: { nodes: 'app', command: observe } }];
-  expect(await resultOf({ command }, { ...bound('app.getMs.p99', '1s'), timeline, for: '10s' })).toMatch(
+  const timeline = [
+    { at: '0s', script: { nodes: 'app', command: observe } },
+    { at: 'end', script: { nodes: 'app', command: 'sh -c yes | grep -q y\nfalse || true' } },
+  ];
+  const metrics = [
+    // The observations of a script may end with the script.
+    { metric: 'app.getMs.p99', atMost: '1s' },
+    { metric: 'parent.cpuMs', atMost: '30s' },
+    // Mapped files in /dev/shm count once.
+    { metric: 'mapper.memoryBytes', atMost: '110 MiB' },
+  ];
+  expect(await resultOf({}, { cluster: { groups }, timeline, expect: { metrics }, for: '10s' })).toMatch(
     /^0 /,
   );
 });

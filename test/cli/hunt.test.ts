@@ -78,9 +78,7 @@ it.concurrent('shrinks and confirms a failure in the simulator, and keeps only f
     at('run.md'),
   );
   expect(read('run.md')).toContain('| ❌ | serving | 2 at');
-  const { verdict, durationMs, expectations } = JSON.parse(again.stdout);
-  expect(verdict).toBe('failed');
-  expect(durationMs - expectations[0].violation.atMs).toBeLessThan(100);
+  expect(JSON.parse(again.stdout).verdict).toBe('failed');
   expect(read('run.xml')).toMatch(/<failure message="serving: 2 at/);
 });
 

@@ -36,13 +36,6 @@ function expectCopy(data: string, slot: string): void {
   expect(modes).toEqual([0o700, 0o700, 0o600]);
 }
 
-it.concurrent('keeps a private copy of the files of a failed run, without links and FIFOs', async () => {
-  const { code, said, data } = await skep('failed', scenario([failure]));
-  expect(code, said).toBe(1);
-  expect(said).toContain(`data          ${data}\n`);
-  for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);
-});
-
 it.concurrent('copies the data of another user from the disk for power cuts', {
   tags: ['needs-root'],
 }, async () => {
@@ -63,9 +56,10 @@ it.concurrent('keeps the result and the other nodes if a data folder has become 
   expect(readdirSync(data)).toEqual(['app-2']);
 });
 
-it.concurrent('keeps the files of a run that passes', async () => {
+it.concurrent('keeps a private copy of the files of a run that passes, without links and FIFOs', async () => {
   const { code, said, data } = await skep('passed', scenario([]));
   expect(code, said).toBe(0);
+  expect(said).toContain(`data          ${data}\n`);
   for (const slot of ['app-1', 'app-2']) expectCopy(data, slot);
 });
 

@@ -5,14 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import {
-  COUNTER,
-  destroyStore,
-  expectEtcdToOutlastDown,
-  expectEtcdToOutlastItsStore,
-  patiently,
-} from './kept-data.ts';
-import { expectStopToLast } from './stopped-node.ts';
+import { COUNTER, destroyStore, expectEtcdToOutlastDown, patiently } from './kept-data.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -31,38 +24,58 @@ function newState() {
     return join(folder, project, 'lab.yaml');
   }
   const starts = async () => (await skep('exec', '-c', 'lab', 'db-1', 'cat $SKEP_DATA/starts')).stdout;
-  return { folder, place, skep, specIn, starts, deploy: (...args: string[]) => skep('up', ...args) };
+  const run = (...args: string[]) =>
+    skep(...args).then(({ code, stdout, stderr }) => `${stdout}${stderr}exit ${code}`);
+  return { folder, place, skep, run, specIn, starts, deploy: (...args: string[]) => skep('up', ...args) };
 }
 
-const db = { command: COUNTER, ready: { log: 'starts' } };
+const db = { command: COUNTER, ready: { log: 'starts' }, minReady: '1s' };
 const refusal = (text: RegExp) => ({ code: 2, stderr: expect.stringMatching(text) });
 
 it('etcd keeps its keys through `skep down`', () => expectEtcdToOutlastDown(newState()));
 
-it('etcd keeps its keys through the loss of the store', () => {
-  const runner = newState();
-  return expectEtcdToOutlastItsStore(runner, runner.place.state);
+it('a program keeps its data through the loss of the store', async () => {
+  const { place, skep, run, specIn, starts } = newState();
+  const up = () => run('up', specIn('one', { db }), '--yes');
+  async function loseStore(): Promise<void> {
+    await destroyStore(place.state);
+    expect(await run('status')).toMatch(/does not list.*db-1/s);
+  }
+  await up();
+  await loseStore();
+  expect(await run('disks', 'delete', 'db-1', '--yes')).toMatch(/still runs on the disk.*exit [^0]$/s);
+  expect(await up()).toMatch(/machines? that the store does not list.*exit 0$/s);
+  expect(await starts()).toBe('xx');
+
+  await loseStore();
+  expect(await run('down')).toMatch(/exit 0$/);
+  expect(JSON.parse((await skep('disks', '--json')).stdout)).toMatchObject([{ state: 'unused' }]);
+  expect(await up()).toMatch(/exit 0$/);
+  expect(await starts()).toBe('xxx');
 });
 
-it('a stopped member of etcd stays stopped for as long as it has its disk', () => {
-  const runner = newState();
-  return expectStopToLast(runner, async ({ run, up, check }) => {
-    for (const losesStore of [false, true]) {
-      if (losesStore) await destroyStore(runner.place.state);
-      else expect(await run('down', '--yes')).toMatch(/exit 0$/);
-      expect(await up()).toMatch(/Stopped: db-1.*exit 0$/s);
-      await check();
-    }
-    expect(await run('exec', 'db-1', 'ls $SKEP_DATA')).toMatch(/etcd.*exit 0$/s);
-  });
-});
+it('a stopped node stays stopped for as long as it has its disk', async () => {
+  const { place, skep, run, specIn, starts } = newState();
+  const up = () => run('up', specIn('one', { db: { ...db, count: 3 } }), '--yes');
+  await up();
+  expect(await run('nodes', 'stop', 'db-1')).toMatch(/^db-1 is stopped(?!.*quorum).*exit 0$/s);
+  expect(await run('nodes', 'stop', 'db-1')).toMatch(/^db-1 was already stopped.*exit 0$/s);
+  expect(await run('nodes', 'redeploy', 'db-2')).toMatch(/skep nodes start db-1.*exit 5$/s);
+  for (const end of [() => run('down', '--yes'), () => destroyStore(place.state)]) {
+    await end();
+    expect(await up()).toMatch(/Stopped: db-1.*exit 0$/s);
+    expect(await starts()).toBe('x');
+  }
+  await expect
+    .poll(() => run('status'), patiently)
+    .toMatch(/^Cluster lab is well, and db-1 is stopped on request\./);
 
-it('a cluster whose nodes are all stopped is not called well', async () => {
-  const { skep, specIn } = newState();
-  await skep('up', specIn('one', { db }));
-  await skep('nodes', 'stop', 'db-1');
+  expect(await run('nodes', 'stop', 'db-2')).toMatch(/2 of 3 nodes.*maxUnavailable.*quorum.*exit 0$/s);
+  await run('nodes', 'stop', 'db');
   expect(JSON.parse((await skep('status', '--json')).stdout).clusters).toMatchObject([{ isWell: false }]);
-  expect((await skep('status')).stdout).toContain('Cluster lab is stopped');
+  expect(await run('status')).toMatch(/^Cluster lab is stopped/);
+  expect(await run('nodes', 'start', 'db')).toMatch(/exit 0$/);
+  expect(await starts()).toBe('xx');
 });
 
 it('Ctrl-C in the first `skep up` only ends the waiting', async () => {
@@ -75,40 +88,24 @@ it('Ctrl-C in the first `skep up` only ends the waiting', async () => {
   expect(await starts()).toBe('x');
 });
 
-it('asks before it takes the disk of another project, or adds empty members', async () => {
-  const { skep, specIn, starts } = newState();
+it('a kept disk outlasts another project, a run with its names and a move of the state folder', async () => {
+  const { folder, place, skep, specIn, starts } = newState();
   await skep('up', specIn('one', { db }));
   await skep('down');
   expect(await skep('up', specIn('two', { db }))).toMatchObject(
     refusal(/another project, in \S+one.*--yes/s),
   );
   expect(await skep('disks', 'delete', 'db-1')).toMatchObject(refusal(/project in \S+one.*--yes/s));
+
+  const scenario = join(folder, 'scenario.yaml');
+  writeFileSync(scenario, JSON.stringify({ name: 'lab', cluster: { groups: { db } }, for: '1s' }));
+  expect(await skep('run', scenario, '--out', join(folder, 'runs'))).toMatchObject({ code: 0 });
+  renameSync(place.state, join(folder, 'moved'));
+  place.state = join(folder, 'moved');
+
   const larger = specIn('one', { db: { ...db, count: 3 } });
   expect(await skep('up', larger)).toMatchObject(refusal(/start empty.*db-2, db-3.*--yes/s));
   expect(await skep('up', larger, '--yes')).toMatchObject({ code: 0 });
-  expect(await starts()).toBe('xx');
-});
-
-it('a run with the same names neither takes nor deletes a kept disk', async () => {
-  const { folder, skep, specIn, starts } = newState();
-  await skep('up', specIn('one', { db }));
-  await skep('down');
-  const scenario = join(folder, 'scenario.yaml');
-  writeFileSync(scenario, JSON.stringify({ name: 'lab', cluster: { groups: { db } }, for: '1s' }));
-  expect(await skep('run', scenario, '--runner', 'process', '--out', join(folder, 'runs'))).toMatchObject({
-    code: 0,
-  });
-  await skep('up', specIn('one', { db }));
-  expect(await starts()).toBe('xx');
-});
-
-it('the disks move with the state folder, and a deletion leaves no file', async () => {
-  const { folder, place, skep, specIn, starts } = newState();
-  await skep('up', specIn('one', { db }));
-  await skep('down');
-  renameSync(place.state, join(folder, 'moved'));
-  place.state = join(folder, 'moved');
-  await skep('up', specIn('one', { db }));
   expect(await starts()).toBe('xx');
   const [disk] = JSON.parse((await skep('disks', '--json')).stdout);
   expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });

@@ -1,9 +1,10 @@
 /** `skep run --cluster` on processes leaves the cluster as it was. The tests share one Redis, and one ring with two peers. */
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NodeView, RunRecord } from '@skep/contract';
+import type { RunRecord } from '@skep/contract';
 import { startCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { apiOf } from './daemon-api.ts';
 import { REDIS_COMMAND, redisWorkload, untilPrinted } from './lasting-runs.ts';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
@@ -32,8 +33,7 @@ const runOn = (cluster: string, file: string) => [
   '--yes',
 ];
 const redis = (command: string) => skep('exec', '--cluster', 'lab', 'db-1', command);
-const nodes = async (cluster: string): Promise<NodeView[]> =>
-  JSON.parse((await start('nodes', '--cluster', cluster, '--json').finished).stdout);
+const nodes = (cluster: string) => apiOf(state).listNodes({ params: { cluster } });
 const pidIn = (file: string): number => JSON.parse(readFileSync(join(state, file), 'utf8')).pid;
 
 const brief = { workload: redisWorkload, for: '1s', recovery: '2s' };
@@ -58,7 +58,7 @@ async function expectAsItWas(): Promise<void> {
 }
 
 beforeAll(async () => {
-  const db = { command: `echo >>${starts}; ${REDIS_COMMAND}`, ready: { tcp: 6379 } };
+  const db = { command: `echo >>${starts}; ${REDIS_COMMAND}`, ready: { tcp: 6379 }, minReady: '1s' };
   expect(await skep('up', fileWith('lab', { groups: { db } }))).toMatch(/exit 0$/);
   expect(await redis('redis-cli set old data')).toMatch(/exit 0$/);
 });
@@ -74,10 +74,10 @@ it('says what it will do, and does nothing without --yes', async () => {
   expect(await redis('redis-cli scard test')).toMatch(/^0/);
 });
 
-it.each(['crash', 'pause'])('refuses a second run, and ends a %s at Ctrl-C', async (kind) => {
-  const file = fileWith('long', outage(kind, '5m'));
+it('refuses a second run, and ends a pause at Ctrl-C', async () => {
+  const file = fileWith('long', outage('pause', '5m'));
   const run = start(...runOn('lab', file));
-  await untilPrinted(run, `kind=${kind}`);
+  await untilPrinted(run, 'kind=pause');
   expect(await skep(...runOn('lab', file))).toMatch(/Another run is using lab.*exit [^0]$/s);
   run.child.kill('SIGINT');
   expect((await run.finished).code).toBe(130);

@@ -16,7 +16,7 @@ export function processesOf(place: string): string[] {
 }
 
 /** `scratch` is the command's TMPDIR. */
-export async function expectNothingLeft(scratch: string, withinMs: number): Promise<void> {
+export async function expectNothingLeft(scratch: string, withinMs = 20_000): Promise<void> {
   const leftovers = () => ({ files: readdirSync(scratch), processes: processesOf(scratch) });
   for (let waitedMs = 0; waitedMs < withinMs; waitedMs += 100) {
     const { files, processes } = leftovers();

@@ -112,7 +112,7 @@ for _ in range(20_000): link.sendto(bytes(60_000), ('224.0.0.1', 9))`;
     expect(said).toContain('! The capture of app-1 lacks');
   });
 
-  it.each([undefined, 'nobody'])('gives its env only to the commands of the user %s', async (user) => {
+  it('gives its env only to its own commands, also as another user', async () => {
     const { folder, startRun } = machineBench();
     // This library stops every program except `sh`, `printenv` and `sleep`.
     const source = `#define _GNU_SOURCE
@@ -126,8 +126,9 @@ for _ in range(20_000): link.sendto(bytes(60_000), ('224.0.0.1', 9))`;
     writeFileSync(join(folder, 'lib.c'), source);
     execFileSync('cc', ['-shared', '-fPIC', 'lib.c', '-o', 'lib.so'], { cwd: folder });
     const command = 'printenv LD_PRELOAD >/dev/stdout && exec sleep 99';
-    const app = { user, command, env: { LD_PRELOAD: join(folder, 'lib.so') }, ready: { log: 'lib.so' } };
-    await expectPass(startRun({ name: 'preload', cluster: { groups: { app } }, for: '1s' }));
+    const app = { command, env: { LD_PRELOAD: join(folder, 'lib.so') }, ready: { log: 'lib.so' } };
+    const groups = { app, other: { ...app, user: 'nobody' } };
+    await expectPass(startRun({ name: 'preload', cluster: { groups }, for: '1s' }));
   });
 
   it('is chosen by name while several runs are in progress', async () => {

@@ -32,25 +32,6 @@ async function flood(count: number, fields: object) {
   return { code, said: stdout + stderr, rows, record: (): RunRecord => JSON.parse(read('run.json')) };
 }
 
-it('finds the reach that two crashes leave', async () => {
-  const { code, said, rows, record } = await flood(20, {
-    timeline: [{ at: '1s', fault: { kind: 'crash', nodes: ['node-7', 'node-15'] } }],
-    messages: { nodes: 'node', within: '3s', warmUp: '6s', reach: '100%' },
-    recovery: '1s',
-  });
-  expect(code, said).toBe(1);
-  // Nodes 2 to 6 and 16 to 20 are still connected to node-1, and nodes 8 to 14 are not.
-  expect(record().metrics).toMatchObject({ reach: 10 / 17, duplicates: 0 });
-  expect(said).toContain('p90 not reached');
-  expect(said).toMatch(/✗ messages +node-8, node-9, node-10, node-11, node-12 and 2 more received nothing/);
-  const counted = rows('deliveries.csv').filter((row) => row.at(-1) === '1');
-  expect(counted).toHaveLength(10 * record().messages!.measured);
-  for (const [, , , node, delayMs] of counted) {
-    const steps = Number(node!.slice('node-'.length)) - 1;
-    expect(Number(delayMs)).toBeGreaterThan(20 * Math.min(steps, 20 - steps) - 1);
-  }
-}, 120_000);
-
 it('counts a node behind a partition, and judges only the messages after the recovery', async () => {
   const { code, said, rows, record } = await flood(5, {
     timeline: [

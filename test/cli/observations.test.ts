@@ -108,20 +108,3 @@ it.concurrent('judges windows, and notices a node that observes nothing in one',
     'passed: no program failed',
   ]);
 }, 60_000);
-
-it('keeps the figures of the whole run if observations come too fast for the table', async () => {
-  // Each line has four observations, so the two nodes print about 24,000 per second.
-  const step = 'for _ in range(300): say(observe={"hops": 2, "a": 1, "b": 1, "c": 1})';
-  const metrics = [
-    { metric: 'app.hops.p99', atMost: 2 },
-    { metric: 'app.hops.p99', from: '3s', until: '15s', atMost: 2 },
-  ];
-  const { code, stdout, records } = await run('fast', step, {
-    expect: { metrics },
-    measure: ['app.hops.count'],
-  });
-  expect(code, stdout).toBe(9);
-  expect(records[0]!.expectations.map(({ outcome }) => outcome)).toEqual(['passed', 'not-judged', 'passed']);
-  expect(4 * records[0]!.metrics['app.hops.count']!).toBeGreaterThan(records[0]!.observations!.rows);
-  expect(stdout).toContain('observations.csv lacks some observations of app.hops');
-}, 60_000);

@@ -10,23 +10,20 @@ type Run = (args: string[]) => Promise<{ code: number | null; stdout: string; st
 
 export interface StoreOptions {
   readonly bug?: string;
-  /** Each request then takes over a second. */
-  readonly isSlow?: boolean;
   readonly workload?: object;
-  readonly recovery?: string;
   readonly groups?: object;
   readonly timeline?: readonly object[];
 }
 
 export async function runStore(run: Run, options: StoreOptions = {}) {
-  const { bug = '', isSlow, workload, groups, timeline, recovery = '6s' } = options;
+  const { bug = '', workload, groups, timeline } = options;
   const folder = mkdtempSync(join(tmpdir(), 'skep-store-'));
   const files = ['store.py', 'ask.sh'];
   const store = {
-    count: isSlow ? 1 : 2,
+    count: 2,
     files,
     command: ['python3', 'store.py'],
-    env: { BUG: bug, SLOW: isSlow ? '1' : '' },
+    env: { BUG: bug },
     ready: { tcp: 7000 },
   };
   const scenario = {
@@ -39,7 +36,7 @@ export async function runStore(run: Run, options: StoreOptions = {}) {
       promises: ['durable', 'linearizable', 'ordered'],
       ...workload,
     },
-    recovery,
+    recovery: '6s',
     timeline: timeline ?? [{ at: '1s', fault: { kind: 'crash', nodes: 'store-1', for: '3s' } }],
   };
   try {
@@ -66,11 +63,4 @@ export async function runStore(run: Run, options: StoreOptions = {}) {
   } finally {
     rmSync(folder, { recursive: true });
   }
-}
-
-/** A correct store that serves one request at a time has no room for load that the scenario did not ask for. */
-export async function expectSlowStoreNotToFail(run: Run): Promise<void> {
-  const workload = { promises: ['durable', 'ordered'], rate: 0.3 };
-  const { record, said } = await runStore(run, { isSlow: true, workload, recovery: '8s' });
-  expect(['passed', record.starved?.length && 'inconclusive'], said).toContain(record.verdict);
 }

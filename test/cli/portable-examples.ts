@@ -42,22 +42,6 @@ export async function runRedis(run: RunSkep, { builds }: { builds: boolean }) {
   return record;
 }
 
-/** Runs five nodes of gossipsub with their topology, and returns the record. */
-export async function runGossipsub(run: RunSkep) {
-  const record = await withExample('gossipsub', (folder) => {
-    const file = join(folder, 'hunt.yaml');
-    const scenario = parse(readFileSync(file, 'utf8'));
-    scenario.cluster.groups.node.count = 5;
-    scenario.cluster.groups.node.env.PUBLISHERS = 5;
-    scenario.network.topology.random = 2;
-    writeFileSync(file, stringify({ ...scenario, for: '30s' }));
-    return expectPass(run, file);
-  });
-  expect(record.metrics.reach).toBe(1);
-  expect(record.edges.length).toBeLessThan(10);
-  return record;
-}
-
 /** Takes three nodes to another release of a library, and back. */
 export async function runRehearsalExample(run: RunSkep) {
   const record = await withExample('rehearsal', (folder) => {

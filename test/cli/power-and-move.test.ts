@@ -39,7 +39,11 @@ link.recv(1)
 print('closed')
 time.sleep(999)`;
 
-const python = (source: string, ready: object) => ({ command: ['/usr/bin/python3', '-c', source], ready });
+const python = (source: string, ready: object) => ({
+  command: ['/usr/bin/python3', '-c', source],
+  ready,
+  minReady: '1s',
+});
 
 async function skep(...args: string[]) {
   const { code, stdout, stderr } = await runCli(args, at('state'));
@@ -123,20 +127,6 @@ describe('a power cut', { tags: ['needs-root'], timeout: 180_000 }, () => {
     return run({ cluster: { groups: { store } }, timeline, ...fields });
   };
 
-  it.concurrent.each([
-    ['always', 0, /durable/],
-    ['no', 1, /No node has them/],
-  ])('judges Redis with appendfsync %s', async (mode, code, message) => {
-    const command = `exec redis-server --dir $SKEP_DATA --appendonly yes --appendfsync ${mode}`;
-    const workload = {
-      nodes: 'store',
-      add: 'redis-cli -e sadd values $SKEP_VALUE',
-      read: 'redis-cli -e smembers values',
-    };
-    const result = await runWith({ command, ready: { tcp: 6379 } }, { workload, recovery: '3s' });
-    expect(result).toMatchObject({ code, said: expect.stringMatching(message) });
-  });
-
   it.concurrent('does not blame the program for a script that it has killed', async () => {
     const timeline = [
       { at: '0s', script: 'sleep 20 >$SKEP_DATA/log' },
@@ -192,23 +182,13 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
     await expect.poll(() => succeed('nodes'), PATIENCE).toMatch(/100% of 39\.\d GiB/);
   });
 
-  const runWith = (command: string, fields: object) => {
+  it('is inconclusive for a program that keeps its data elsewhere', async () => {
     const timeline = [{ at: '1s', fault: { ...full, for: '2s' } }];
-    return run({ cluster: { groups: { store: { command } } }, timeline, recovery: '2s', ...fields });
-  };
-
-  it.concurrent('fails a store that ignores its write errors', async () => {
-    const workload = {
-      nodes: 'store',
-      add: 'echo $SKEP_VALUE >$SKEP_DATA/$SKEP_VALUE || true',
-      read: 'cat $SKEP_DATA/*',
-    };
-    const result = await runWith('sleep 999', { workload });
-    expect(result).toMatchObject({ code: 1, said: expect.stringContaining('No node has them') });
-  });
-
-  it.concurrent('is inconclusive for a program that keeps its data elsewhere', async () => {
-    const result = await runWith('sleep 999', {});
+    const result = await run({
+      cluster: { groups: { store: { command: 'sleep 999' } } },
+      timeline,
+      recovery: '2s',
+    });
     expect(result).toMatchObject({
       code: 9,
       said: expect.stringContaining('SKEP_DATA was empty on store-1'),
@@ -217,16 +197,16 @@ describe('a full disk', { tags: ['needs-root'], timeout: 180_000 }, () => {
 });
 
 describe('a move', { timeout: 180_000 }, () => {
-  const upWith = (fields: object) =>
+  const upPair = () =>
     up({
       groups: {
         server: python(server, { tcp: 7000 }),
-        caller: { ...python(caller, { log: 'connected' }), after: ['server'], ...fields },
+        caller: { ...python(caller, { log: 'connected' }), after: ['server'] },
       },
     });
 
   it('breaks a connection, and a program that resolves the name again reconnects', async () => {
-    await upWith({});
+    await upPair();
     const oldAddress = await inNode('server-1', 'echo $SKEP_ADDRESS');
     await inject({ kind: 'move', nodes: 'server-1' });
     await expectLog('caller-1', /broken: TimeoutError.*connected to 10\.78\.1\.1/s);
@@ -244,7 +224,7 @@ describe('a move', { timeout: 180_000 }, () => {
   });
 
   it('lets a crashed program return at another address, and keeps counting its traffic', async () => {
-    await upWith({});
+    await upPair();
     await inject({ kind: 'crash', nodes: 'server-1' });
     await inject({ kind: 'move', nodes: 'server-1' });
     await expectLog('server-1', 'node-moved');
@@ -256,13 +236,16 @@ describe('a move', { timeout: 180_000 }, () => {
     await expect.poll(received, PATIENCE).toBeGreaterThan(before + 1_000);
   });
 
-  it.each(['full-cone', 'symmetric'])('changes only the public address behind a %s NAT', async (nat) => {
-    await upWith({ nat });
-    const ownAddress = () => inNode('caller-1', 'echo $SKEP_ADDRESS');
-    const before = await ownAddress();
-    await inject({ kind: 'move', nodes: 'caller-1' });
-    await expectLog('server-1', 'client at 10.78.1.1');
-    await expectLog('caller-1', /broken.*connected/s);
-    expect(await ownAddress()).toBe(before);
+  it('changes only the public address behind a NAT', async () => {
+    const client = { ...python(caller, { log: 'connected' }), after: ['server'] };
+    const groups = { cone: { ...client, nat: 'full-cone' }, symmetric: { ...client, nat: 'symmetric' } };
+    await up({ groups: { server: python(server, { tcp: 7000 }), ...groups } });
+    for (const [index, node] of ['cone-1', 'symmetric-1'].entries()) {
+      const before = await inNode(node, 'echo $SKEP_ADDRESS');
+      await inject({ kind: 'move', nodes: node });
+      await expectLog('server-1', `client at 10.78.1.${index + 1}`);
+      await expectLog(node, /broken.*connected/s);
+      expect(await inNode(node, 'echo $SKEP_ADDRESS')).toBe(before);
+    }
   });
 });

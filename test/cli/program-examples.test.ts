@@ -5,22 +5,20 @@
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { examples, openExamples } from './examples.ts';
-import { runRedis } from './portable-examples.ts';
 
 // The runs mostly wait, so they overlap.
-vi.setConfig({ maxConcurrency: 2 });
-const { skep, start, run, copyExample } = openExamples();
+vi.setConfig({ maxConcurrency: 3 });
+const { start, run, copyExample } = openExamples();
 
-it.concurrent('makes Redis lose acknowledged writes, and fewer with min-replicas-to-write', {
+it.concurrent('makes Redis lose acknowledged writes, and says that it did not use the Dockerfile', {
   timeout: 240_000,
 }, async () => {
-  const { scenario, runWith } = await copyExample('redis-sentinel');
-  const lostWith = async (MIN_REPLICAS: number) => {
-    scenario.cluster.groups.redis.env = { MIN_REPLICAS };
-    const { metrics } = await runWith({ expect: undefined });
-    return metrics.lost;
-  };
-  expect(await lostWith(1)).toBeLessThan((await lostWith(0)) / 2);
+  const { runWith } = await copyExample('redis-sentinel');
+  const { metrics, warnings } = await runWith({ expect: undefined });
+  expect(metrics.lost).toBeGreaterThan(0);
+  expect(warnings).toContain(
+    "The Dockerfile of redis was not used. Its nodes ran this computer's own programs.",
+  );
 });
 
 it.concurrent.each([
@@ -39,17 +37,10 @@ it.concurrent('makes PySyncObj lose acknowledged writes', { timeout: 240_000 }, 
 });
 
 it.concurrent('finds every file on every node of Syncthing', { timeout: 240_000 }, async () => {
-  const { runWith } = await copyExample('syncthing');
-  const { metrics } = await runWith({});
+  const { scenario, runWith } = await copyExample('syncthing');
+  const { metrics } = await runWith({ timeline: scenario.timeline.slice(0, 1) });
   expect(metrics.acknowledged).toBeGreaterThan(0);
 });
-
-it.concurrent("runs the README's Redis scenario, and says that it did not use the Dockerfile", async () => {
-  const { warnings } = await runRedis((args) => skep([...args, '--runner', 'process']), { builds: false });
-  expect(warnings).toContain(
-    "The Dockerfile of redis was not used. Its nodes ran this computer's own programs.",
-  );
-}, 240_000);
 
 it.concurrent('cuts off the leader of etcd, which interrupts the writes', async () => {
   const { faults, metrics } = await run(join(examples, 'etcd/scenario.yaml'));

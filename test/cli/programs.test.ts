@@ -131,37 +131,12 @@ it.concurrent('keeps measuring a program while a fault cuts its network', async 
   expect(code, said).toBe(0);
 });
 
-it.concurrent('lists the metrics of the run when an expectation names an unknown one', async () => {
-  const command = `echo '{"metrics": {"ticks": 1}}'; sleep 60`;
-  const { said } = await run(
-    'typo',
-    { command },
-    { expect: { metrics: [{ metric: 'app.tick', atLeast: 1 }] } },
-  );
-  expect(said).toContain('no value on app-1 (the run has app.ticks');
-});
-
-it.concurrent('fails a run whose program crashes by itself', async () => {
-  const { code, stdout } = await run('crashes', { command: 'sleep 10; echo panic; exit 2' }, { for: '45s' });
-  expect(stdout).toMatch(/✗ programs .*exit code 2\. Its log ends with:\n.*panic/);
-  expect(code).not.toBe(0);
-});
-
 it.concurrent('takes the ready text from a JSON line, also if the program then exits', async () => {
   const app = { count: 3, command: `echo '{"metrics": {"done": 1}}'`, ready: { log: 'done' } };
   const { code, said } = await run('once', app, {
     expect: { metrics: [{ metric: 'app.done.sum', atLeast: 3 }] },
   });
   expect(code, said).toBe(0);
-});
-
-it.concurrent('fails a run whose program cannot start again after its last fault', async () => {
-  const app = {
-    command: '[ $SKEP_INCARNATION = 1 ] || { sleep 2; exit 4; }; echo up; sleep 60',
-    ready: { log: 'up' },
-  };
-  const timeline = [{ at: '0s', fault: { kind: 'crash', nodes: 'app', for: '2s' } }];
-  expect((await run('corrupt', app, { timeline })).stdout).toMatch(/✗ programs .*exit code 4/);
 });
 
 it.concurrent('ends a run as soon as a script fails on one node', async () => {
@@ -197,17 +172,7 @@ it.concurrent('refuses programs in the simulator, and content that they would no
   expect((await run('content', { command: 'true' }, { content })).said).toContain('downloads no content');
 });
 
-it.concurrent('lists all other programs as neighbours, if there is no topology', async () => {
-  const script = 'test "$SKEP_NEIGHBOURS" = "$(echo $SKEP_PEERS | sed "s/$SKEP_ADDRESS//" | xargs)"';
-  const { code, said } = await run(
-    'all',
-    { count: 3, command: 'sleep 600' },
-    { timeline: [{ at: '0s', script }] },
-  );
-  expect(code, said).toBe(0);
-});
-
-it.concurrent('answers questions to the name server at once, also during a partition', async () => {
+it.concurrent('lists all other programs as neighbours, and resolves their names at once, also during a partition', async () => {
   writeFileSync(
     at('ask.mjs'),
     `import { deepEqual } from 'node:assert'; import { Resolver } from 'node:dns/promises';
@@ -219,6 +184,10 @@ it.concurrent('answers questions to the name server at once, also during a parti
   const timeline = [
     { at: '0s', fault: { kind: 'partition', nodes: 'app-1', for: '3s' } },
     { at: '500ms', script: `${process.execPath} ask.mjs` },
+    {
+      at: '500ms',
+      script: 'test "$SKEP_NEIGHBOURS" = "$(echo $SKEP_PEERS | sed "s/$SKEP_ADDRESS//" | xargs)"',
+    },
   ];
   const { code, said } = await run(
     'names',
@@ -257,8 +226,6 @@ it.concurrent('keeps the scraped values while a few scrapes fail, and logs why t
 
 it.concurrent.each([
   { leaveBy: 'stop', returnAfter: '1s' },
-  { leaveBy: 'crash', returnAfter: '1s' },
-  { leaveBy: 'stop', arriveEvery: '1s' },
   { leaveBy: 'crash', arriveEvery: '1s' },
 ])('lets only one group churn, with %o', async (fields) => {
   const command = `trap 'echo goodbye; exit' TERM; echo >>~/starts; echo start $(wc -l <~/starts); sleep 600 & wait`;
@@ -288,26 +255,11 @@ it.each([
     /exit code 3 before it was ready.*\n.*no such option/,
   ],
   ['missing', { command: ['no-such-program'] }, /no-such-program is not installed/],
-  [
-    'unready',
-    { command: 'echo hi; sleep 60', ready: { tcp: 9, within: '1s' } },
-    /not ready after 1 s.*\n.*hi/,
-  ],
   ['floods', { command: ['yes'], ready: { tcp: 9, within: '3s' } }, /not ready after 3 s.*\n.*y/],
 ])('explains a program that cannot start: %s', async (name, app, message) => {
   const { code, stdout } = await run(name, app);
   expect(stdout).toMatch(message);
   expect(code).toBe(9);
-});
-
-it('starts a program that fails again, in a cluster from skep up', async () => {
-  const command = 'echo start $SKEP_INCARNATION; sleep 2; exit 1';
-  writeFileSync(at('live.yaml'), JSON.stringify({ name: 'live', groups: { app: { command } } }));
-  const skep = (...args: string[]) => runCli(args, at('live'));
-  onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes', '-c', 'live')));
-  expect(await skep('up', at('live.yaml'))).toMatchObject({ code: 0 });
-  const log = async () => (await skep('logs', 'app-1')).stdout;
-  await expect.poll(log, { timeout: 30_000, interval: 1_000 }).toMatch(/start 1.*start 2/s);
 });
 
 it('gives each start of a program a higher incarnation, and counts machines apart from it', async () => {

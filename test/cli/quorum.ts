@@ -16,7 +16,7 @@ echo written $(wc -l <written) lost $(sort found | comm -23 written -)`;
 
 const { db } = parse(readFileSync(join(examples, 'members/store.yaml'), 'utf8')).groups;
 /** Each runner has its own `build`. */
-export const readmeEtcd = { ...db, build: undefined };
+const readmeEtcd = { ...db, build: undefined };
 
 export function openQuorum(runner: DiskRunner) {
   const project = openProject(runner);

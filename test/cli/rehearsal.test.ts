@@ -1,18 +1,22 @@
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { runCli } from 'skep/testing';
 import { expect, it } from 'vitest';
+import { studyBench } from '../../cli/src/testing/study-bench.ts';
 
 it('a failed rehearsal only warns', { timeout: 120_000 }, async () => {
-  const scenario = join(import.meta.dirname, '../../scenarios/index-heals.yaml');
-  // A dry run writes nothing.
-  const unused = join(tmpdir(), 'skep-rehearsal');
-  const vary = ['--vary', 'expect.metrics.2.atMost=370s,10s'];
-  const args = ['run', scenario, '--runner', 'aws', '--dry-run', '--out', unused, ...vary];
-  const { code, stdout } = await runCli(args, unused);
-  expect(stdout).toMatch(
-    /money +about.*\n +rehearsal +atMost=370s: passed.*\n +rehearsal +atMost=10s: failed/,
+  const { at, file, skep } = studyBench('');
+  const vary = ['--vary', 'expect.downloads.within=60s,1ms'];
+  const { code, stdout } = await skep(
+    'run',
+    file,
+    '--runner',
+    'aws',
+    '--dry-run',
+    '--out',
+    at('runs'),
+    ...vary,
   );
-  expect(stdout).toMatch(/indexHealingTime: .*at most 10s\nWarning: /);
+  expect(stdout).toMatch(
+    /money +about.*\n +rehearsal +within=60s: passed.*\n +rehearsal +within=1ms: failed/,
+  );
+  expect(stdout).toMatch(/downloads: .*\nWarning: /);
   expect(code).toBe(0);
 });

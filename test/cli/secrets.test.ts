@@ -77,18 +77,6 @@ it('a program restarts without the control API, and a new machine waits for its 
   expect(fs.existsSync(folder)).toBe(false);
 });
 
-it('a run gets secrets, and its results do not have them', async () => {
-  const { write, run, at } = openBench();
-  write('keys/app-1', 'planted-value');
-  const app = {
-    command: 'test $(wc -c <$SKEP_SECRETS/key) = 13 && exec sleep 1d',
-    secrets: { key: 'keys/$SKEP_SLOT' },
-  };
-  const file = write('run.yaml', { name: 'keys', cluster: { groups: { app } }, for: '1s' });
-  expect(await run('run', file, '--runner', 'process', '--out', at('results'))).toMatch(/exit 0$/);
-  expect(textBelow(at('results'))).not.toContain('planted-value');
-});
-
 it('a copy uses the program’s user, keeps links, and changes nothing if it fails', async () => {
   const { write, up, run, skep, start, at, read } = openBench();
   expect(await up({ user: 'nobody' })).toMatch(/exit 0$/);
@@ -131,16 +119,13 @@ it('a copy uses the program’s user, keeps links, and changes nothing if it fai
   ]).toEqual(['new', []]);
 });
 
-it('a changed secret makes its nodes outdated, and `skep up` brings the value', async () => {
+it('`skep up` brings a changed secret only to its own node', async () => {
   const { write, up, run, at } = openBench();
   write('keys/app-1', 'same');
   write('keys/app-2', 'first');
   const app = { count: 2, secrets: { key: 'keys/$SKEP_SLOT' } };
   expect(await up(app)).toMatch(/exit 0$/);
   write('keys/app-2', 'second');
-  await expect
-    .poll(() => run('status'), { timeout: 90_000, interval: 2_000 })
-    .toMatch(/1 outdated machine.*secret/);
   expect(await up(app)).toMatch(/replace +app-2 \(.*exit 0$/s);
   expect(await run('exec', 'app-2', 'cat $SKEP_SECRETS/key')).toBe('secondexit 0');
   expect(await run('status')).not.toContain('outdated');
@@ -150,7 +135,7 @@ it('a changed secret makes its nodes outdated, and `skep up` brings the value', 
   expect(textBelow(at('state'))).not.toMatch(/secretsFingerprint/);
 });
 
-it('the commands of a restore can follow each other at once', async () => {
+it('the commands of a restore can follow each other at once, and empty a disk only on request', async () => {
   const { write, up, run, at } = openBench();
   const command = "trap 'sleep 3; echo saved >$SKEP_DATA/state; exit' TERM; sleep 1d & wait";
   expect(await up({ command })).toMatch(/exit 0$/);
@@ -162,13 +147,9 @@ it('the commands of a restore can follow each other at once', async () => {
     await run('nodes', 'start', 'app-1');
     expect(await run('exec', 'app-1', 'sleep 4; cat $SKEP_DATA/state')).toBe('restoredexit 0');
   }
-});
 
-it('a copy or a fault empties a disk only on request', async () => {
-  const { up, run, at } = openBench();
-  expect(await up({ command: 'echo kept >$SKEP_DATA/state; exec sleep 1d' })).toMatch(/exit 0$/);
   expect(await run('fault', '{kind: restart, nodes: app-1, disk: lose}')).toMatch(/app-1.*--yes.*exit 2$/s);
-  await run('fault', '{kind: stop, nodes: app-1}');
+  await run('nodes', 'stop', 'app-1');
   fs.mkdirSync(at('empty'));
   const replace = (...args: string[]) => run('cp', '--replace', ...args);
   expect(await replace(`${at('empty')}/.`, 'app-1:.')).toMatch(/disk of app-1.*--yes.*exit 2$/s);

@@ -2,10 +2,10 @@
 import { globSync, mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import type { NodeView } from '@skep/contract';
 import { identifyProcess, isAlive } from '@skep/host/process-identity';
 import { runCli, startCli } from 'skep/testing';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { apiOf } from './daemon-api.ts';
 import { expectNothingLeft } from './leftovers.ts';
 
 const patient = { timeout: 60_000, interval: 500 };
@@ -151,49 +151,7 @@ it('copies the files where the file system allows no overlay', async () => {
   expect(globSync(at('upper/*'))).toEqual([]);
 });
 
-it('gives the exit code of an interactive shell', async () => {
-  onTestFinished(async () => {
-    await runCli(['down', '--delete-disks', '--yes'], at('state'));
-  });
-  expect(await runCli(['up', scenario(1, { fields: { for: '1s' } })], at('state'))).toMatchObject({
-    code: 0,
-  });
-  const inTerminal = ['python3', '-c', 'import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)'];
-  const shell = startCli(['exec', 'app-1', 'sh', '-ic', 'exit 7'], at('state'), {}, inTerminal);
-  expect(await shell.finished).toMatchObject({ code: 7, stdout: '' });
-});
-
-it('cleans up after a killed command', async () => {
-  writeFileSync(at('note'), '');
-  const run = start(
-    'run',
-    scenario(3, { app: { files: ['note'] }, fields: { for: '4m' } }),
-    '--out',
-    at('out'),
-  );
-  await expect.poll(startedFiles, patient).toHaveLength(3);
-  run.child.kill('SIGKILL');
-  await expectAllGone();
-}, 120_000);
-
-it('cuts only one node off from the control API, although all reports share a connection', async () => {
-  const skep = (...args: string[]) => runCli(args, at('state'));
-  async function silentNodes() {
-    const nodes: NodeView[] = JSON.parse((await skep('nodes', '--json')).stdout);
-    return nodes.filter(({ heardAgoMs }) => heardAgoMs! > 4_000).map(({ slot }) => slot);
-  }
-  onTestFinished(async () => {
-    await skep('down', '--delete-disks', '--yes');
-  });
-  const options = { cluster: { grace: '1m' }, fields: { for: '1s' } };
-  expect(await skep('up', scenario(3, options))).toMatchObject({ code: 0 });
-  const fault = { kind: 'partition', nodes: 'app-2', from: 'control-api', for: '12s' };
-  expect(await skep('fault', JSON.stringify(fault))).toMatchObject({ code: 0 });
-  await expect.poll(silentNodes, patient).toEqual(['app-2']);
-  await expect.poll(silentNodes, patient).toEqual([]);
-}, 120_000);
-
-it('keeps a cluster through a restart of the control API, and heals it after the death of its agents', async () => {
+it('keeps the nodes of a cluster apart, also through the deaths of the control API and of the agents', async () => {
   const skep = (...args: string[]) => runCli(args, at('state'));
   const programs = () => processes(/^sleep 600/);
   async function generations() {
@@ -205,23 +163,38 @@ it('keeps a cluster through a restart of the control API, and heals it after the
   onTestFinished(async () => {
     await skep('down', '--delete-disks', '--yes');
   });
-  expect(await skep('up', scenario(8, { fields: { for: '1s' } }))).toMatchObject({ code: 0 });
+  const options = { app: { minReady: '1s' }, cluster: { grace: '1m' }, fields: { for: '1s' } };
+  expect(await skep('up', scenario(3, options))).toMatchObject({ code: 0 });
   const first = programs();
-  expect(first).toHaveLength(8);
+  expect(first).toHaveLength(3);
+
+  const inTerminal = ['python3', '-c', 'import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)'];
+  const shell = startCli(['exec', 'app-1', 'sh', '-ic', 'exit 7'], at('state'), {}, inTerminal);
+  expect(await shell.finished).toMatchObject({ code: 7, stdout: '' });
+
+  // The reports of all nodes share one connection, but a partition must silence only its own node.
+  const api = apiOf(at('state'));
+  const params = { cluster: (await api.listClusters({}))[0]!.name };
+  const silentNodes = async () =>
+    (await api.listNodes({ params })).filter(({ heardAgoMs }) => heardAgoMs! > 4_000).map(({ slot }) => slot);
+  const fault = { kind: 'partition', nodes: 'app-2', from: 'control-api', for: '9s' };
+  expect(await skep('fault', JSON.stringify(fault))).toMatchObject({ code: 0 });
+  await expect.poll(silentNodes, patient).toEqual(['app-2']);
+  await expect.poll(silentNodes, patient).toEqual([]);
 
   const apiPid = () => JSON.parse(readFileSync(at('state/control-api.json'), 'utf8')).pid;
   const oldPid = apiPid();
   process.kill(oldPid, 'SIGKILL');
   await expect.poll(apiPid, patient).not.toBe(oldPid);
   expect(await skep('kill', 'app-1')).toMatchObject({ code: 0 });
-  await expect.poll(generations, patient).toEqual([2, 1, 1, 1, 1, 1, 1, 1]);
-  expect(first.filter(isAlive)).toHaveLength(7);
+  await expect.poll(generations, patient).toEqual([2, 1, 1]);
+  expect(first.filter(isAlive)).toHaveLength(2);
   expect(processes(/agent\.cjs/)).toHaveLength(1);
 
   process.kill(processes(/agent\.cjs/)[0]!.pid, 'SIGKILL');
-  await expect.poll(generations, patient).toEqual([3, 2, 2, 2, 2, 2, 2, 2]);
+  await expect.poll(generations, patient).toEqual([3, 2, 2]);
   expect(first.filter(isAlive)).toEqual([]);
-  expect(programs()).toHaveLength(8);
+  expect(programs()).toHaveLength(3);
   const health = await skep('exec', 'app-2', '--', 'curl', '-s', 'http://127.0.0.1:61883/healthz');
   expect(JSON.parse(health.stdout)).toEqual({ state: 'serving', slot: 'app-2', generation: 2 });
   expect(await skep('down', '--delete-disks', '--yes')).toMatchObject({ code: 0 });

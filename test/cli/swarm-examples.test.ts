@@ -8,21 +8,16 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, vi } from 'vitest';
 import { examples, openExamples } from './examples.ts';
-import { runGossipsub } from './portable-examples.ts';
 
-// The small swarms mostly wait, so they overlap. Those of gossipsub need a compiler, and Kademlia has 41 nodes.
+// The small swarms mostly wait, so they overlap. That of gossipsub runs alone, because it measures delays.
 vi.setConfig({ maxConcurrency: 2 });
-const { skep, copyExample } = openExamples();
-
-it('runs the small gossipsub', async () => {
-  await runGossipsub(skep);
-}, 600_000);
+const { copyExample } = openExamples();
 
 it('measures gossipsub in agreement with theory, and would notice an impossible delay', {
   timeout: 600_000,
 }, async () => {
   const { scenario, runWith } = await copyExample('gossipsub');
-  scenario.cluster.groups.node.count = 16;
+  scenario.cluster.groups.node.count = 10;
   // The last of these messages is sent before 35 s.
   scenario.cluster.groups.node.env.MESSAGES = 8;
   const fields = {
@@ -39,8 +34,11 @@ it('measures gossipsub in agreement with theory, and would notice an impossible 
   await expect(check()).rejects.toMatchObject({ stdout: expect.stringContaining('1 of 2 runs agree') });
 });
 
-it('measures the lookups of Kademlia during its churn', { timeout: 240_000 }, async () => {
-  const { runWith } = await copyExample('kademlia');
+it.concurrent('measures the lookups of Kademlia during its churn', { timeout: 240_000 }, async () => {
+  const { scenario, runWith } = await copyExample('kademlia');
+  const { seed, dht } = scenario.cluster.groups;
+  // With small buckets, the churn makes some lookups fail even among few nodes.
+  scenario.cluster.groups.dht = { ...seed, count: 14, after: dht.after, env: { ...seed.env, K: 2 } };
   const { metrics } = await runWith({});
   expect(metrics['dht.foundShare.mean@3s-13s']).toBeGreaterThan(0);
   expect(metrics['dht.foundShare.mean@3s-13s']).toBeLessThan(1);

@@ -94,11 +94,11 @@ it('etcd keeps its processes and its keys through an upgrade, the way back and a
 });
 
 it.each(['stops', 'starts'])(
-  'etcd outlasts a command that is killed while a control API %s',
+  'a program outlasts a command that is killed while a control API %s',
   async (moment) => {
-    const { runner, skep, state, record, status } = newState();
-    const { inspect } = await startOldEtcd(runner);
-    const before = await inspect(runner.skepOld);
+    const { skep, skepOld, state, record, status, writeSpec, starts } = newState();
+    expectSuccess(await skepOld('up', writeSpec()));
+    const before = await starts();
     const old = record('control-api');
     const { child, finished } = startCli(['upgrade'], state);
     // The file is empty for a moment, so this does not parse it.
@@ -115,37 +115,34 @@ it.each(['stops', 'starts'])(
     await expect.poll(answers, { timeout: 50_000 }).toBe(true);
     expectSuccess(await skep('upgrade'));
     expect(await status()).toMatchObject({ version, api: old.url });
-    expect(await inspect(skep)).toEqual(before);
+    expect(await starts()).toBe(before);
   },
 );
 
-it('a rolling update goes on through an upgrade, and restarts each member once', async () => {
+it('a rolling update goes on through an upgrade, and each release then changes the members of etcd', async () => {
   const { runner, skep, skepOld, state } = newState();
   const { spec, writeSpec, inspect, clusterBy } = await startOldEtcd(runner);
   const before = await inspect(skepOld);
-  writeSpec({ env: { RELEASE: 'second' }, minReady: '6s' });
+  const second = { env: { RELEASE: 'second' }, minReady: '6s' };
+  writeSpec(second);
   const updating = startRelease(PREVIOUS, ['up', spec], state);
   await expect.poll(async () => (await clusterBy(skepOld))?.update?.starting, patiently).toHaveLength(1);
   expectSuccess(await skep('upgrade'));
   expect((await clusterBy(skep))?.update).toMatchObject({ state: 'running' });
   await updating.finished;
   expectSuccess(await skep('up', spec));
-  expect(await inspect(skep)).toEqual(before.map((starts) => expect.stringMatching(`^${starts} 2 \\d+$`)));
-});
+  const updated = await inspect(skep);
+  expect(updated).toEqual(before.map((starts) => expect.stringMatching(`^${starts} 2 \\d+$`)));
 
-it('each release changes the members of etcd, with the agents of both', async () => {
-  const { runner, skep, skepOld } = newState();
-  const { spec, writeSpec, inspect } = await startOldEtcd(runner);
-  const before = await inspect(skepOld);
   const voters = async () => (await skep('exec', 'db-1', 'etcdctl member list | grep -c false$')).stdout;
-  expectSuccess(await skep('upgrade'));
-  writeSpec({ count: 4 });
+  // The new member has an agent of this version, and the others have one of the previous release.
+  writeSpec({ ...second, count: 4 });
   expectSuccess(await skep('up', spec));
   expect(await voters()).toBe('4\n');
   expectSuccess(await skep('upgrade', '--back'));
-  writeSpec();
+  writeSpec(second);
   expectSuccess(await skepOld('up', spec, '--yes'));
-  expect([await voters(), await inspect(skepOld)]).toEqual(['3\n', before]);
+  expect([await voters(), await inspect(skepOld)]).toEqual(['3\n', updated]);
 });
 
 it('`skep run --keep` works with the previous release, unless it would have to hide secrets there', async () => {

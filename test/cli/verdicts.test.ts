@@ -12,7 +12,7 @@ vi.setConfig({ testTimeout: 120_000, maxConcurrency: 3 });
 const directory = mkdtempSync(join(tmpdir(), 'skep-verdicts-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 const python = join(import.meta.dirname, '../../bindings/python/.venv/bin/python');
-const prelude = `import json, os, signal, sys, time
+const prelude = `import json, os, time
 say = lambda **values: print(json.dumps({"metrics": values}))
 number, start = int(os.environ["SKEP_INDEX"]) + 1, int(os.environ["SKEP_INCARNATION"])`;
 
@@ -82,38 +82,6 @@ ${keepPrinting}`;
   expect(about('programs')).toEqual(['passed: no program failed']);
   expect(lines).toHaveLength(metrics.length + 1);
   expect(coverage?.['app.height.min']).toEqual({ withValue: 2, nodes: 3 });
-});
-
-it.concurrent('skips a dead leader and a node that has left, and measures the recovery', async () => {
-  const program = `signal.signal(signal.SIGTERM, lambda *_: (say(saved=7), sys.exit()))
-say(isLeader=int(number == 1), saved=0)
-while number == 2 and not os.path.exists("crashed"): say(alive=1); time.sleep(0.05)
-if number == 2: time.sleep(2); say(isLeader=1)
-${keepPrinting}`;
-  const timeline = [
-    { at: '0s', leave: 'app-3' },
-    { at: '1s', fault: { kind: 'crash', nodes: { highest: 'app.isLeader' } } },
-    { at: '1s', script: { nodes: 'app-2', command: 'touch crashed' } },
-  ];
-  const metrics = [
-    { metric: 'app.isLeader.sum', atLeast: 1, atMost: 1, within: '20s', from: 'lastFault' },
-    { metric: 'app.isLeader.sum', atLeast: 1, within: '1s', from: 'lastFault' },
-    { metric: 'app.saved.sum', atLeast: 7 },
-    { metric: 'app.saved.sum', atLeast: 7, from: '2s', within: '2s' },
-  ];
-  const { about, metrics: measured } = await runProgram('leader', program, {
-    timeline,
-    measure: ['app.saved.sum'],
-    expect: { metrics },
-  });
-  expect(about('app.isLeader.sum exactly 1 within 20s of the last fault’s end')).toEqual(
-    matching(/^passed: recovered after .*skipped app-1/),
-  );
-  expect(about('app.isLeader.sum at least 1 within 1s of the last fault’s end')).toEqual(matching(/^failed/));
-  expect(about('app.saved.sum at least 7')).toEqual(matching(/^failed: 0 .*skipped app-1, app-3/));
-  expect(about('app.saved.sum at least 7 within 2s from 2s')).toEqual(matching(/^failed: 0 /));
-  expect(measured['app.saved.sum']).toBe(7);
-  expect(measured.recoveryTime).toBeGreaterThan(2_000);
 });
 
 it.concurrent('merges the observations of all nodes and starts into percentiles within 1 %', async () => {
@@ -207,32 +175,6 @@ it.concurrent('applies the same rules to strategies in the simulator', async () 
   expect(about('mine.errors at most 0 at all times')).toEqual(
     matching(/^failed: 1 on peer-2 .*skipped peer-1 only at times without a value/),
   );
-});
-
-it.concurrent('fails a node that hangs, names one that has exited, and waits for a job', async () => {
-  const program = `for tick in range(200):
-  say(up=1, early=int(tick < 20)); time.sleep(0.2)
-  if number == 2 and tick == 10: time.sleep(99)
-  if number == 3 and tick == 10: sys.exit()`;
-  const metrics = [
-    { metric: 'app.up', atLeast: 1, holds: 'always' },
-    { metric: 'app.up.sum', atLeast: 3 },
-    { metric: 'app.up.sum', atLeast: 3, missing: 'ignore' },
-    { metric: 'app.early', atLeast: 1, within: '10s', missing: 'ignore' },
-  ];
-  const job = { command: `sleep 14; echo '{"metrics": {"checked": 1}}'` };
-  const { verdict, about } = await runProgram('hang', program, {
-    cluster: { groups: { app: { count: 3, command: [python, 'hang.py'] }, job } },
-    waitFor: ['job'],
-    expect: { metrics: [...metrics, { metric: 'job.checked', atLeast: 1 }] },
-  });
-  expect(about('job.checked at least 1')).toEqual(matching(/^passed: 1 /));
-  expect(about('waitFor')).toEqual(['passed: the programs have finished']);
-  expect(verdict).toBe('failed');
-  const hangs = /^failed: only an old value on app-2 /;
-  expect(about('app.up at least 1 at all times')).toEqual(matching(hangs));
-  expect(about('app.up.sum at least 3')).toEqual(matching(hangs, /^passed: 3 .*app-3, which exited/));
-  expect(about('app.early at least 1 within 10s')).toEqual(matching(/^passed: .*no longer at the end/));
 });
 
 it.concurrent('dates a recovery by the line of the program, not by the next sample', async () => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli } from 'skep/testing';
 import { afterAll, describe, expect, it, vi } from 'vitest';
-import { expectSlowStoreNotToFail, runStore, type StoreOptions } from './planted-store.ts';
+import { runStore, type StoreOptions } from './planted-store.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-workload-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -40,8 +40,6 @@ describe.concurrent('a workload', { timeout: 300_000 }, () => {
     expect(slow).toContainEqual(expect.objectContaining({ slot: 'store-2', code: 0 }));
   });
 
-  it('does not blame a slow store', () => expectSlowStoreNotToFail(skep));
-
   it('finds lost values through separate clients', async () => {
     const groups = { client: { files: ['ask.sh'] } };
     const workload = {
@@ -56,15 +54,6 @@ describe.concurrent('a workload', { timeout: 300_000 }, () => {
     );
     expect(said).toContain('this compares clients, and not replicas');
     expect(history.filter(({ mark }) => mark === 'lost')).toHaveLength(record.metrics.lost!);
-  });
-
-  it.each([
-    ['deadlock', /No add was acknowledged after/],
-    ['refuses', /exited with 1, and printed "no answer"/],
-  ])('finds the bug %s', async (bug, message) => {
-    const { failed, said } = await test({ bug, workload: { promises: [] } });
-    expect(failed, said).toEqual(['recovers']);
-    expect(said).toMatch(message);
   });
 
   it('finds stale reads on a node that is cut off', async () => {

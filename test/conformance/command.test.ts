@@ -42,22 +42,15 @@ it("Skep's own client passes every case", { timeout: 240_000 }, async () => {
 });
 
 it('a client that only downloads has unsupported features, but no failure', async () => {
-  const groups = ['download', 'path', 'tracker', 'seed', 'magnet', 'web-seed', 'resume'];
+  const unsupported = ['path/absolute', 'tracker/udp', 'tracker/stopped', 'seed/upload', 'magnet/download'];
+  const only = [...unsupported, 'download/short-last-block', 'web-seed/single-file', 'resume/after-kill'];
   const { code, stdout } = await check(
     buggy('beginner'),
     '--json',
-    ...groups.flatMap((each) => ['--case', each]),
+    ...only.flatMap((each) => ['--case', each]),
   );
   expect(idsWith(stdout, 'failed')).toEqual([]);
-  expect(idsWith(stdout, 'unsupported')).toEqual(
-    expect.arrayContaining([
-      'path/absolute',
-      'tracker/udp',
-      'tracker/stopped',
-      'seed/upload',
-      'magnet/download',
-    ]),
-  );
+  expect(idsWith(stdout, 'unsupported')).toEqual(expect.arrayContaining(unsupported));
   expect(idsWith(stdout, 'passed')).toContain('download/short-last-block');
   expect(code).toBe(0);
 });
@@ -121,17 +114,17 @@ it('fails at any difference from the expected failures', { timeout: 240_000 }, a
   const against = (bug: string, only: string) =>
     check(buggy(bug), '--loopback', '--case', only, '--expected-failures', file);
   writeFileSync(file, '# Known bugs\ndownload/block-size  # failed\n');
-  expect(await against('download/block-size', 'download')).toMatchObject({ code: 0 });
-  expect(await against('none', 'download')).toMatchObject({
+  expect(await against('download/block-size', 'download/block-size')).toMatchObject({ code: 0 });
+  expect(await against('none', 'download/block-size')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('passes now'),
   });
-  expect(await against('beginner', 'magnet')).toMatchObject({
+  expect(await against('beginner', 'magnet/download')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('UNSUPPORTED'),
   });
   writeFileSync(file, 'download/blok-size');
-  expect(await against('none', 'download')).toMatchObject({ code: 2 });
+  expect(await against('none', 'download/block-size')).toMatchObject({ code: 2 });
   const update = (command: string) => check(command, '--expected-failures', file, '--update');
   expect(await update('./typo')).toMatchObject({ code: 1, stdout: expect.stringContaining('Did not write') });
   expect(readFileSync(file, 'utf8')).toBe('download/blok-size');

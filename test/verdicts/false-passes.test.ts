@@ -160,6 +160,7 @@ it.each([
     /^inconclusive: .*the command of app-2 has ended by itself, and `.\/app \| tee log` can hide a crash/,
   ],
   ['./app | tee log', undefined, /^passed/],
+  ['./app & ./other & wait', 5_000, /^inconclusive: .*wait for each one/],
   ['set -o pipefail; ./app | tee log', 5_000, /^passed/],
 ])('judges the command %j that ends at %s', async (command, exitsAtMs, result) => {
   const cluster = { groups: { app: { count: 2, command } } };

@@ -1,6 +1,6 @@
 /**
  * Tests control API outages. A short outage loses no state. After a long one, all machines exit and remove
- * their files. Also tests that a killed demo is cleaned up.
+ * their files. test/cli/cluster.test.ts has a killed demo whose control API survives.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -136,13 +136,6 @@ describe('a killed demo', () => {
       },
     };
   }
-
-  it('is cleaned up by its control API', { timeout: TIMEOUT }, async () => {
-    const demo = await startDemo();
-    await demo.kill();
-    await until('every process to exit', () => demoProcesses().length === 0);
-    expect(readdirSync(join(scratch, 'tmp'))).toEqual([]);
-  });
 
   it('is cleaned up by its machines if the control API is killed too', { timeout: TIMEOUT }, async () => {
     const demo = await startDemo();

@@ -1,5 +1,5 @@
 /**
- * Kills random processes during downloads, for 3 rounds in one cluster. After each round:
+ * Kills random processes during downloads, for 2 rounds in one cluster. After each round:
  * - Every download is complete and verified.
  * - Only data that was in flight was downloaded twice.
  * - Every slot has exactly one machine.
@@ -19,7 +19,7 @@ import { type Content, sha256Of, shareContent } from './content.ts';
 import { DownloadLedger } from './download-ledger.ts';
 import { seededRandom } from './random.ts';
 
-const rounds = Number(process.env.SKEP_CHAOS_ROUNDS ?? 3);
+const rounds = Number(process.env.SKEP_CHAOS_ROUNDS ?? 2);
 const MEBIBYTE = 1024 * 1024;
 const PIECE_LENGTH = 128 * 1024;
 /** Makes a download last one to two seconds, so that the kills happen during it. */

@@ -1,6 +1,6 @@
 /**
  * Injects network faults into real processes through the control API. Each agent applies its own faults. They
- * must look real to other nodes, match their parameters, and expire on their own.
+ * must expire on their own. The simulator tests their effects on elections and on rates.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,10 +9,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type * as z from 'zod';
 import { until } from '../../setup/waiting.ts';
 import { ChaosCluster } from './cluster.ts';
-import { shareContent } from './content.ts';
 
 const TIMEOUT = 180_000;
-const MEBIBYTE = 1024 * 1024;
 
 let cluster: ChaosCluster;
 
@@ -27,41 +25,6 @@ const heardAgoMs = async (slot: string): Promise<number> =>
 
 // Each process needs its own loopback address, which only Linux provides by default.
 describe.skipIf(process.platform !== 'linux')('a partition', () => {
-  it('of the leader causes an election and a redeployment', { timeout: TIMEOUT }, async () => {
-    cluster = await ChaosCluster.start({
-      bootstrap: 3,
-      peers: 1,
-      graceMs: 1_500,
-      leaseMs: 2_000,
-      reportIntervalMs: 100,
-      network: {},
-    });
-    const { slot, generation, term } = await cluster.awaitLeader();
-    const since = await cluster.lastSequence();
-    const fault = await inject({ kind: 'partition', nodes: [slot], way: 'both', forMs: 5_000 });
-    const next = await cluster.awaitLeader(term);
-    expect(next.slot).not.toBe(slot);
-    const isInSlot = (event: { readonly slot?: string | undefined }) => event.slot === slot;
-    const replaced = await cluster.event(
-      'the replacement',
-      (event) => event.kind === 'redeployment-accepted' && isInSlot(event),
-      since,
-    );
-    expect(replaced.data).toMatchObject({ from: generation, heard: false });
-    // The redeployment was based on silence alone: no process exit was reported.
-    const deaths = (await cluster.readEvents()).filter(
-      (event) => event.kind === 'node-dead' && isInSlot(event) && event.sequence < replaced.sequence,
-    );
-    expect(deaths).toEqual([]);
-    const over = await cluster.event('the fault to expire', ({ kind }) => kind === 'fault-ended', since);
-    expect(over.atMs - fault.injectedAtMs).toBeGreaterThanOrEqual(5_000);
-    // The partition may also isolate the replacement, so accept any later generation.
-    await until('the slot to serve again', async () => {
-      const node = (await cluster.nodes())?.find((candidate) => candidate.slot === slot);
-      return node?.state === 'serving' && node.generation > generation && (node.heardAgoMs ?? 1e9) < 1_000;
-    });
-  });
-
   it('from the control API expires on the isolated node', { timeout: TIMEOUT }, async () => {
     cluster = await ChaosCluster.start({
       bootstrap: 1,
@@ -88,21 +51,5 @@ describe.skipIf(process.platform !== 'linux')('a partition', () => {
     });
     expect(await health.json()).toMatchObject({ state: 'serving', slot: 'peer-2' });
     expect(cluster.machines()).toEqual(before);
-  });
-});
-
-describe.skipIf(process.platform !== 'linux')('a degrade fault', () => {
-  it('limits the upload rate of a seed', { timeout: TIMEOUT }, async () => {
-    cluster = await ChaosCluster.start({ bootstrap: 1, peers: 2, reportIntervalMs: 100, network: {} });
-    const length = 6 * MEBIBYTE;
-    await inject({ kind: 'degrade', nodes: ['peer-1'], forMs: 600_000, upBytesPerSecond: MEBIBYTE });
-    const content = await shareContent(cluster, { name: 'content.bin', length, seedSlot: 'peer-1' });
-    const { seconds } = await until('the download', async () => {
-      const leech = (await cluster.nodes())?.find(({ slot }) => slot === 'peer-2');
-      return leech?.torrents.find(({ sha256 }) => sha256 === content.sha256);
-    });
-    // 6 MiB at 1 MiB/s takes 6 s, minus the initial burst. A busy machine can only make it slower, so
-    // sim/src/host/net/shaped-links.test.ts checks the exact rate on a virtual clock.
-    expect(seconds).toBeGreaterThan(5);
   });
 });

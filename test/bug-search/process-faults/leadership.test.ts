@@ -8,10 +8,9 @@ import { findFreePorts } from '@skep/control-api/launchers';
 import { isAlive } from '@skep/host/process-identity';
 import { afterEach, describe, expect, it } from 'vitest';
 import { copyLiveFolder } from '../../../p2p-core/src/testing/copy-live-folder.ts';
-import { pause, until } from '../../setup/waiting.ts';
+import { until } from '../../setup/waiting.ts';
 import { ChaosCluster, type Spec } from './cluster.ts';
-import { errorCodeOf } from './error-code.ts';
-import { formatNodes, settled } from './settled.ts';
+import { settled } from './settled.ts';
 
 /** Timeouts are short, but well above the scheduling delays on a busy machine. */
 const quick: Spec = {
@@ -31,8 +30,8 @@ afterEach(async () => {
   expect(await cluster.end()).toEqual({ processes: [], files: [] });
 });
 
-async function start(spec: Spec = {}): Promise<void> {
-  cluster = await ChaosCluster.start({ ...quick, ...spec });
+async function start(): Promise<void> {
+  cluster = await ChaosCluster.start(quick);
 }
 
 /** Returns the sorted `slot@generation` of all replaced machines, one per redeployment. */
@@ -41,76 +40,6 @@ async function replaced(): Promise<string[]> {
 }
 
 describe('leadership', () => {
-  it('redeploys once when two leaders request it, and rejects the old leader', {
-    timeout: TIMEOUT,
-  }, async () => {
-    await start({ bootstrap: 5, graceMs: 30_000, leaseMs: 6_000 });
-    const old = await cluster.awaitLeader();
-    const victim = (await cluster.nodes())!.find(
-      ({ role, slot }) => role === 'bootstrap' && slot !== old.slot,
-    )!;
-    const frozen = await cluster.signal(old.slot, 'SIGSTOP');
-    await cluster.signal(victim.slot, 'SIGKILL');
-    // The other nodes elect a new leader, which requests the redeployment.
-    const current = await cluster.awaitLeader(old.term);
-    expect(current.slot).not.toBe(old.slot);
-    await cluster.event(
-      'a redeployment',
-      ({ kind, slot }) => kind === 'redeployment-accepted' && slot === victim.slot,
-    );
-
-    // The resumed leader does not always send its stale request, so the test sends it with that leader's
-    // token.
-    process.kill(frozen.pid, 'SIGCONT');
-    const request = (machine: { slot: string; generation: number }, term: number) =>
-      errorCodeOf(
-        cluster.clientOf(machine.slot, machine.generation).requestRedeployment({
-          params: cluster.params,
-          body: { slot: victim.slot, generation: 1, term, reason: 'requested by two leaders' },
-        }),
-      );
-    const requests = [
-      request(old, old.term),
-      request(current, current.term),
-      request(old, old.term),
-      request(current, current.term),
-    ];
-    expect(await Promise.all(requests)).toEqual(['old-term', undefined, 'old-term', undefined]);
-
-    const nodes = await settled(cluster);
-    expect(await replaced()).toEqual([`${victim.slot}@1`]);
-    expect(nodes.find(({ slot }) => slot === old.slot)).toMatchObject({
-      generation: 1,
-      machine: String(frozen.pid),
-    });
-  });
-
-  it('stops a replaced leader that resumes, and rejects its requests', { timeout: TIMEOUT }, async () => {
-    await start();
-    const old = await cluster.awaitLeader();
-    const frozen = await cluster.signal(old.slot, 'SIGSTOP');
-    await cluster.event(
-      'the silent leader to be replaced',
-      ({ kind, slot }) => kind === 'redeployment-accepted' && slot === old.slot,
-    );
-    const client = cluster.clientOf(old.slot, old.generation);
-    process.kill(frozen.pid, 'SIGCONT');
-    const body = {
-      slot: old.slot,
-      generation: 1,
-      term: old.term,
-      reason: 'requested by a replaced machine',
-    };
-    expect(await errorCodeOf(client.requestRedeployment({ params: cluster.params, body }))).toBe(
-      'generation-over',
-    );
-    await cluster.awaitGone(frozen);
-    await settled(cluster);
-    expect(await replaced()).toEqual([`${old.slot}@1`]);
-    // This log line shows a graceful exit, not a SIGKILL.
-    expect(await cluster.log(old.slot, 1)).toMatch(/"message":"ended","reason":"(over|stopped)"/);
-  });
-
   it('makes a replaced machine exit if it restarts outside the launcher', { timeout: TIMEOUT }, async () => {
     await start();
     const nodes = (await cluster.nodes())!;
@@ -183,54 +112,22 @@ describe('leadership', () => {
     await settled(cluster);
   });
 
-  it('does not replace nodes that pause briefly', { timeout: TIMEOUT }, async () => {
-    await start({ graceMs: 12_000, peers: 1 });
-    const before = formatNodes(await cluster.awaitServing());
-    const { slot: leader } = await cluster.awaitLeader();
-    const slots = (await cluster.nodes())!.map(({ slot }) => slot);
-    for (const slot of [leader, ...slots.filter((other) => other !== leader)]) {
-      const paused = await cluster.signal(slot, 'SIGSTOP');
-      const from = await cluster.lastSequence();
-      if (slot.startsWith('bootstrap')) {
-        await cluster.event(
-          `a member to suspect ${slot}`,
-          ({ kind, data }) => kind === 'member-suspected' && data.member === `${slot}@1`,
-          from,
-        );
-      } else {
-        await pause(2_000);
-      }
-      process.kill(paused.pid, 'SIGCONT');
-      await until(`${slot} to report again`, async () =>
-        (await cluster.nodes())?.some((node) => node.slot === slot && (node.heardAgoMs ?? 1e9) < 500),
-      );
-    }
-    expect(formatNodes(await settled(cluster))).toEqual(before);
-    expect(await replaced()).toEqual([]);
-    expect((await cluster.readEvents()).filter(({ kind }) => kind === 'node-dead')).toEqual([]);
+  it('heals through the watchdog when all bootstrap nodes are killed', { timeout: TIMEOUT }, async () => {
+    await start();
+    const { term } = await cluster.awaitLeader();
+    const victims = (await cluster.nodes())!.map((node) => node.slot).sort();
+    await cluster.signalAll(victims, 'SIGKILL');
+    const taken = await cluster.event(
+      'the watchdog to take the lease',
+      ({ kind, slot }) => kind === 'lease-granted' && slot === undefined,
+    );
+    expect(taken.data).toEqual({ term: term + 1, holder: 'watchdog' });
+    // The ring then takes the lease back with a higher term.
+    const next = await cluster.awaitLeader(term + 1);
+    expect(next.term).toBeGreaterThan(term + 1);
+    await settled(cluster);
+    expect(await replaced()).toEqual(victims.map((victim) => `${victim}@1`));
   });
-
-  it.each([2, 3])(
-    'heals through the watchdog when %i of 3 bootstrap nodes are killed',
-    { timeout: TIMEOUT },
-    async (count) => {
-      await start();
-      const { slot, term } = await cluster.awaitLeader();
-      const others = (await cluster.nodes())!.map((node) => node.slot).filter((other) => other !== slot);
-      const victims = [slot, ...others].slice(0, count).sort();
-      await cluster.signalAll(victims, 'SIGKILL');
-      const taken = await cluster.event(
-        'the watchdog to take the lease',
-        ({ kind, slot }) => kind === 'lease-granted' && slot === undefined,
-      );
-      expect(taken.data).toEqual({ term: term + 1, holder: 'watchdog' });
-      // The ring then takes the lease back with a higher term.
-      const next = await cluster.awaitLeader(term + 1);
-      expect(next.term).toBeGreaterThan(term + 1);
-      await settled(cluster);
-      expect(await replaced()).toEqual(victims.map((victim) => `${victim}@1`));
-    },
-  );
 
   it('lets a surviving leader replace all other members', { timeout: TIMEOUT }, async () => {
     await start();

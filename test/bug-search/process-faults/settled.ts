@@ -5,7 +5,7 @@ import { until } from '../../setup/waiting.ts';
 import type { ChaosCluster } from './cluster.ts';
 
 /** Formats the control API's nodes as sorted `slot@generation is pid` strings. */
-export function formatNodes(nodes: readonly NodeView[]): string[] {
+function formatNodes(nodes: readonly NodeView[]): string[] {
   return nodes.map(({ slot, generation, machine }) => `${slot}@${generation} is ${machine}`).sort();
 }
 

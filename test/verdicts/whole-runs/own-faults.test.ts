@@ -58,3 +58,34 @@ describe('a custom fault', () => {
     expect(faults[0]!.forMs).toBeGreaterThanOrEqual(25_000);
   });
 });
+
+describe('a check at the end', () => {
+  const check = (script: string, fields = {}) => ({
+    at: 'end',
+    script: { nodes: 'store-2', command: script },
+    ...fields,
+  });
+  expectResults(
+    [
+      'waits for the end of the faults',
+      { timeline: [check('ping'), custom({ start: 'lock', end: 'unlock', for: '20s' })] },
+      /^passed/,
+    ],
+    [
+      'is repeated within its time',
+      { timeline: [check('third-try', { within: '1m' })] },
+      /^passed.*\(try 3\) passed/s,
+    ],
+    ['is not repeated without that', { timeline: [check('third-try')] }, /^failed/],
+    [
+      'is no pass if it never ran',
+      { timeline: [check('true')], recovery: '1m', limit: '12s' },
+      /^inconclusive.*reached its limit/s,
+    ],
+    [
+      'is no pass behind tee',
+      { timeline: [check('true | tee log')] },
+      /^inconclusive.*exit code of its last part/s,
+    ],
+  );
+});

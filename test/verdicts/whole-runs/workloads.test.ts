@@ -76,3 +76,16 @@ describe('a store that catches up only at the next add', () => {
     ],
   );
 });
+
+it('does not count the pause of a quiet recovery as an outage', async () => {
+  const quiet = { ...workload, quietRecovery: true };
+  const { verdict, metrics } = await simulatedRun({ workload: quiet, timeline, recovery: '20s' });
+  expect(verdict).toBe('passed');
+  expect(metrics.longestOutage).toBeLessThan(10_000);
+});
+
+expectResults([
+  'does not pass an add behind tee',
+  { workload: { ...workload, add: `${workload.add} | tee log` }, timeline, recovery: '6s' },
+  /^inconclusive.*In the workload/s,
+]);
