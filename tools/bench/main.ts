@@ -55,6 +55,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
       'delays of a flood on a random graph, compared with its shortest paths, and the size of the report',
     options: '[--nodes N] [--degree N] [--messages N] [--pause SECONDS] [--json]',
   },
+  netem: {
+    description:
+      'delay, jitter and rates with netem, compared with the fallback (needs QEMU and test/kernel/install-kernel)',
+    options: '',
+  },
   network: {
     description: 'rates, delay, loss and NAT of kernel shaping, measured from inside the nodes',
     options: '[--image IMAGE]',
