@@ -68,7 +68,7 @@ export class Tab {
 
   /** Waits until a matching element shows the text, and returns that element's whole text. */
   async sees(selector: string, pattern: RegExp | string): Promise<string> {
-    for (const endMs = Date.now() + TIMEOUT; ; await new Promise((next) => setTimeout(next, 100))) {
+    for (const endMs = Date.now() + TIMEOUT; ; await new Promise((next) => setTimeout(next, 200))) {
       const texts = await this.texts(selector);
       const found = texts.find((text) =>
         typeof pattern === 'string' ? text.includes(pattern) : pattern.test(text),

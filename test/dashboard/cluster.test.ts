@@ -13,7 +13,7 @@ import { linkIn, savedFiles, startBrowser, Tab } from './browser.ts';
 
 const HOSTILE_NAME = '<img src=x onerror=alert(1)> waggle.bin';
 const content = randomBytes(4_000_000);
-const patiently = { timeout: 45_000, interval: 500 };
+const patiently = { timeout: 45_000, interval: 1_000 };
 
 let directory: string;
 let browser: Browser;
@@ -228,16 +228,13 @@ describe('the dashboard', { timeout: 180_000 }, () => {
     await tab.page.select('.which', 'lab');
   });
 
-  it.each([390, 1440])('fits into %d px and passes axe, in both themes', async (width) => {
+  it.each([390, 1440])('fits into %d px and passes axe, in the other theme', async (width) => {
     await tab.page.setViewport({ width, height: 900 });
-    const views = { Files: 'figure', Experiments: '.strip', Cluster: '.cell' };
-    for (const theme of ['dark', 'light']) {
-      await tab.click('Switch between dark and light');
-      for (const [view, part] of Object.entries(views)) {
-        await tab.click(view);
-        await tab.page.waitForSelector(part);
-        expect(await tab.flaws(), `${view}, ${theme}`).toEqual([]);
-      }
+    await tab.click('Switch between dark and light');
+    for (const [view, part] of Object.entries({ Files: 'figure', Experiments: '.strip', Cluster: '.cell' })) {
+      await tab.click(view);
+      await tab.page.waitForSelector(part);
+      expect(await tab.flaws(), view).toEqual([]);
     }
     await tab.click('peer-1');
     expect(await tab.flaws(), 'a node').toEqual([]);

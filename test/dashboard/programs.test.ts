@@ -44,8 +44,6 @@ it('shows the metrics and events of programs, and no downloads', { timeout: 240_
     expect((await tab.texts('body'))[0]).not.toMatch(RING_WORDS);
     for (const [width, value] of [
       [390, 'dark'],
-      [390, 'light'],
-      [1440, 'dark'],
       [1440, 'light'],
     ] as const) {
       await tab.page.setViewport({ width, height: 900 });

@@ -121,15 +121,6 @@ describe('the link', { timeout: 240_000 }, () => {
     expect(tab.problems).toEqual([]);
   });
 
-  it('needs only its token', async () => {
-    const { tab, said, interrupt, closed } = await follow('run');
-    await tab.page.goto('about:blank');
-    await tab.page.goto(linkIn(said()).split('&')[0]!);
-    await tab.sees('h1', 'All 2 programs run.');
-    interrupt();
-    await closed;
-  });
-
   it('lists the runs that a study reuses', async () => {
     const changes = { vary: { 'cluster.groups.app.env.RUN': ['r1', 'r2'] }, repeats: 1 };
     const first = await follow('run --jobs 1', changes);
@@ -182,8 +173,10 @@ describe('the link', { timeout: 240_000 }, () => {
   it.each([
     ['interrupt', 'is inconclusive'],
     ['kill', 'has no verdict'],
-  ] as const)('leaves no process after: %s', async (end, words) => {
+  ] as const)('needs only its token, and leaves no process after: %s', async (end, words) => {
     const command = await follow('run');
+    await command.tab.page.goto('about:blank');
+    await command.tab.page.goto(linkIn(command.said()).split('&')[0]!);
     await command.tab.sees('h1', 'All 2 programs run.');
     command[end]();
     await command.closed;

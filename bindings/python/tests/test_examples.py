@@ -11,11 +11,11 @@ EXAMPLES = PROJECT / "examples"
     ("script", "expected"),
     [
         ("relay.py", ["Carol got the same bytes"]),
-        ("kill_the_leader.py", ["node-dead", "has been replaced"]),
         ("partition.py", ["'peer-3': 0.0}\nAfter", "'peer-3': 1.0}"]),
     ],
 )
 def test_script(script: str, expected: list[str]) -> None:
+    """The repository's test/packages/python.test.ts runs kill_the_leader.py."""
     output = run_python(EXAMPLES / script)
     for text in expected:
         assert text in output
