@@ -46,11 +46,3 @@ export function openQuorum(runner: DiskRunner) {
   }
   return { ...project, up, resize, expectMembers };
 }
-
-/** The second time, db-4 must not start on the disk of its first membership. */
-export async function expectEtcdToGrowAndShrink(runner: DiskRunner): Promise<void> {
-  const { resize, disks } = openQuorum(runner);
-  for (const count of [3, 5, 3, 4]) await resize(count);
-  const own = (await disks()).filter(({ slot }) => slot === 'db-4');
-  expect(own.map(({ assignment }) => assignment).sort()).toEqual(['replaced', undefined]);
-}

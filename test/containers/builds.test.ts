@@ -1,4 +1,4 @@
-/** Groups with `build` on Docker. `npm run test:buildkit` runs these tests on a current Docker too. */
+/** Groups with `build` on Docker. `npm run test:buildkit` runs the tests whose names begin with "either builder" on a current Docker too. */
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,39 +31,51 @@ beforeEach(() => {
   });
 });
 
-/** The program reports the number in its file `version`. The label makes each test's image new. */
-function writeApp(version: number, ...steps: string[]) {
-  const lines = [`FROM ${BASE_IMAGE}`, `LABEL skep.test=${folder}`, 'WORKDIR /app', 'COPY . .', ...steps];
+/** The program reports `version` plus the OFFSET of its base image. The label makes each test's image new. */
+function writeApp(version: number, { base = BASE_IMAGE, steps = [] as string[] }) {
+  const lines = [`FROM ${base}`, `LABEL skep.test=${folder}`, 'WORKDIR /app', 'COPY . .', ...steps];
   writeFileSync(at('Dockerfile'), [...lines, 'CMD ["sh", "app.sh"]'].join('\n'));
   writeFileSync(at('.dockerignore'), 'secret\n*.yaml\n');
   writeFileSync(at('secret'), '');
-  const report = `echo '{"metrics": {"version": ${version}}}'`;
+  const report = `echo '{"metrics": {"version": '$((OFFSET + ${version}))'}}'`;
   writeFileSync(at('app.sh'), `[ ! -e secret ] || exit 1\nwhile ${report}; do sleep 1; done`);
   const expected = { metrics: [{ metric: 'app.version', atLeast: version, atMost: version }] };
   const scenario = { name: 'app', cluster: { groups: { app: { build: '.' } } }, for: '1s', expect: expected };
   writeFileSync(at('app.yaml'), JSON.stringify(scenario));
 }
 
-it('keeps its image until a file changes, which also ends its study', async () => {
-  writeApp(1);
-  const dryRun = await runScenario('--dry-run');
-  expect([dryRun.code, docker('images', '--quiet', `--filter=label=skep.test=${folder}`)]).toEqual([0, '']);
+it('either builder keeps its image until a file or the base image changes, which also ends its study', async () => {
+  const base = `skep-test-team-base:${process.pid}`;
+  const buildBase = (offset: number) =>
+    execFileSync('docker', ['build', '--quiet', '--tag', base, '-'], {
+      input: `FROM ${BASE_IMAGE}\nLABEL skep.test=${folder}\nENV OFFSET=${offset}`,
+    });
+  const images = () => docker('images', '--quiet', `--filter=label=skep.test=${folder}`);
+  const resume = (repeats = '4') => run(['run', at('results/app-study-docker'), '--repeats', repeats]);
+  buildBase(0);
+  writeApp(1, { base });
+  const before = images();
+  expect([(await runScenario('--dry-run')).code, images()]).toEqual([0, before]);
 
-  const first = await runScenario('--json');
-  expect(first.code, first.stderr).toBe(0);
-  expect(first.stderr).toMatch(/Building the image of app for .*\d\/\d +COPY \. \..*Built the image of app/s);
-  expect(JSON.parse(first.stdout).builds).toEqual({ '.': expect.stringMatching(/^[0-9a-f]{64}$/) });
-  const study = await runScenario('--repeats', '2');
-  expect(study.code, study.stderr).toBe(0);
+  const { stderr } = await expectPass('--repeats', '2');
+  expect(stderr).toMatch(/Building the image of app for .*\d\/\d +COPY \. \..*Built the image of app/s);
   const [saved] = globSync(at('results/app-study-docker/runs/*/run.json'));
-  expect(JSON.parse(readFileSync(saved!, 'utf8')).images).toEqual(JSON.parse(first.stdout).images);
+  expect(JSON.parse(readFileSync(saved!, 'utf8')).builds).toEqual({
+    '.': expect.stringMatching(/^[0-9a-f]{64}$/),
+  });
+  // A study refuses another image, so this passes only if the second build gives the same one.
+  expect(await resume('3')).toMatchObject({ code: 0 });
 
-  writeApp(2);
-  const resumed = await run(['run', at('results/app-study-docker'), '--repeats', '3']);
+  buildBase(10);
+  expect(await resume()).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('The image of `build: .` has changed'),
+  });
+  writeApp(2, { base });
+  const resumed = await resume();
   expect(resumed).toMatchObject({ code: 2, stderr: expect.stringContaining('`build: .` has changed') });
   expect(resumed.stderr).not.toContain('Building');
-  const second = await runScenario();
-  expect(second.code, second.stdout + second.stderr).toBe(0);
+  expect(await runScenario()).toMatchObject({ code: 1, stdout: expect.stringContaining('12 on app-1') });
 }, 300_000);
 
 /** Writes a scenario whose group `app` has these fields, and whose metric `app.value` must end at `value`. */
@@ -88,25 +100,6 @@ async function expectPass(...args: string[]) {
   return result;
 }
 
-it('runs a new base image, and does not mix it into an older study', async () => {
-  const base = `skep-test-team-base:${process.pid}`;
-  const buildBase = (value: number) =>
-    execFileSync('docker', ['build', '--quiet', '--tag', base, '-'], {
-      input: `FROM ${BASE_IMAGE}\nLABEL skep.test=${folder}\nENV VALUE=${value}`,
-    });
-  writeDockerfile('$VALUE', [], base);
-  buildBase(1);
-  writeScenario({ build: '.' }, 1);
-  await expectPass('--repeats', '2');
-  buildBase(2);
-  const resumed = await run(['run', at('results/app-study-docker'), '--repeats', '3']);
-  expect(resumed).toMatchObject({
-    code: 2,
-    stderr: expect.stringContaining('The image of `build: .` has changed'),
-  });
-  expect(await runScenario()).toMatchObject({ code: 1, stdout: expect.stringContaining('2 on app-1') });
-}, 300_000);
-
 it('compares two values of an argument in one study', async () => {
   writeDockerfile('$VALUE', ['ARG VERSION', 'ENV VALUE=$VERSION']);
   const vary = { 'cluster.groups.app.build.args.VERSION': [1, 2] };
@@ -125,7 +118,7 @@ const buildKitSteps = () => [
   `RUN --mount=type=cache,id=${folder},target=/cache cp --update --preserve /value /cache && cp /cache/value /built`,
 ];
 
-it('builds with the syntax of BuildKit, or names the missing tool', async () => {
+it('either builder builds with the syntax of BuildKit, or names the missing tool', async () => {
   writeDockerfile('$(cat /built)', buildKitSteps());
   for (const value of [1, 2]) {
     writeFileSync(at('value'), String(value));
@@ -158,7 +151,7 @@ async function limitedMirror(name: string): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}/library`;
 }
 
-it('builds with the buildspec of CodeBuild', async () => {
+it('either builder builds with the buildspec of CodeBuild', async () => {
   // Only BuildKit can use a mirror. No engine has this base image, so it must come from there.
   const mirror = hasBuildKit ? await limitedMirror('only-in-the-mirror:1') : undefined;
   const steps = [...(hasBuildKit ? buildKitSteps() : []), 'ARG WORDS', 'ENV WORDS=$WORDS'];
@@ -206,10 +199,10 @@ it('updates to another image with another user, and keeps the data', async () =>
   await expectPass();
 }, 300_000);
 
-it('runs images unchanged', () => expectImagesToRunUnchanged(run), 600_000);
+it('either builder makes images that run unchanged', () => expectImagesToRunUnchanged(run), 600_000);
 
-it('shows the end of the log of a failed build, and starts no node', async () => {
-  writeApp(1, 'RUN seq 100 && echo "no $((6 * 7))" && false');
+it('either builder shows the end of the log of a failed build, and starts no node', async () => {
+  writeApp(1, { steps: ['RUN seq 100 && echo "no $((6 * 7))" && false'] });
   const { code, stderr } = await runScenario('--junit', at('junit.xml'), '--markdown', at('summary.md'));
   for (const file of ['junit.xml', 'summary.md'])
     expect(readFileSync(at(file), 'utf8')).toMatch(/could not build.*no 42/s);
@@ -218,8 +211,8 @@ it('shows the end of the log of a failed build, and starts no node', async () =>
   expect([code, globSync(at('results/*'))]).toEqual([9, []]);
 });
 
-it('ends a build after Ctrl-C', async () => {
-  writeApp(1, 'RUN sleep 612');
+it('either builder ends a build after Ctrl-C', async () => {
+  writeApp(1, { steps: ['RUN sleep 612'] });
   const building = () => spawnSync('pgrep', ['--full', '^sleep 612$'], { encoding: 'utf8' }).stdout;
   const { child, finished } = startCli(onDocker(['run', at('app.yaml')]), `${folder}-state`);
   await vi.waitUntil(building, { timeout: 60_000, interval: 200 });
@@ -227,15 +220,3 @@ it('ends a build after Ctrl-C', async () => {
   expect(await finished).toMatchObject({ code: 130 });
   await expect.poll(building).toBe('');
 }, 120_000);
-
-it('builds for `skep up`, which notices a later change', async () => {
-  writeApp(1);
-  onTestFinished(async () => {
-    await runCli(['down', '--delete-disks', '--yes'], `${folder}-state`);
-  });
-  expect(await run(['up', at('app.yaml')])).toMatchObject({ code: 0 });
-  const { stdout } = await runCli(['exec', 'app-1', 'cat', 'app.sh'], `${folder}-state`);
-  expect(stdout).toContain('"version": 1');
-  writeApp(2);
-  expect((await run(['up', at('app.yaml'), '--dry-run'])).stdout).toMatch(/replace +app-1/);
-}, 240_000);

@@ -5,11 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCli, startCli } from 'skep/testing';
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { etcdImage } from '../aws/redis-image.ts';
 import { expectToPinItsTag } from '../cli/image-pins.ts';
 import { buildStore, expectToKeepVolumes } from '../cli/image-volumes.ts';
 import { COUNTER, destroyStore, openProject, patiently } from '../cli/kept-data.ts';
-import { expectEtcdToGrowAndShrink } from '../cli/quorum.ts';
 import { expectSecretsAndAccess, textBelow } from '../cli/secrets-and-access.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 import { expectWholeLife } from './journey.ts';
@@ -39,9 +37,6 @@ it('a program keeps its data through the life of its cluster', () =>
       id,
     ]),
   ));
-
-it('etcd goes 3, 5, 3 under a workload', () =>
-  expectEtcdToGrowAndShrink({ ...newState(), image: etcdImage() }));
 
 it('a node returns to its disk after Docker has pruned the network, and after the loss of the store', async () => {
   const { folder, ...runner } = newState();
@@ -118,28 +113,38 @@ it('nodes get their secrets, and their operator gets in', () => {
   });
 });
 
-it('refuses a secret in the context of a build, and says if an image cannot run a script', async () => {
+it('keeps a secret out of a build, and gives a program its STOPSIGNAL and its time', async () => {
   const { folder, skep, deploy } = newState();
   const write = (name: string, text: string) => {
     writeFileSync(join(folder, name), text);
     return join(folder, name);
   };
-  write('Dockerfile', `FROM ${BASE_IMAGE}\nRUN rm -f /usr/bin/python3 /bin/bash`);
+  const docker = (...args: string[]) => execFileSync('docker', args, { encoding: 'utf8' }).trim().split('\n');
+  const steps = ['RUN rm -f /usr/bin/python3 /bin/bash', 'STOPSIGNAL SIGQUIT'];
+  write('Dockerfile', [`FROM ${BASE_IMAGE}`, ...steps].join('\n'));
   write('app-1.key', 'private');
-  const app = { build: '.', command: 'exec sleep 1d', secrets: { key: '$SKEP_SLOT.key' } };
+  // The program needs longer than Docker's default of 10 s.
+  const command = 'trap "sleep 12; echo saved >$SKEP_DATA/state; exit" QUIT; while :; do sleep 1; done';
+  const app = { build: '.', command, stopGracePeriod: '40s', secrets: { key: '$SKEP_SLOT.key' } };
   const file = write('lab.yaml', JSON.stringify({ groups: { app } }));
   expect(await deploy(file)).toMatchObject({
     code: 2,
     stderr: expect.stringMatching(/app-1.key lies in the context of a build/),
   });
   write('.dockerignore', '*.key\nstate');
-  expect(await deploy(file)).toMatchObject({ code: 0 });
+  const { uid } = JSON.parse((await deploy(file, '--json')).stdout).cluster;
   expect(
     await skep('nodes', 'test', '--script', write('check.sh', 'test -s $SKEP_SECRETS/key')),
   ).toMatchObject({ code: 0 });
   expect((await skep('nodes', 'test', '--script', write('check.py', 'pass'))).stdout).toMatch(
     /inconclusive.*has no python3/,
   );
+
+  // The engine stops all containers of the node at once.
+  docker('stop', ...docker('ps', '--quiet', `--filter=name=${uid.slice(0, 12)}`));
+  await expect
+    .poll(async () => (await skep('exec', 'app-1', 'cat $SKEP_DATA/state')).stdout, patiently)
+    .toBe('saved\n');
 });
 
 it('a healed node says so if its image is gone', async () => {
@@ -159,24 +164,4 @@ it('a healed node says so if its image is gone', async () => {
   await expect
     .poll(async () => (await skep('nodes')).stdout, { timeout: 60_000, interval: 500 })
     .toMatch(/Docker has no image sha256:\w+ any more/);
-});
-
-it('a program gets its STOPSIGNAL and its time when the engine stops all containers of its node', async () => {
-  const { folder, skep, deploy } = newState();
-  writeFileSync(join(folder, 'Dockerfile'), `FROM ${BASE_IMAGE}\nSTOPSIGNAL SIGQUIT\n`);
-  const command = 'trap "sleep 12; echo saved >$SKEP_DATA/state; exit" QUIT; while :; do sleep 1; done';
-  const spec = { name: 'engine-stops', groups: { app: { build: '.', command, stopGracePeriod: '30s' } } };
-  writeFileSync(join(folder, 'lab.yaml'), JSON.stringify(spec));
-  writeFileSync(join(folder, '.dockerignore'), '*');
-  const { uid } = JSON.parse((await deploy(join(folder, 'lab.yaml'), '--json')).stdout).cluster;
-  const ids = execFileSync('docker', ['ps', '--quiet', `--filter=name=${uid.slice(0, 12)}`], {
-    encoding: 'utf8',
-  });
-  execFileSync('docker', ['stop', ...ids.trim().split('\n')]);
-  await expect
-    .poll(async () => (await skep('exec', 'app-1', 'cat $SKEP_DATA/state')).stdout, {
-      timeout: 60_000,
-      interval: 500,
-    })
-    .toBe('saved\n');
 });

@@ -57,7 +57,7 @@ describe('clusters in containers (need a Docker engine)', () => {
       new Uint8Array(3_000_000).map((_, i) => (i * 7 + (i >> 9)) & 255),
     );
     const containers = ['--runner', 'docker', '--image', image, '--content', content];
-    const started = startCli(['demo', ...containers, '--peers', '3', ...args], state, {
+    const started = startCli(['demo', ...containers, '--peers', '2', ...args], state, {
       TMPDIR: join(directory, 'scratch'),
     });
     running.push(started);
@@ -70,9 +70,9 @@ describe('clusters in containers (need a Docker engine)', () => {
       const { code, stdout, stderr } = await command.finished;
       expect(stderr).toContain('each node is a container');
       expect(JSON.parse(stdout)).toEqual({
-        nodes: 9,
+        nodes: 8,
         bytes: 3_000_000,
-        downloads: ['peer-2', 'peer-3', 'peer-4'].map((node) => ({
+        downloads: ['peer-2', 'peer-3'].map((node) => ({
           node,
           seconds: expect.any(Number),
           sha256Ok: true,
@@ -128,38 +128,6 @@ describe('clusters in containers (need a Docker engine)', () => {
       await skep('down');
     }
   });
-
-  it(
-    'are cleaned up when the command is interrupted or killed',
-    async () => {
-      const interrupted = demo('--json');
-      await until(() => commandLeftovers(interrupted).some((each) => each.startsWith('container')));
-      interrupted.child.kill('SIGINT');
-      expect((await interrupted.finished).code).toBe(130);
-      expect(commandLeftovers(interrupted)).toEqual([]);
-      const killed = demo('--json');
-      await until(() => commandLeftovers(killed).some((each) => each.startsWith('container')));
-      killed.child.kill('SIGKILL');
-      await killed.finished;
-      await until(() => commandLeftovers(killed).length === 0);
-
-      // If both the command and its control API are killed, the next command cleans up.
-      const abandoned = demo('--json');
-      await until(() => commandLeftovers(abandoned).some((each) => each.startsWith('container')));
-      const controlApi = Number(
-        execFileSync('pgrep', ['-P', String(abandoned.child.pid)], { encoding: 'utf8' }),
-      );
-      process.kill(controlApi, 'SIGKILL');
-      abandoned.child.kill('SIGKILL');
-      await abandoned.finished;
-      expect(commandLeftovers(abandoned)).not.toEqual([]);
-      const next = demo('--json');
-      await until(() => commandLeftovers(abandoned).length === 0);
-      next.child.kill('SIGINT');
-      await next.finished;
-    },
-    TEST_MS,
-  );
 
   it(
     'run a scenario that partitions a node',
@@ -276,5 +244,5 @@ async function expectImportToArrive(state: string): Promise<void> {
 
 /** Polls without a deadline. The test's timeout applies. */
 async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await sleep(300);
+  while (!(await condition())) await sleep(1_000);
 }

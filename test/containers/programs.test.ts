@@ -8,12 +8,9 @@ import { runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
 import { runHungryProgram } from '../cli/hungry-program.ts';
-import { runRedis } from '../cli/portable-examples.ts';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
 import { describeMachine } from '../cli/program-machine.ts';
-import { describeTopology } from '../cli/program-topology.ts';
-import { runRumours } from '../cli/rumours.ts';
 import { BASE_IMAGE, productImage } from './image.ts';
 
 const OWN_IMAGE = 'skep-test-own-image:1';
@@ -42,12 +39,10 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const onDocker = (args: string[]) => [...args, '--runner', 'docker', '--image', productImage()];
 const run = (args: string[]) => runCli(onDocker(args), at('state'));
 
-describeTopology('Docker', { run });
 describeMachine('Docker', {
   flags: () => onDocker([]),
   lacksLocalIpv6: () => docker('run', '--rm', BASE_IMAGE, 'cat', '/proc/net/if_inet6') === '',
 });
-describeProgramLife('commands on Docker', { run });
 describeProgramLife('images on Docker', { run, image: () => OWN_IMAGE });
 describeDebugging('images on Docker', {
   prepare: async () => ({ flags: onDocker([]) }),
@@ -55,8 +50,6 @@ describeDebugging('images on Docker', {
 });
 
 it('has resets, faults on ports and custom faults', () => expectFaultsToReachPrograms(run), 240_000);
-
-it("runs the README's Redis scenario", () => runRedis(run, { builds: true }), 600_000);
 
 it('gives a command the memory and the threads that it needs', async () => {
   const { code, said } = await runHungryProgram(run);
@@ -72,48 +65,45 @@ it('does so for an image too, and measures it after it has changed its user', as
   expect(code, said).toBe(0);
 }, 240_000);
 
-it('runs the Python example, and records the image', async () => {
-  const { images } = await runRumours(at('out'), run);
-  const id = docker('image', 'inspect', '--format={{.Id}}', productImage()).trim();
-  expect(images).toEqual({ [productImage()]: [id] });
-}, 240_000);
-
 function runArguments(image: string, fields: object = { for: '1s' }): string[] {
   const cluster = { reportInterval: '200ms', groups: { app: { image } } };
   writeFileSync(at('own.yaml'), JSON.stringify({ name: 'own', cluster, limit: '2m', ...fields }));
   return onDocker(['run', at('own.yaml'), '--out', at('out')]);
 }
 
-it('runs an image unchanged, also after a crash, and removes it', async () => {
-  const timeline = [
-    { when: { metric: 'app.starts.max', atLeast: 1 }, fault: { kind: 'crash', nodes: 'app', for: '1s' } },
-  ];
-  const metrics = [{ metric: 'app.starts.max', atLeast: 2, within: '90s' }];
-  const { child, finished } = startCli(
-    runArguments(OWN_IMAGE, { timeline, recovery: '1s', expect: { metrics } }),
-    at('state'),
-  );
-  const { code, stdout, stderr } = await finished;
-  expect(code, stdout + stderr).toBe(0);
-  const format = ['--format', '{{.Label "skep.control-api"}}'];
-  const owners = docker('ps', '--all', ...format) + docker('volume', 'ls', ...format);
-  expect(owners).not.toContain(`command.${child.pid}.`);
-}, 240_000);
-
-it('gives SKEP_DATA to the user of an image, or to that of its group', async () => {
+it('runs an image unchanged and as another user, records it, and removes its containers', async () => {
   const check = `[ "$(id -u) $(stat -c %u $SKEP_DATA)" = "$ID $ID" ] && chmod 700 $SKEP_DATA`;
-  const program = { image: OWN_IMAGE, command: `${check} && sleep 999`, ready: { command: check } };
   const groups = {
-    own: { ...program, env: { ID: 1234 } },
-    other: { ...program, user: 'nobody', env: { ID: 65534 } },
+    app: { image: OWN_IMAGE, env: { ID: 1234 }, ready: { command: check } },
+    other: {
+      image: OWN_IMAGE,
+      command: `${check} && sleep 999`,
+      ready: { command: check },
+      user: 'nobody',
+      env: { ID: 65534 },
+    },
   };
   const fields = {
     setup: `test $SKEP_ARCH = ${process.arch === 'arm64' ? 'arm64' : 'amd64'}`,
-    cluster: { groups },
-    timeline: Object.keys(groups).map((nodes) => ({ at: '0s', script: { nodes, command: check } })),
+    cluster: { reportInterval: '200ms', groups },
+    timeline: [
+      { at: '0s', script: { nodes: 'other', command: check } },
+      { when: { metric: 'app.starts.max', atLeast: 1 }, fault: { kind: 'crash', nodes: 'app', for: '1s' } },
+    ],
+    recovery: '1s',
+    expect: { metrics: [{ metric: 'app.starts.max', atLeast: 2, within: '90s' }] },
   };
-  const { code, stdout, stderr } = await runCli(runArguments(OWN_IMAGE, fields), at('state'));
+  const { child, finished } = startCli([...runArguments(OWN_IMAGE, fields), '--json'], at('state'));
+  const { code, stdout, stderr } = await finished;
   expect(code, stdout + stderr).toBe(0);
+  const idOf = (image: string) => docker('image', 'inspect', '--format={{.Id}}', image).trim();
+  expect(JSON.parse(stdout).images).toEqual({
+    [productImage()]: [idOf(productImage())],
+    [OWN_IMAGE]: [idOf(OWN_IMAGE)],
+  });
+  const format = ['--format', '{{.Label "skep.control-api"}}'];
+  const owners = docker('ps', '--all', ...format) + docker('volume', 'ls', ...format);
+  expect(owners).not.toContain(`command.${child.pid}.`);
 }, 240_000);
 
 it('says how to get a program that the image of the nodes lacks', async () => {

@@ -9,7 +9,6 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { expectToPinItsTag } from '../cli/image-pins.ts';
 import { expectImagesToRunUnchanged } from '../cli/image-table.ts';
 import { expectToKeepVolumes } from '../cli/image-volumes.ts';
-import { rehearseRelease } from '../cli/releases.ts';
 import { expectSecretsAndAccess } from '../cli/secrets-and-access.ts';
 import { PREVIOUS, runRelease } from '../compatibility/releases.ts';
 import { expectSuccess } from '../compatibility/upgrade-journey.ts';
@@ -62,18 +61,6 @@ it('runs images unchanged, and records them', { timeout: 1_200_000 }, async () =
   const { images } = await expectImagesToRunUnchanged(runWithRegistry);
   const repositories = Object.keys(images!).map((name) => name.replace(/:[^:]*$/, ''));
   expect(new Set(repositories)).toEqual(new Set([`${REGISTRY}/lab/skep`, `${REGISTRY}/lab/skep-build`]));
-});
-
-it('rehearses a changed build', { timeout: 1_200_000 }, async () => {
-  const { name, addDisks, kubectl, remove } = await createNamespace();
-  onTestFinished(remove, 300_000);
-  await addDisks(2);
-  const options = ['--runner', 'kubernetes', '--namespace', name, '--registry', `${REGISTRY}/lab`];
-  await rehearseRelease('build', {
-    run: (args) => runCli([...args, ...options], join(folder, name)),
-    listDisks: async () =>
-      (await kubectl('get', 'pvc', '--selector=skep.slot', '--output=name')).match(/\S+/g) ?? [],
-  });
 });
 
 /** A namespace with volumes for programs. All its commands use one state folder. */

@@ -1,7 +1,6 @@
 /** Helpers for the tests on Kubernetes. `with-cluster` starts the cluster and runs them in its network. */
-import { execFile, spawn } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -31,13 +30,6 @@ export async function loadImage(image: string): Promise<string> {
   return image;
 }
 
-/** Waits for a lock that all test files share. Resolves with the function that releases it. */
-async function lock(name: string): Promise<() => void> {
-  const holder = spawn('flock', [join(directory, `${name}.lock`), 'sh', '-c', 'echo; cat']);
-  await once(holder.stdout, 'data');
-  return () => void holder.stdin.end();
-}
-
 /** A namespace that enforces a Pod Security Standard. The chart's release `skep` gets a volume on node1. */
 export async function createNamespace(standard: 'restricted' | 'privileged' = 'restricted') {
   const name = `test-${randomBytes(4).toString('hex')}`;
@@ -60,7 +52,7 @@ export async function createNamespace(standard: 'restricted' | 'privileged' = 'r
       spec: {
         capacity: { storage: '10Gi' },
         accessModes: ['ReadWriteOnce', 'ReadWriteMany'],
-        ...(isReserved && { claimRef: { namespace: name, name: claim } }),
+        ...(isReserved ? { claimRef: { namespace: name, name: claim } } : { storageClassName: name }),
         local: { path },
         nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
       },
@@ -70,19 +62,17 @@ export async function createNamespace(standard: 'restricted' | 'privileged' = 'r
   const labels = { 'pod-security.kubernetes.io/enforce': standard };
   await apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } });
   await addVolume('skep', ['node1']);
-  let diskLock: Promise<() => void> | undefined;
   return {
     name,
     kubectl,
     apply,
     addVolume,
     /**
-     * Adds volumes for programs. Like network storage, they work on both nodes. A claim of any namespace could
-     * take them, so this waits until no other test has such volumes.
+     * Adds volumes for programs. Like network storage, they work on both nodes. Only this namespace's claims
+     * can take them: see `separate_disks` in start-kubernetes.sh.
      */
     async addDisks(count: number) {
-      diskLock ??= lock('disks');
-      await diskLock;
+      await kubectl('label', 'namespace', name, 'own-disks=yes');
       return Promise.all(
         Array.from({ length: count }, () =>
           addVolume(randomBytes(4).toString('hex'), ['node1', 'node2'], false),
@@ -91,12 +81,8 @@ export async function createNamespace(standard: 'restricted' | 'privileged' = 'r
     },
     helm: (...args: string[]) => run('helm', ['--namespace', name, ...args]),
     async remove() {
-      try {
-        await kubectl('delete', 'namespace', name, '--wait=false');
-        await kubectl('delete', 'persistentvolumes', '--selector', `test=${name}`, '--wait=false');
-      } finally {
-        void diskLock?.then((release) => release());
-      }
+      await kubectl('delete', 'namespace', name, '--wait=false');
+      await kubectl('delete', 'persistentvolumes', '--selector', `test=${name}`, '--wait=false');
     },
   };
 }

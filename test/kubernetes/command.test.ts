@@ -72,7 +72,7 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
     expect(await render({})).not.toContain('NetworkPolicy');
   });
 
-  it('a cluster survives a restart of the control API and an update, and skep down leaves nothing', async () => {
+  it('a cluster survives a restart of the control API, an update and new tokens, and skep down leaves nothing', async () => {
     const lab = await openLab();
     onTestFinished(async () => void (existsSync(lab.at('state/runner.json')) && (await lab.skep('down'))));
     const { api, cluster } = await lab.json('up', ...lab.flags, '--bootstrap', '1', '--peers', '1');
@@ -98,6 +98,17 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
       revision: { image: lab.image },
       torrents: [{ state: 'seeding' }],
     });
+
+    const { stdout: rotated } = await lab.skep('tokens', 'rotate', 'admin');
+    const stored = await lab.kubectl('get', 'secret', 'skep', '--output=jsonpath={.data.token}');
+    expect(`${atob(stored)}\n`).toBe(rotated);
+    await lab.json('status');
+    const token = 'a-token-that-the-owner-of-the-release-has-chosen';
+    await lab.kubectl('patch', 'secret', 'skep', '--patch', JSON.stringify({ stringData: { token } }));
+    // A change of the pod makes the kubelet renew the Secret's file now, and not within the next minute.
+    await lab.kubectl('annotate', 'pods', '--selector=app.kubernetes.io/component=control-api', 'renew=now');
+    const listing = async () => (await lab.skep('tokens', 'list')).stdout;
+    await expect.poll(listing, { timeout: 180_000, interval: 3_000 }).toMatch(/^admin +admin +- /m);
 
     expect(await lab.json('down')).toMatchObject({ controlApiStopped: true });
     await lab.expectNothingLeft();

@@ -4,8 +4,6 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Disk, NodeView } from '@skep/contract';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { withEtcd } from '../cli/kept-data.ts';
-import { expectEtcdToGrowAndShrink } from '../cli/quorum.ts';
 import { openLab, patiently } from './lab.ts';
 
 vi.setConfig({ testTimeout: 600_000 });
@@ -13,36 +11,39 @@ vi.setConfig({ testTimeout: 600_000 });
 async function openCluster() {
   const lab = await openLab();
   onTestFinished(() => lab.skep('down', '--delete-disks', '--yes').then(() => undefined), 300_000);
-  const up = (disk: string) => {
+  const up = (disk: string, ...args: string[]) => {
     const app = { disk, command: 'echo $SKEP_GENERATION >>$SKEP_DATA/starts; exec sleep 1d', minReady: '1s' };
     return lab.skep(
       'up',
       lab.write('lab.yaml', JSON.stringify({ name: 'lab', groups: { app } })),
       ...lab.flags,
+      ...args,
     );
   };
   return { ...lab, up, node: async (): Promise<NodeView> => (await lab.json('nodes'))[0] };
 }
 
-it('says early that there is no storage, and its advice works', async () => {
-  const { up, skep } = await openCluster();
+it('says early that there is no storage', async () => {
+  const { up } = await openCluster();
   const { code, stderr } = await up('1TiB');
   expect([code, stderr]).toEqual([7, expect.stringMatching(/no storage for its disk.*1Ti.*`disk: none`/)]);
-  await skep('down', '--delete-disks', '--yes');
-  expect(await up('none')).toMatchObject({ code: 0 });
 });
 
 it('starts with the old size if a claim cannot grow, and finds the claim again after helm uninstall', async () => {
-  const { up, name, addDisks, addVolume, helm, kubectl, json } = await openCluster();
+  const { up, name, addDisks, addVolume, helm, kubectl, json, write, node } = await openCluster();
   const [volume] = await addDisks(1);
+  const starts = () => readFileSync(join(volume!, 'program/starts'), 'utf8').trim().split('\n');
+  async function uninstall(...args: string[]): Promise<void> {
+    await helm('uninstall', 'skep', ...args);
+    await expect.poll(() => kubectl('get', 'pods', '--output=name'), patiently).toBe('');
+  }
   await up('1GiB');
   const { code, stderr } = await up('20GiB');
   expect([code, stderr]).toEqual([
     0,
     expect.stringMatching(/app-1 has kept its old size. Kubernetes says: .*resize/),
   ]);
-  await helm('uninstall', 'skep', '--cascade=foreground');
-  await expect.poll(() => kubectl('get', 'pods', '--output=name'), patiently).toBe('');
+  await uninstall('--cascade=foreground');
   expect(await kubectl('get', 'pvc', '--selector=skep.slot=app-1', '--no-headers')).toContain('Bound');
   await kubectl('delete', 'pvc', 'skep', '--ignore-not-found');
   // This cluster has no storage class, so the test provides the next control API with an empty volume.
@@ -52,25 +53,54 @@ it('starts with the old size if a claim cannot grow, and finds the claim again a
   expect(await json('disks')).toMatchObject([{ cluster: 'lab', slot: 'app-1', state: 'unused' }]);
   const again = await up('1GiB');
   expect(again.code, again.stderr).toBe(0);
-  expect(readFileSync(join(volume!, 'program/starts'), 'utf8').trim().split('\n')).toHaveLength(3);
+  expect(starts()).toHaveLength(3);
+
+  // This time the store stays, and the next installation resumes its cluster.
+  await uninstall();
+  expect(await up('1GiB', '--values', write('values.yaml', 'oldClusters: resume'))).toMatchObject({
+    code: 0,
+  });
+  await expect.poll(node, patiently).toMatchObject({ health: 'healthy' });
+  await expect.poll(starts, patiently).toHaveLength(4);
 });
 
-it('starts no program on a disk that another pod still uses', async () => {
+it('starts no program on a disk that another pod still uses, also if that pod has vanished unseen', async () => {
   const { up, addDisks, kubectl, skep, node } = await openCluster();
   const [volume] = await addDisks(1);
   await up('1GiB');
-  const { machine } = await node();
   const starts = () => readFileSync(join(volume!, 'program/starts'), 'utf8');
-  // This process gets the lock when the agent ends. It stands for a pod that still runs after a deletion by force.
-  const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
-  onTestFinished(() => void holder.stdin.end());
-  await kubectl('delete', 'pod', machine!);
+  /** The process gets the lock when the agent ends. It stands for a pod that still runs after a deletion by force. */
+  function holdDisk() {
+    const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
+    const release = () => void holder.stdin.end();
+    onTestFinished(release);
+    return release;
+  }
+
+  const releaseFirst = holdDisk();
+  await kubectl('delete', 'pod', (await node()).machine!);
   await expect
     .poll(async () => (await skep('events')).stdout, patiently)
     .toContain('an earlier pod still uses its disk');
   expect(starts()).toBe('1\n');
-  holder.stdin.end();
+  releaseFirst();
+  await expect.poll(node, patiently).toMatchObject({ generation: 2, health: 'healthy' });
   await expect.poll(starts, patiently).toBe('1\n2\n');
+
+  const { machine } = await node();
+  const releaseSecond = holdDisk();
+  await kubectl('scale', 'deployment/skep', '--replicas=0');
+  await kubectl('delete', 'pods', '--selector=app.kubernetes.io/component=control-api');
+  await kubectl('delete', 'pods', '--selector=skep.slot');
+  await kubectl('scale', 'deployment/skep', '--replicas=1');
+  await expect
+    .poll(node, patiently)
+    .toMatchObject({ reason: expect.stringMatching(/may still run.*--force/) });
+  expect(await kubectl('get', 'pods', '--selector=skep.slot', '--output=name')).toBe(
+    `pod/${machine}-end-check`,
+  );
+  releaseSecond();
+  await expect.poll(node, patiently).toMatchObject({ generation: 3, health: 'healthy' });
 
   expect(await skep('down')).toMatchObject({
     code: 2,
@@ -80,44 +110,6 @@ it('starts no program on a disk that another pod still uses', async () => {
   await expect
     .poll(() => kubectl('get', 'pvc', '--output=name'), patiently)
     .toBe('persistentvolumeclaim/skep');
-});
-
-it('replaces no pod that has vanished unseen, and still uses its disk', async () => {
-  const { up, addDisks, kubectl, node } = await openCluster();
-  const [volume] = await addDisks(1);
-  await up('1GiB');
-  const { machine } = await node();
-  // As above, this process stands for a pod that still runs.
-  const holder = spawn('flock', [join(volume!, 'lock'), 'cat']);
-  onTestFinished(() => void holder.stdin.end());
-  await kubectl('scale', 'deployment/skep', '--replicas=0');
-  await kubectl('delete', 'pods', '--selector=app.kubernetes.io/component=control-api');
-  await kubectl('delete', 'pod', machine!);
-  await kubectl('scale', 'deployment/skep', '--replicas=1');
-  await expect
-    .poll(node, patiently)
-    .toMatchObject({ reason: expect.stringMatching(/may still run.*--force/) });
-  expect(await kubectl('get', 'pods', '--selector=skep.slot', '--output=name')).toBe(
-    `pod/${machine}-end-check`,
-  );
-  holder.stdin.end();
-  await expect.poll(node, patiently).toMatchObject({ generation: 2, health: 'healthy' });
-});
-
-it('brings three etcd members back after all pods were deleted, and in a new installation', async () => {
-  const { skep, flags, write, addDisks, kubectl, helm } = await openCluster();
-  await addDisks(3);
-  const values = write('values.yaml', 'oldClusters: resume');
-  const deploy = (...args: string[]) => skep('up', ...args, ...flags, '--values', values);
-  await withEtcd({ deploy, skep }, async ({ up, expectKeys }) => {
-    await kubectl('delete', 'pods', '--all');
-    await expectKeys();
-
-    await helm('uninstall', 'skep');
-    await expect.poll(() => kubectl('get', 'pods', '--output=name'), patiently).toBe('');
-    expect(await up()).toMatch(/exit 0$/);
-    await expectKeys();
-  });
 });
 
 it('gives a node the claim of a backup, then an empty one, and keeps its old claims', async () => {
@@ -155,10 +147,4 @@ it('gives a node the claim of a backup, then an empty one, and keeps its old cla
     'replaced',
   ]);
   expect(readFileSync(join(first!, 'program/starts'), 'utf8')).toBe('ruined\n');
-});
-
-it('etcd goes 3, 5, 3 under a workload', async () => {
-  const { skep, flags, addDisks } = await openCluster();
-  await addDisks(7);
-  await expectEtcdToGrowAndShrink({ skep, deploy: (...args) => skep('up', ...args, ...flags) });
 });

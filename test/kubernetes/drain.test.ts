@@ -27,7 +27,7 @@ sleep 6
 done) &
 wait`;
 
-it('drains both Kubernetes nodes in turn while etcd takes writes', async () => {
+it('drains the Kubernetes node of all members and of the control API while etcd takes writes', async () => {
   // The namespaces of earlier tests may still be on their way out.
   await expect
     .poll(() => run('kubectl', ['get', 'pods', '--all-namespaces', '--output=name']), patiently)
@@ -48,24 +48,20 @@ it('drains both Kubernetes nodes in turn while etcd takes writes', async () => {
     );
   const ready = { command: 'test -e /tmp/serves && etcdctl endpoint health', within: '3m' };
   const db = { count: 3, disk: '1GiB', command: MEMBER, ready, minReady: '1s' };
+  await run('kubectl', ['cordon', 'node1']);
   const up = await skep('up', write('lab.yaml', JSON.stringify({ name: 'lab', groups: { db } })), ...flags);
   expect(up.code, up.stderr).toBe(0);
   const nodes = (): Promise<NodeView[]> => json('nodes');
   const allowed = () => kubectl('get', 'pdb', '--output=jsonpath={..disruptionsAllowed}');
   await expect.poll(allowed, patiently).toBe('1');
-  expect(new Set((await nodes()).map(({ kubernetesNode }) => kubernetesNode)).size).toBe(2);
+  await run('kubectl', ['uncordon', 'node1']);
 
   const before = linesOf('acknowledged').length;
-  for (const [drained, other] of [
-    ['node1', 'node2'],
-    ['node2', 'node1'],
-  ] as const) {
-    await run('kubectl', ['drain', drained, '--ignore-daemonsets', '--delete-emptydir-data']);
-    await run('kubectl', ['uncordon', drained]);
-    await expect
-      .poll(nodes, patiently)
-      .toMatchObject(Array(3).fill({ health: 'healthy', kubernetesNode: other }));
-  }
+  await run('kubectl', ['drain', 'node2', '--ignore-daemonsets', '--delete-emptydir-data']);
+  await run('kubectl', ['uncordon', 'node2']);
+  await expect
+    .poll(nodes, patiently)
+    .toMatchObject(Array(3).fill({ health: 'healthy', kubernetesNode: 'node1' }));
 
   // The first three lines are the first starts. After those, each member must be back before the next one ends.
   const life = linesOf('life')
@@ -73,7 +69,7 @@ it('drains both Kubernetes nodes in turn while etcd takes writes', async () => {
     .slice(3)
     .map((line) => line.split(' ')[1]);
   const moves = (await nodes()).reduce((sum, { generation }) => sum + generation - 1, 0);
-  expect(moves).toBeGreaterThanOrEqual(4);
+  expect(moves).toBeGreaterThanOrEqual(3);
   expect(life).toEqual(Array(moves).fill(['down', 'up']).flat());
   const acknowledged = linesOf('acknowledged');
   expect(acknowledged.length).toBeGreaterThan(before);

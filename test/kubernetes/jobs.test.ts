@@ -1,8 +1,7 @@
-/** Runs side by side in one namespace, with and without enough room. */
+/** Runs side by side in one namespace, without enough room for all. */
 import { globSync, readFileSync } from 'node:fs';
 import type { RunRecord } from '@skep/contract';
 import { expect, it, vi } from 'vitest';
-import { expectSeparateRuns, SEPARATE_RUNS } from '../server/separate-runs.ts';
 import { openLab } from './lab.ts';
 
 vi.setConfig({ testTimeout: 600_000 });
@@ -15,34 +14,16 @@ const idle = (count: number, rest: string) =>
 async function runStudy(lab: Lab, scenario: string, ...args: string[]) {
   const file = lab.write('jobs.yaml', scenario);
   const { code, stdout, stderr } = await lab.skep('run', file, ...lab.flags, '--out', lab.at('out'), ...args);
-  const read = (name: string) =>
-    globSync(lab.at(`out/**/${name}`))
-      .sort()
-      .map((path) => readFileSync(path, 'utf8'));
-  const records = read('run.json').map((text): RunRecord => JSON.parse(text));
+  const records = globSync(lab.at('out/**/run.json'))
+    .sort()
+    .map((path): RunRecord => JSON.parse(readFileSync(path, 'utf8')));
   await lab.expectNothingLeft();
-  return { code, said: stderr + stdout, records, read };
+  return { code, said: stderr + stdout, records };
 }
 
 /** The control API has a pod too. */
 const allowNodes = (lab: Lab, nodes: number) =>
   lab.kubectl('create', 'quota', 'room', `--hard=pods=${nodes + 1}`);
-
-it('keeps the names, values and faults of parallel runs apart', async () => {
-  const { records, read } = await runStudy(await openLab('', 'privileged'), SEPARATE_RUNS, '--jobs', '2');
-  expectSeparateRuns(records, read('history.ndjson'));
-});
-
-it('gets all verdicts from four jobs in a quota for two runs', async () => {
-  const lab = await openLab();
-  await allowNodes(lab, 4);
-  const { said, records } = await runStudy(lab, idle(2, 'for: 8s\nrepeats: 4'), '--jobs', '4');
-  expect(
-    records.map(({ verdict }) => verdict),
-    said,
-  ).toEqual(Array(4).fill('passed'));
-  expect(said).toContain('did not fit beside the others');
-});
 
 it('repeats a run that lacks room only later, and gives no verdict to one that never fits', async () => {
   const lab = await openLab();

@@ -10,7 +10,7 @@ import { imageOf } from '../compatibility/releases.ts';
 import { productImage } from '../containers/image.ts';
 import { createNamespace, loadImage, run } from './cluster.ts';
 
-export const patiently = { timeout: 120_000, interval: 1_000 };
+export const patiently = { timeout: 120_000, interval: 1_500 };
 
 let loading: Promise<string> | undefined;
 

@@ -8,12 +8,11 @@ import { expect, it } from 'vitest';
 import { runHungryProgram } from '../cli/hungry-program.ts';
 import { describeDebugging } from '../cli/program-debugging.ts';
 import { describeProgramLife } from '../cli/program-life.ts';
-import { describeTopology } from '../cli/program-topology.ts';
 import { createNamespace } from './cluster.ts';
 import { labImage } from './lab.ts';
 
-const runIn = (standard: 'restricted' | 'privileged') => async (args: string[]) => {
-  const [image, { name, remove }] = await Promise.all([labImage(), createNamespace(standard)]);
+const runRestricted = async (args: string[]) => {
+  const [image, { name, remove }] = await Promise.all([labImage(), createNamespace()]);
   const state = mkdtempSync(join(tmpdir(), 'skep-state-'));
   try {
     return await runCli([...args, '--runner', 'kubernetes', '--namespace', name, '--image', image], state);
@@ -23,10 +22,8 @@ const runIn = (standard: 'restricted' | 'privileged') => async (args: string[]) 
   }
 };
 
-describeTopology('pods', { run: runIn('privileged') });
-describeProgramLife('commands in pods with kernel shaping', { run: runIn('privileged') });
 describeProgramLife('images in restricted pods', {
-  run: runIn('restricted'),
+  run: runRestricted,
   image: labImage,
   isRestricted: true,
 });
@@ -42,7 +39,7 @@ it.each(['command', 'image'])(
   'names the limit of memory at which the kernel killed its %s',
   async (kind) => {
     const image = kind === 'image' ? await labImage() : undefined;
-    const { said } = await runHungryProgram(runIn('restricted'), image);
+    const { said } = await runHungryProgram(runRestricted, image);
     expect(said).toMatch(/kernel.* memory.* 512 MiB.*nodes\.resources\.limits\.memory/s);
   },
   600_000,

@@ -130,7 +130,8 @@ run_control() {
     --tls-cert-file ../cert.pem --tls-private-key-file ../key.pem --client-ca-file ../cert.pem \
     --kubelet-client-certificate ../cert.pem --kubelet-client-key ../key.pem --kubelet-preferred-address-types InternalIP \
     --service-account-issuer test --service-account-key-file ../cert.pem --service-account-signing-key-file ../key.pem \
-    --service-cluster-ip-range "$services" --authorization-mode RBAC --allow-privileged &>apiserver.log &
+    --service-cluster-ip-range "$services" --authorization-mode RBAC --allow-privileged \
+    --feature-gates MutatingAdmissionPolicy=true --runtime-config admissionregistration.k8s.io/v1beta1=true &>apiserver.log &
   until kubectl get --raw /readyz &>/dev/null; do sleep 0.5; done
   kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 --root-ca-file ../cert.pem \
     --service-account-private-key-file ../key.pem --flex-volume-plugin-dir "$PWD/volumes" &>controller-manager.log &
@@ -196,6 +197,30 @@ END
     --conntrack-max-per-core 0 --oom-score-adj 0 &>proxy.log &
 }
 
+# In a namespace with the label own-disks, the claim of a program gets the namespace's name as its storage class.
+# Otherwise a claim could take the free volume of another test, and tests with disks could not overlap.
+separate_disks() {
+  kubectl apply --filename - <<END
+apiVersion: admissionregistration.k8s.io/v1beta1
+kind: MutatingAdmissionPolicy
+metadata: { name: own-disks }
+spec:
+  reinvocationPolicy: Never
+  matchConstraints:
+    namespaceSelector: { matchExpressions: [{ key: own-disks, operator: Exists }] }
+    objectSelector: { matchExpressions: [{ key: skep.slot, operator: Exists }] }
+    resourceRules: [{ apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [persistentvolumeclaims] }]
+  mutations:
+    - patchType: JSONPatch
+      jsonPatch: { expression: '[JSONPatch{op: "add", path: "/spec/storageClassName", value: request.namespace}]' }
+---
+apiVersion: admissionregistration.k8s.io/v1beta1
+kind: MutatingAdmissionPolicyBinding
+metadata: { name: own-disks }
+spec: { policyName: own-disks }
+END
+}
+
 is_ready() {
   [ -e control/ready ] && [ "$(kubectl get nodes --no-headers | grep -c ' Ready ')" = "$nodes" ] &&
     [ -z "$(kubectl get nodes -o 'jsonpath={..taints}')" ] && kubectl get serviceaccount default
@@ -218,4 +243,5 @@ until is_ready &>/dev/null; do
   [ "$SECONDS" -lt 180 ] || fail "Kubernetes did not start. The logs are in $state."
   sleep 1
 done
+separate_disks >/dev/null
 echo "Kubernetes is ready. Run: . $state/env"

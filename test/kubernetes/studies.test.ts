@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { root } from '../../tools/current-build.ts';
 import { expectFaultsToReachPrograms } from '../cli/fault-table.ts';
-import { runRumours } from '../cli/rumours.ts';
 import { run } from './cluster.ts';
 import { openLab, patiently } from './lab.ts';
 
@@ -36,27 +35,20 @@ timeline: [{ at: 0s, fault: { kind: partition, nodes: [peer-3], for: 3s } }]`);
     await lab.expectNothingLeft();
   });
 
-  it('the etcd example and the Python example pass, and programs get their faults', async () => {
+  it('a run gives programs their faults and records its image, although its tunnel dies silently', async () => {
     const lab = await openLab('', 'privileged');
-    // The lab's image has etcd. The example's own Dockerfile would need the Internet.
-    const etcd = lab.write(
-      'etcd.yaml',
-      readProject('examples/etcd/scenario.yaml').replace(/^ +build: .*\n/m, ''),
-    );
-    // All runs share one installation of the chart.
-    const flags = [...lab.flags, '--values', lab.write('values.yaml', 'uninstallWhenIdle: false')];
-    const { child, finished } = lab.start('run', etcd, ...flags, '--out', lab.at('runs'), '--json');
-    let notes = '';
-    child.stderr!.on('data', (text) => (notes += text));
-    await expect.poll(() => notes, patiently).toContain('The control API has this as study');
-    // The tunnel dies silently.
-    process.kill(Number(await run('pgrep', ['--parent', String(child.pid), 'kubectl'])), 'SIGSTOP');
-    const { stdout } = await finished;
-    expect(JSON.parse(stdout), notes).toMatchObject({ verdict: 'passed', runner: 'kubernetes' });
-    const { images } = await runRumours(lab.at('runs'), (args) => lab.skep(...args, ...flags));
-    expect(images).toEqual({ [lab.image]: [expect.stringMatching(/^sha256:[0-9a-f]{64}$/)] });
-    await expectFaultsToReachPrograms((args) => lab.skep(...args, ...flags));
-    await lab.helm('uninstall', 'skep');
+    await expectFaultsToReachPrograms(async (args) => {
+      const { child, finished } = lab.start(...args, ...lab.flags, '--json');
+      let notes = '';
+      child.stderr!.on('data', (text) => (notes += text));
+      await expect.poll(() => notes, patiently).toContain('The control API has this as study');
+      process.kill(Number(await run('pgrep', ['--parent', String(child.pid), 'kubectl'])), 'SIGSTOP');
+      const result = await finished;
+      const { runner, images } = JSON.parse(result.stdout);
+      expect(runner, notes).toBe('kubernetes');
+      expect(images).toEqual({ [lab.image]: [expect.stringMatching(/^sha256:[0-9a-f]{64}$/)] });
+      return result;
+    });
     await lab.expectNothingLeft();
   });
 

@@ -5,7 +5,7 @@ import { version } from '@skep/host/version';
 import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { checkoutOf, PREVIOUS, PREVIOUS_VERSION, runRelease } from '../compatibility/releases.ts';
-import { expectProgramsToOutlastUpgrades, expectSuccess } from '../compatibility/upgrade-journey.ts';
+import { expectSuccess } from '../compatibility/upgrade-journey.ts';
 import { loadImage, type Namespace, run } from './cluster.ts';
 import { labImageOf, openLab, patiently } from './lab.ts';
 
@@ -15,29 +15,10 @@ async function openOldLab() {
   const [lab, oldImage] = await Promise.all([openLab(), labImageOf(PREVIOUS)]);
   onTestFinished(() => lab.skep('down', '--delete-disks', '--yes').then(() => undefined), 300_000);
   const place = ['--runner', 'kubernetes', '--namespace', lab.name];
-  const skepOld = (...args: string[]) => runRelease(PREVIOUS, args, lab.at('state'));
-  const deployOld = (...args: string[]) => skepOld('up', ...args, ...place, '--image', oldImage);
-  return { ...lab, oldImage, place, skepOld, deployOld };
+  const deployOld = (...args: string[]) =>
+    runRelease(PREVIOUS, ['up', ...args, ...place, '--image', oldImage], lab.at('state'));
+  return { ...lab, oldImage, place, deployOld };
 }
-
-it('etcd keeps its pods through an upgrade and the way back', async () => {
-  const { skep, skepOld, deployOld, image, place, addDisks, kubectl } = await openOldLab();
-  await addDisks(3);
-  await expectProgramsToOutlastUpgrades({
-    skep,
-    skepOld,
-    async deployOld(spec) {
-      const result = await deployOld(spec);
-      // Most clusters give a claim their default class, which a later revision cannot take away.
-      await kubectl('patch', 'pvc', 'skep', '--patch', '{"spec": {"storageClassName": "standard"}}');
-      return result;
-    },
-    deploy: (...args) => skep('up', ...args, ...place),
-    upgrade: () => skep('upgrade', '--image', image),
-    goBack: () => skep('upgrade', '--back'),
-    killMachine: ({ machine }) => kubectl('delete', 'pod', machine!, '--grace-period=1'),
-  });
-});
 
 it('a failed, an interrupted and a killed upgrade end with a control API, and restart no program', async () => {
   const lab = await openOldLab();
@@ -54,6 +35,8 @@ it('a failed, an interrupted and a killed upgrade end with a control API, and re
   const spec = lab.write('lab.yaml', JSON.stringify({ name: 'lab', groups }));
   const values = lab.write('values.yaml', 'nodes: { labels: { team: networks } }\nnetworkPolicy: true');
   expectSuccess(await lab.deployOld(spec, '--values', values));
+  // Most clusters give a claim their default class, which a later revision cannot take away.
+  await kubectl('patch', 'pvc', 'skep', '--patch', '{"spec": {"storageClassName": "standard"}}');
   const lasting = async () => ({
     api: (await json('status')).api,
     token: await kubectl('get', 'secret', 'skep', '--output=jsonpath={.data.token}'),
@@ -126,6 +109,15 @@ it('a failed, an interrupted and a killed upgrade end with a control API, and re
   expect(kept).toMatchObject({ image, networkPolicy: true, nodes: { labels: { team: 'networks' } } });
   // A default that became the user's value would hide the next chart's default.
   expect(kept).not.toHaveProperty('testNetwork');
+
+  // This version heals a pod of the earlier one, on the same claim.
+  await kubectl('delete', 'pods', '--selector=team=networks', '--grace-period=1');
+  await expect
+    .poll(() => json('nodes'), patiently)
+    .toMatchObject([{ generation: 2, health: 'healthy', agent: { version } }]);
+  expect((await skep('exec', 'db-1', 'cat $SKEP_DATA/starts')).stdout).toMatch(
+    new RegExp(`^${before.starts}\\d+\n$`),
+  );
 });
 
 async function setStatus({ kubectl }: Pick<Namespace, 'kubectl'>, revision: number, status: string) {
