@@ -57,7 +57,7 @@ export const ETCD = `[ "$VERSION" != bad ] && exec etcd --name $SKEP_SLOT --data
   '',
 );
 
-export interface EtcdSteps {
+interface EtcdSteps {
   /** Expects all keys so far, and one new key from each member that has started. By default, all have. */
   expectKeys(starts?: number): Promise<void>;
   /** Applies the spec with this number of members, and returns the output. */
@@ -65,7 +65,7 @@ export interface EtcdSteps {
 }
 
 /** Starts three members of etcd, and lets `steps` stop and start them. Each member reads the keys from its own copy. */
-export async function withEtcd(
+async function withEtcd(
   runner: DiskRunner,
   steps: (etcd: EtcdSteps & ReturnType<typeof openProject>) => Promise<void>,
 ): Promise<void> {
