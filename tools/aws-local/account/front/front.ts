@@ -66,7 +66,7 @@ export interface Front {
 }
 
 const LOOPBACK = '127.0.0.1';
-const RECONCILE_INTERVAL_MS = 500;
+const RECONCILE_INTERVAL_MS = 1_000;
 
 /** MiniStack must be running and the network must exist. */
 export async function startFront({ docker }: { docker: Docker }, options: FrontOptions): Promise<Front> {

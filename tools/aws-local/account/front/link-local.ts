@@ -1,15 +1,18 @@
 /**
  * Serves the metadata (HTTP) and DNS (UDP) requests that guests forward from their link-local addresses. The
- * source address identifies the instance. Each guest also fetches its firewall here, from the path `/firewall`.
+ * source address identifies the instance. Each guest also follows its firewall here, from the path `/firewall`.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { isLocalCaller, refuseRemoteCallers } from '../gateway.ts';
-import type { Instances } from './instances.ts';
+import type { Instance, Instances } from './instances.ts';
 import type { Metadata } from './metadata.ts';
 import type { PrivateNames } from './private-names.ts';
 import type { SecurityGroups } from './security-groups.ts';
+
+/** A new instance needs longer than this to boot, so the others admit it in time. */
+const FIREWALL_EVERY_MS = 400;
 
 export interface LinkLocalPorts {
   readonly metadataPort: number;
@@ -63,13 +66,26 @@ export class LinkLocal {
     await closed;
   }
 
+  /** Sends a line of JSON with the rules now, and another after each change. Polling would cost a guest more than its agent does. */
+  #streamFirewall(instance: Instance, gateway: string, outgoing: ServerResponse): void {
+    let sent = '';
+    const sendChange = () => {
+      const rules = this.#securityGroups.firewallOf(instance, gateway);
+      if (rules !== sent) outgoing.write(`${JSON.stringify(rules)}\n`);
+      sent = rules;
+    };
+    sendChange();
+    const timer = setInterval(sendChange, FIREWALL_EVERY_MS);
+    outgoing.once('close', () => clearInterval(timer));
+  }
+
   #serveMetadata(
     { socket, method = '', url = '', headers }: IncomingMessage,
     outgoing: ServerResponse,
   ): void {
     const instance = this.#instances.at(socket.remoteAddress ?? '');
     if (instance !== undefined && url === '/firewall') {
-      outgoing.end(this.#securityGroups.firewallOf(instance, socket.localAddress!));
+      this.#streamFirewall(instance, socket.localAddress!, outgoing);
       return;
     }
     const answer =

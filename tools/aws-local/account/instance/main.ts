@@ -1,6 +1,7 @@
 /** Entry point of an emulated instance. Its output is the instance's console. */
 import { execFileSync } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { get } from 'node:http';
+import { createInterface } from 'node:readline';
 import { runUserData } from './cloud-init.ts';
 import { forwardDatagrams, forwardStreams } from './link-local.ts';
 import { SESSION_AGENT_PORT, startSessionAgent } from './session-agent.ts';
@@ -9,9 +10,7 @@ const METADATA_ADDRESS = '169.254.169.254';
 const RESOLVER_ADDRESS = '169.254.169.253';
 const HTTP_PORT = 80;
 const DNS_PORT = 53;
-/** A new instance needs longer than this to boot, so the others admit it in time. */
-const FIREWALL_EVERY_MS = 400;
-const FIREWALL_TIMEOUT_MS = 10_000;
+const RECONNECT_MS = 400;
 
 process.on('SIGTERM', () => process.exit(0));
 
@@ -41,25 +40,22 @@ function routeToInternet(): void {
 }
 
 /** Enforces the instance's security groups. Resolves once they apply, and then follows their changes. */
-async function followFirewall({ address, port }: { address: string; port: number }): Promise<void> {
-  let applied = '';
-  async function update(): Promise<void> {
-    const answer = await fetch(`http://${address}:${port}/firewall`, {
-      signal: AbortSignal.timeout(FIREWALL_TIMEOUT_MS),
-    });
-    const rules = await answer.text();
-    if (rules !== applied) execFileSync('nft', [rules]);
-    applied = rules;
-  }
-  async function follow(): Promise<never> {
-    for (;;) {
-      await sleep(FIREWALL_EVERY_MS);
-      // The instance's zone may have failed, or a fault may have cut it off.
-      await update().catch(() => undefined);
+function followFirewall({ address, port }: { address: string; port: number }): Promise<void> {
+  return new Promise((resolve) => {
+    function follow(): void {
+      const request = get(`http://${address}:${port}/firewall`, (response) => {
+        const lines = createInterface(response);
+        lines.on('error', () => request.destroy());
+        lines.on('line', (line) => {
+          execFileSync('nft', [JSON.parse(line)]);
+          resolve();
+        });
+      });
+      // A fault may have reset the connection.
+      request.on('error', () => undefined).once('close', () => setTimeout(follow, RECONNECT_MS));
     }
-  }
-  await update();
-  void follow();
+    follow();
+  });
 }
 
 function endpointIn(variable: string): { address: string; port: number } {
