@@ -165,7 +165,7 @@ describe('a deployment (needs a Docker engine and tools/aws-local/install-emulat
 
     beforeAll(async () => {
       cluster = await DeployedCluster.of(user, host, STACK);
-      const request = { action: 'stand-up', spec, waitMs: STEP_MS };
+      const request = { action: 'stand-up', spec, waitMs: 600_000 };
       const answer = await cluster.invoke(cluster.outputs.DeployFunction!, request, StandUpAnswer);
       expect(answer).toMatchObject({ complete: true });
     }, STEP_MS);
