@@ -89,7 +89,11 @@ describe('on Kubernetes', { timeout: 400_000 }, () => {
     expect((await doctor(lab, '--image', 'other:1')).stdout).toContain('another value of image');
     await expect.poll(tunnel, patiently).not.toBe(silent);
 
-    await lab.restartControlApi();
+    await lab.kubectl('scale', 'deployment/skep', '--replicas=0');
+    await expect
+      .poll(async () => (await lab.skep('nodes')).stderr, patiently)
+      .toMatch(/no pod, because its deployment is scaled to 0\. Run `kubectl scale .* --replicas=1/);
+    await lab.kubectl('scale', 'deployment/skep', '--replicas=1');
     expect(await lab.json('up')).toMatchObject({ api, cluster: { uid: cluster.uid } });
     expect((await fetch(api)).status).toBe(200);
     expect((await lab.json('share', lab.file)).copies).toHaveLength(1);

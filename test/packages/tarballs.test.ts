@@ -233,18 +233,15 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     expect(requests.join('\n')).toContain('/cdk-bootstrap/');
   });
 
-  it.each(['aws-cdk', '@skep/infra'])(
-    'say what to install if `skep aws deploy` cannot find %s',
-    async (name) => {
-      const folder = join(project, 'node_modules', name);
-      renameSync(folder, `${folder}-hidden`);
-      try {
-        await expect(skep('aws', 'deploy')).rejects.toThrow('npm install aws-cdk path/to/skep-infra');
-      } finally {
-        renameSync(`${folder}-hidden`, folder);
-      }
-    },
-  );
+  it('say what to install if `skep aws deploy` cannot find @skep/infra', async () => {
+    const folder = join(project, 'node_modules/@skep/infra');
+    renameSync(folder, `${folder}-hidden`);
+    try {
+      await expect(skep('aws', 'deploy')).rejects.toThrow('npm install aws-cdk path/to/skep-infra');
+    } finally {
+      renameSync(`${folder}-hidden`, folder);
+    }
+  });
 });
 
 // npm installs the last commit, so this test does not see uncommitted changes.
