@@ -173,7 +173,7 @@ describe('a stack with a cluster', { timeout: STEP_MS }, () => {
       await skep('events'),
     ]);
     expect(texts.includes('keys/$SKEP_SLOT')).toBe(true);
-    // A placeholder would show that the stored text has the value.
+    // The control API replaces a secret with `[secret NAME]`, so that mask would also show a stored value.
     const forms = [...planted.values().flatMap((text) => [text, btoa(text)]), '[secret '];
     expect(forms.filter((text) => texts.includes(text))).toEqual([]);
   });

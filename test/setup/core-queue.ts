@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const folder = join(tmpdir(), `skep-test-queue-${userInfo().uid}`);
 const ownEntry = join(folder, String(process.pid));
 const POLL_MS = 250;
-/** The rest is for the bursts of files that mostly wait. */
+/** The share of the cores that the queue fills. A load is only an average, so the files need some spare time. */
 const PLANNED_SHARE = 0.85;
 
 export interface Entry {
@@ -25,7 +25,7 @@ export interface Entry {
 
 /**
  * Returns the entries that may run now. A file starts when all earlier ones have, and at least half of its load fits
- * beside them. The total then exceeds the plan as often as it stays below.
+ * beside them. If the whole load had to fit, two simulations could not share two cores.
  */
 export function admitted(queue: readonly Entry[], cores = availableParallelism()): Entry[] {
   const running: Entry[] = [];

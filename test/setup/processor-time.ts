@@ -9,7 +9,7 @@ import { join } from 'node:path';
 
 const SAMPLE_MS = 1_000;
 
-/** Creates the cgroup that has those of all workers, and returns its folder. */
+/** Creates the parent of the workers' cgroups, and returns its folder. */
 export function createTestsCgroup(): string {
   const args = ['--types', 'cgroup2', '--first-only', '--noheadings', '--output', 'TARGET'];
   const folder = join(execFileSync('findmnt', args, { encoding: 'utf8' }).trim(), 'skep-tests');

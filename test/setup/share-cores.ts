@@ -7,7 +7,7 @@ import { measureProcessorTime } from './processor-time.ts';
 import { readRecord } from './record.ts';
 
 const path = relative(root, expect.getState().testPath!);
-// Unit tests are short, and none depends on the load.
+// Unit tests are short, so they do not wait in the queue.
 const isQueued = process.env.SKEP_TEST_QUEUE === '1';
 const usesContainers = isQueued && /^(test\/(aws|containers|kubernetes)|tools\/aws-local)\//.test(path);
 

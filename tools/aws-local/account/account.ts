@@ -42,7 +42,7 @@ export interface Account {
   readonly front: Front;
   /** Label and name prefix of the account's Docker resources. */
   readonly label: string;
-  /** Gives each later invocation of a Lambda function this time limit, whatever its stack says. */
+  /** Replaces the time limit of all Lambda functions, for each later invocation. */
   limitFunctions(limitMs: number): void;
   /** Stops everything and returns the Docker resources that leaked. */
   stop(): Promise<readonly string[]>;

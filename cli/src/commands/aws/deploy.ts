@@ -53,7 +53,10 @@ interface DeployFlags extends StackFlags {
 }
 
 const HOUR_MS = 3_600_000;
-/** A plan of this age is deployed as it is. After a longer wait, the stack gets a new expiry, so that it has its whole time to live. */
+/**
+ * The expiry is part of the template. If the plan is older than this, the command synthesises the stack again.
+ * Otherwise a long wait for the confirmation would shorten the stack's time to live.
+ */
 const FRESH_PLAN_MS = 60_000;
 
 export function deployCommand(perform: Perform): Command {

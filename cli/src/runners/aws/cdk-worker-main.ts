@@ -56,13 +56,14 @@ function runApp(context: Record<string, string>): Promise<Cdk.ICloudAssemblySour
     contextStore: new CdkAppMultiContext(task.appDirectory, context),
     // The stack names no account, so the app need not wait for AWS.
     resolveDefaultEnvironment: false,
-    // The CDK's general rules take longer than all the rest. The tests apply them to this stack, and the app checks each setting.
+    // The CDK's validation takes longer than the synthesis. A test validates the constructs instead, and the app
+    // checks the user's settings.
     synthOptions: { versionReporting, validation: false },
   });
 }
 
-const textsOf = (stack: Cdk.AssemblyError['stacks'] = [], wanted: 'warning' | 'error') =>
-  stack
+const textsOf = (stacks: Cdk.AssemblyError['stacks'] = [], wanted: 'warning' | 'error') =>
+  stacks
     .flatMap(({ messages }) => messages)
     .filter(({ level }) => level === wanted)
     .map(({ entry }) => String(entry.data));

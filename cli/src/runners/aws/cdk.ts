@@ -17,7 +17,7 @@ export type CdkRequest =
   | { readonly action: 'synth' | 'destroy'; readonly context: Readonly<Record<string, string>> }
   | { readonly action: 'deploy' };
 
-/** All that the worker needs to know. */
+/** The only message that the worker receives. */
 export interface CdkTask {
   readonly request: CdkRequest;
   readonly appDirectory: string;

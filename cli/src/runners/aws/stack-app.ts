@@ -48,7 +48,7 @@ export class StackApp {
   readonly #context: Context;
   readonly #assembly: string;
   readonly #logFile: string;
-  /** What the folder of the assembly has now. */
+  /** The latest synthesis. Its assembly is still in the folder. */
   #latest: { readonly values: AppContext; readonly synthesis: Synthesis } | undefined;
 
   constructor(context: Context, target: StackTarget, assembly: string) {
