@@ -38,7 +38,7 @@ import { describeDeployment, firstPlan, type Plan, planUpdate, withDisks } from 
 import { pushedDigest, pushToEcr, repositoryOf } from '../../runners/aws/pushed-images.ts';
 import { waitForVerification } from '../../runners/aws/region-verification.ts';
 import { type StackApp, type StackTarget, withStackApp } from '../../runners/aws/stack-app.ts';
-import { deployStack } from '../../runners/aws/stack-lifecycle.ts';
+import { deployStack, idleStack } from '../../runners/aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../../runners/aws/stack-outputs.ts';
 import type { AppContext, StackFlags } from '../../runners/interface/flags.ts';
 import { buildOwnImage } from '../../runners/shared/docker-build.ts';
@@ -122,7 +122,7 @@ async function checkRequest(context: Context, specPath: string | undefined, flag
   const needs = { stack, size: deployed, placement: spec.placement, context: appContext, options };
   await requireAccount(context, deployment, needs);
   const declared = hasCluster ? (givenName ?? stack.toLowerCase()) : undefined;
-  const existing = await account.stack(stack);
+  const existing = await idleStack(context, deployment);
   await requireMigration(deployment, existing);
   const current = existing?.cluster;
   const replace = current === declared ? undefined : current;

@@ -63,6 +63,13 @@ describe('cdkError', () => {
       /^Error: expiresAt is invalid: x\. The CDK's output/,
     ],
     ['cdk', 1, 'c7a.medium is x86_64.\n', [], /^c7a.medium is x86_64\. The CDK's/],
+    [
+      'cdk',
+      1,
+      'Skep: fail: docker build --tag x . exited with error code 1: DEPRECATED\nlookup registry: no such host\n',
+      [],
+      /^Docker could not build.* It says: lookup registry: no such host\. See/,
+    ],
     ['cdk', 1, '', [], /without an error message/],
   ] as const)('returns %s with exit status %i', (code, exitCode, text, failures, message) => {
     const error = errorOf(text, failures);

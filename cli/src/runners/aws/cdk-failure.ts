@@ -48,8 +48,8 @@ export function cdkError(given: CdkFailure): CliError {
       'AWS credentials are missing. Run `aws configure` or `aws sso login`, or choose a profile with --profile.',
     );
   }
-  if (/Failed to build asset/.test(message)) {
-    const problem = `Docker could not build a group's image on this computer, so nothing was changed. See ${logFile}.`;
+  if (/fail: \S+ build /.test(message)) {
+    const problem = `Docker could not build a group's image on this computer, so nothing was changed. It says: ${reason}. See ${logFile}.`;
     return fail('cdk', exitCodes.failed, `${problem} ${CROSS_BUILD_ADVICE}`);
   }
   if (/LimitExceeded|QuotaExceeded|limit .*exceeded|exceeded .*(limit|quota)/i.test(output)) {

@@ -19,7 +19,7 @@ it('shows no percentage until the number of resources is known', () => {
   ]);
   expect(progressRows(after([{ kind: 'asset' }]))).toMatchObject([{ label: 'upload', fraction: undefined }]);
   const deleted = after([event('DELETE_COMPLETE', 'Queue', { done: 3, total: undefined })]);
-  expect(progressRows(deleted)).toEqual([{ label: 'resources', fraction: undefined, detail: '3' }]);
+  expect(progressRows(deleted)).toEqual([{ label: 'resources', fraction: undefined, detail: '3 changed' }]);
 });
 
 it('records the reasons of failures, without the link to a log that repeats them', () => {

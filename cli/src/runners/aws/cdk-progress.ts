@@ -56,8 +56,9 @@ export function advanceProgress(progress: CdkProgress, event: CdkEvent): CdkProg
 
 const labels = { synthesis: 'template', assets: 'upload', resources: 'resources' } as const;
 
-export function progressRows(progress: CdkProgress): BoardRow[] {
+export function progressRows(progress: CdkProgress, hasEnded = false): BoardRow[] {
   const { phase, done, busy } = progress;
+  if (hasEnded) return [{ label: labels[phase], fraction: 1, detail: 'done' }];
   // The CDK's total is an estimate, which an update or a rollback can exceed.
   const total = progress.total === undefined || done > progress.total ? undefined : progress.total;
   if (phase !== 'resources') return [{ label: labels[phase], fraction: undefined, detail: 'in progress' }];
@@ -67,7 +68,7 @@ export function progressRows(progress: CdkProgress): BoardRow[] {
     {
       label: labels.resources,
       fraction: total === undefined ? undefined : done / Math.max(1, total),
-      detail: `${done}${total === undefined ? '' : ` of ${total}`}${waitsFor}`,
+      detail: `${done}${total === undefined ? ' changed' : ` of ${total}`}${waitsFor}`,
     },
   ];
 }

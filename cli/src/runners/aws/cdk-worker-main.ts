@@ -18,6 +18,8 @@ const { BaseCredentials, CdkAppMultiContext, Toolkit }: typeof Cdk = load('@aws-
 
 /** The errors of the CDK app. The toolkit's own error says only that the app has failed. */
 const appErrors: string[] = [];
+/** The errors of builds and uploads. The toolkit's own error may name another asset, which ran at the same time. */
+const assetErrors: string[] = [];
 
 function eventOf({ code, data }: Cdk.IoMessage<unknown>): CdkEvent | undefined {
   if (code === 'CDK_TOOLKIT_I5210' || code === 'CDK_TOOLKIT_I5220') return { kind: 'asset' };
@@ -39,6 +41,7 @@ const ioHost: Cdk.IIoHost = {
     if (message.level === 'debug' || message.level === 'trace') return;
     console.log(message.message);
     if (message.code === 'CDK_ASSEMBLY_E1002') appErrors.push(message.message);
+    if (message.code === 'CDK_ASSETS_E5279') assetErrors.push(message.message);
     const event = eventOf(message);
     if (event !== undefined) process.send!(event);
   },
@@ -83,7 +86,7 @@ async function perform(request: CdkRequest): Promise<CdkAnswer> {
 
 function failureOf(error: Cdk.AssemblyError): CdkAnswer {
   console.error(error);
-  const own = error.type === 'assembly' ? [...appErrors, ...textsOf(error.stacks, 'error')] : [];
+  const own = error.type === 'assembly' ? [...appErrors, ...textsOf(error.stacks, 'error')] : assetErrors;
   return { kind: 'failed', message: own.join('\n') || messageOf(error) };
 }
 

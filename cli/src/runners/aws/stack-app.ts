@@ -111,12 +111,17 @@ export class StackApp {
         for (const failure of progress.failures.slice(before)) board.print(`  failed: ${failure}`);
         board.show(progressRows(progress));
       },
-    }).finally(async () => {
-      stopWatching?.();
-      ended.abort();
-      if (!interrupts.signal.aborted) await watching;
-      board.settle();
-    });
+    })
+      .then((ending) => {
+        if (ending.kind === 'done') board.show(progressRows(progress, true));
+        return ending;
+      })
+      .finally(async () => {
+        stopWatching?.();
+        ended.abort();
+        if (!interrupts.signal.aborted) await watching;
+        board.settle();
+      });
     const hasBegun = progress.phase === 'resources';
     if (interrupts.signal.aborted) {
       output.note(
@@ -124,15 +129,17 @@ export class StackApp {
       );
       throw interrupts.signal.reason;
     }
-    if (answer.kind === 'done') return answer;
     const after = hasBegun ? await deployment.account.stack(stack).catch(() => undefined) : undefined;
+    // The CDK can take the end of another deployment for the success of its own.
+    if (answer.kind === 'done' && !after?.status.includes('ROLLBACK')) return answer;
+    const message = answer.kind === 'done' ? `The stack has the status ${after!.status}` : answer.message;
     const isRolledBack = after?.status === 'UPDATE_ROLLBACK_COMPLETE';
     const { failures } = progress;
-    throw cdkError({ message: answer.message, failures, isRolledBack, stack, account, region, logFile });
+    throw cdkError({ message, failures, isRolledBack, stack, account, region, logFile });
   }
 }
 
 const describeUnfinished = ({ stack, region }: TargetDeployment) =>
-  `CloudFormation is still working on the stack ${stack}. To check its status:\n` +
+  `CloudFormation is still working on the stack ${stack}. Another deployment waits for that. To check its status:\n` +
   `  aws cloudformation describe-stacks --stack-name ${stack} --region ${region}\n` +
   `To remove it: skep aws destroy --stack ${stack} --region ${region}`;

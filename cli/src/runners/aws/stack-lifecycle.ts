@@ -4,6 +4,7 @@ import { CliError } from '../../basics/failure.ts';
 import { stateDirectory } from '../../basics/state-directory.ts';
 import { until } from '../../basics/timing.ts';
 import type { AppContext } from '../interface/flags.ts';
+import type { Stack } from './account.ts';
 import type { TargetDeployment } from './deployment.ts';
 import { forgetDeployment, rememberDeployment } from './deployments.ts';
 import { findLeftovers, type Leftovers } from './leftovers.ts';
@@ -21,6 +22,29 @@ export interface DeployOptions {
 }
 
 const POLL_MS = 5_000;
+
+/** CloudFormation waits for an hour at most, and may need as long for its rollback. */
+const OPERATION_MS = 7_200_000;
+
+/** The stack, once CloudFormation has ended its work on it. A command that was interrupted leaves that work running. */
+export async function idleStack(
+  { host: { clock }, interrupts: { signal }, output }: Context,
+  { account, stack: name }: TargetDeployment,
+): Promise<Stack | undefined> {
+  const awaited = () => `CloudFormation to end its work on ${name}`;
+  const timing = { clock, signal, timeoutMs: OPERATION_MS, firstMs: 100, everyMs: POLL_MS, awaited };
+  let shown: string | undefined;
+  const { stack } = await until(timing, async () => {
+    const found = await account.stack(name);
+    // A stack in review only has a change set, which the next deployment replaces.
+    if (!found?.status.endsWith('_IN_PROGRESS') || found.status === 'REVIEW_IN_PROGRESS')
+      return { stack: found };
+    if (found.status !== shown) output.note(`Waiting for ${awaited()} (${found.status}).`);
+    shown = found.status;
+    return undefined;
+  });
+  return stack;
+}
 
 /** Rejects with `CliError` or `Interrupted`. */
 export function deployStack({ env }: Context, app: StackApp, options: DeployOptions): Promise<StackOutputs> {
