@@ -60,7 +60,7 @@ export default defineConfig({
     ],
     exclude: notSources,
     tags: [
-      { name: 'slow', description: '`npm test` leaves out these unit tests. `.ci/run` runs them.' },
+      { name: 'slow', description: '`npm test` leaves out these unit tests. `.ci/run full` runs them.' },
       ...needTags,
     ],
     sequence: { sequencer: ByRecordedTime },
