@@ -10,7 +10,7 @@ import type axe from 'axe-core';
 import { type Browser, type ElementHandle, launch, type Page } from 'puppeteer-core';
 
 export const isFirefox = process.env.SKEP_BROWSER === 'firefox';
-const executablePath = isFirefox ? '/usr/bin/firefox-esr' : '/usr/bin/chromium';
+const executablePath = isFirefox ? '/usr/bin/firefox-esr' : join(import.meta.dirname, 'chromium.py');
 /** On a busy computer, the playground can need a minute to simulate up to the moment of a link. */
 const TIMEOUT = 150_000;
 
