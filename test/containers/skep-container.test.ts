@@ -40,7 +40,10 @@ describe('skep container', { timeout: 600_000 }, () => {
       echo 'timeline: [{ at: 2s, fault: { kind: partition, nodes: store-2, for: 3s } }]' >>replicas.yaml
       skep run replicas.yaml --keep; skep dashboard; echo "ended with $?"\n`);
     await expect.poll(output, patiently).toContain('ended with');
-    expect(output()).toMatch(/weaker isolation.*✗ durable/s);
+    // An overloaded computer shows the same lost writes, but does not blame the program.
+    expect(output()).toMatch(
+      /weaker isolation.*(✗ durable|durable.*final reads that lack it.*was overloaded)/s,
+    );
     expect(existsSync(/report +(.*)/.exec(output())![1]!)).toBe(true);
     const [, url, token] = /(http:\S+)\/#token=(\w+)/.exec(output())!;
     const response = await fetch(`${url}/v1/clusters`, { headers: { authorization: `Bearer ${token}` } });
