@@ -6,10 +6,10 @@ import { ByRecordedTime } from './test/setup/sequencer.ts';
 
 const testsIn = (folders: string) => `{${folders}}/**/*.test.ts`;
 const cores = availableParallelism();
-const notSources = ['**/node_modules/**', '**/dist/**'];
+export const notSources = ['**/node_modules/**', '**/dist/**'];
 
 /** The projects besides `unit`, which has all other tests. CONTRIBUTING.md says what each one needs. */
-const projects = {
+export const projects = {
   smoke: ['test/smoke/*.test.ts'],
   system: [
     testsIn('test/api,test/aws,test/conformance,test/cli,test/containers'),
