@@ -125,6 +125,7 @@ boot() {
 
 run_control() {
   etcd --data-dir etcd &>etcd.log &
+  until ETCDCTL_API=3 etcdctl endpoint health &>/dev/null; do sleep 0.2; done
   # With this old etcd, the watch cache fails watches that name no resource version.
   kube-apiserver --etcd-servers http://127.0.0.1:2379 --watch-cache=false --advertise-address "$control" \
     --tls-cert-file ../cert.pem --tls-private-key-file ../key.pem --client-ca-file ../cert.pem \
@@ -189,6 +190,8 @@ imageGCHighThresholdPercent: 100
 evictionHard: { memory.available: 100Mi }
 END
   containerd --config containerd.toml &>containerd.log &
+  # ctr gives up after 10 s, and containerd can need longer on a busy computer.
+  until ctr version &>/dev/null; do sleep 0.2; done
   ctr -n k8s.io images import "$state/busybox.tar"
   until [ -e "$state/control/ready" ]; do sleep 0.2; done
   kubelet --config kubelet.yaml --kubeconfig "$KUBECONFIG" --node-ip "10.200.0.$((10 + n))" &>kubelet.log &
@@ -240,7 +243,7 @@ boot control run_control
 for n in $(seq "$nodes"); do boot "node$n" run_node "$n"; done
 SECONDS=0
 until is_ready &>/dev/null; do
-  [ "$SECONDS" -lt 180 ] || fail "Kubernetes did not start. The logs are in $state."
+  [ "$SECONDS" -lt 180 ] || fail "$(tail -n 15 -- */*.log)"$'\nKubernetes did not start. The end of each log is above.'
   sleep 1
 done
 separate_disks >/dev/null
