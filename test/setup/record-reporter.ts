@@ -14,18 +14,18 @@ export default class RecordReporter implements Reporter {
     process.env.SKEP_TEST_CGROUP = createTestsCgroup();
   }
 
-  onTestModuleEnd(file: TestModule): void {
-    const { cost } = file.meta();
-    const isFiltered = file.project.globalConfig.testNamePattern !== undefined;
-    if (cost === undefined || file.state() !== 'passed' || isFiltered) return;
-    const record = new Map([...readRecord()].filter(([path]) => existsSync(join(root, path))));
-    const isQuickUnitTest = file.project.name === 'unit' && cost.wallSeconds < LEAST_UNIT_SECONDS;
-    if (isQuickUnitTest) record.delete(file.relativeModuleId);
-    else record.set(file.relativeModuleId, cost);
-    writeRecord(record);
-  }
-
-  onTestRunEnd(): void {
+  /** The record changes only after the tests, because the test of the budgets reads it. */
+  onTestRunEnd(files: readonly TestModule[]): void {
     removeIdleCgroups(process.env.SKEP_TEST_CGROUP!);
+    const record = new Map([...readRecord()].filter(([path]) => existsSync(join(root, path))));
+    for (const file of files) {
+      const { cost } = file.meta();
+      const isFiltered = file.project.globalConfig.testNamePattern !== undefined;
+      if (cost === undefined || file.state() !== 'passed' || isFiltered) continue;
+      const isQuickUnitTest = file.project.name === 'unit' && cost.wallSeconds < LEAST_UNIT_SECONDS;
+      if (isQuickUnitTest) record.delete(file.relativeModuleId);
+      else record.set(file.relativeModuleId, cost);
+    }
+    writeRecord(record);
   }
 }
