@@ -41,6 +41,8 @@ export default defineConfig({
           exclude: Object.values(projects).flat(),
           // Many unit tests wait for sockets and timers, so it helps to have more workers than cores.
           maxWorkers: 4,
+          // These workers share the cores with each other and with the installations of `.ci/run`.
+          testTimeout: 300_000,
           // Validating a template takes longer than creating it. One test in infra/lib/cluster.test.ts validates.
           env: { CDK_VALIDATION: 'false' },
         },
@@ -60,7 +62,11 @@ export default defineConfig({
     ],
     exclude: notSources,
     tags: [
-      { name: 'slow', description: '`npm test` leaves out these unit tests. `.ci/run full` runs them.' },
+      {
+        name: 'slow',
+        description: '`npm test` leaves out these unit tests. `.ci/run full` runs them.',
+        timeout: SIMULATION_MS,
+      },
       ...needTags,
     ],
     sequence: { sequencer: ByRecordedTime },

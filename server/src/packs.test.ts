@@ -51,7 +51,7 @@ it('accepts links inside the pack, and finds a path inside a listed folder', asy
   expect(missingFiles(naming('library'), packs)).toContain('no pack with library');
 });
 
-it('refuses a small pack that expands beyond the limit', { tags: ['slow'], timeout: 60_000 }, async () => {
+it('refuses a small pack that expands beyond the limit', { tags: ['slow'] }, async () => {
   const { store, bytes: header } = prepare('truncate -s 600M zeros; tar cf - zeros | head -c 512 | gzip');
   const content = Array(600).fill(gzipSync(Buffer.alloc(2 ** 20)));
   await expect(store.add(Readable.from([header, ...content]))).rejects.toThrow('more than 512 MiB');

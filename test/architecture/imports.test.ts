@@ -30,7 +30,7 @@ function plant(folder: string, files: Record<string, string>): void {
   }
 }
 
-it('the repository follows the import rules', { tags: ['slow'], timeout: 180_000 }, () => {
+it('the repository follows the import rules', { tags: ['slow'] }, () => {
   expect(violations(root, [...Object.keys(allowedImports), 'test', 'tools'])).toEqual([]);
 });
 

@@ -495,7 +495,7 @@ describe('a hunt', () => {
 
     it.each(Object.entries(firstAlarms))(
       'saves a timeline that fails for every primary, after %s',
-      { tags: ['slow'], timeout: 300_000 },
+      { tags: ['slow'] },
       async (_, harmfulIn) => {
         const lucky: string[] = [];
         for (let seed = 1; seed <= SEEDS; seed++) {

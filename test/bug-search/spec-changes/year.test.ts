@@ -7,7 +7,7 @@ const DAY_MS = 86_400_000;
 const slots = ['db-1', 'db-2', 'db-3'];
 const specOf = (day: number) => ({ groups: { db: { count: 3, command: `serve ${day}` } } });
 
-it('stores as much after a year as after half of it', { tags: ['slow'], timeout: 400_000 }, async () => {
+it('stores as much after a year as after half of it', { tags: ['slow'] }, async () => {
   const lab = await Lab.open();
   onTestFinished(() => lab.close());
   const { api, world } = lab;
