@@ -1,15 +1,24 @@
 /** The rules of docs/how-to/upgrade-skep.md, for a cluster whose machines the previous release has launched. */
 import { addedFields, currentAgent, ENDLESS_ORPHAN_MS, PREVIOUS_RELEASE } from '@skep/contract';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import * as z from 'zod';
 import { Lab, params } from './lab.ts';
 
 // These old settings play the parts of a nested field, a new form and a field that applies at once.
 const ofThisRelease = { ability: 'newer', format: 4 };
-Object.assign(addedFields, {
+const playedFields = {
   'ready.tcp': ofThisRelease,
   'env.*': { ...ofThisRelease, form: z.boolean() },
   leader: ofThisRelease,
+};
+// The other test files of this worker share the table.
+beforeAll(() => {
+  const before = { ...addedFields };
+  Object.assign(addedFields, playedFields);
+  return () => {
+    for (const path of Object.keys(addedFields)) Reflect.deleteProperty(addedFields, path);
+    Object.assign(addedFields, before);
+  };
 });
 const oldAgent = { ...currentAgent, version: PREVIOUS_RELEASE };
 const newAgent = { ...currentAgent, abilities: [...currentAgent.abilities, 'newer'] };
