@@ -11,9 +11,9 @@ export {
   type ControlApiComponents,
   createControlApi,
 } from './control-api.ts';
-export { formatActor } from './decisions/actor.ts';
-export { ProblemError } from './decisions/problem-error.ts';
-export type { EffectRow, LeaseRow, MachineRow, RedeploymentRow, SlotRow } from './decisions/rows.ts';
+export { formatActor } from './decisions/state/actor.ts';
+export { ProblemError } from './decisions/state/problem-error.ts';
+export type { EffectRow, LeaseRow, MachineRow, RedeploymentRow, SlotRow } from './decisions/state/rows.ts';
 export { Heartbeat } from './healing/heartbeat.ts';
 export type { FileComponents } from './http/handler-types.ts';
 export { MAX_REPORT_LINE } from './http/routes.ts';

@@ -62,11 +62,11 @@ it.each([
   ['knows the folder of the disks', /join\([^;]*'disks'\)/, inLaunchers('process/disks.ts')],
   // skep-disk.py makes the loop device for power cuts.
   ['formats a disk', /\bmkfs/, ['lambdas/src/node-disk.ts', 'linux/src/files/skep-disk.py']],
-  // decisions/faults.ts approves the fault from which the first file derives this command.
+  // decisions/requests/faults.ts approves the fault from which the first file derives this command.
   [
     'tells a program’s agent to empty its disk',
     /\blosesDisk,|task: { kind: 'empty-disk'/,
-    ['control-api/src/decisions/programs.ts', 'node-agent/src/programs/life.ts'],
+    ['control-api/src/decisions/agents/programs.ts', 'node-agent/src/programs/life.ts'],
   ],
   // The parameter `replace` is the request. Without it, the node refuses a copy to a folder that has files.
   [
@@ -85,8 +85,8 @@ it.each([
       'cli/src/runners/process/runner.ts',
       'contract/src/cluster/data-loss.ts',
       'control-api/src/clusters/disks.ts',
-      'control-api/src/decisions/faults.ts',
-      'control-api/src/decisions/members/steps.ts',
+      'control-api/src/decisions/requests/faults.ts',
+      'control-api/src/decisions/scheduler/member-steps.ts',
       'control-api/src/launchers/docker/remains.ts',
       'lambdas/src/reap/reap.ts',
       'lambdas/src/teardown/cluster.ts',

@@ -86,6 +86,16 @@ const controlApiLayers = [
   ['ports', 'basics'],
 ];
 
+const decisionLayers = ['agents', 'requests', 'scheduler', 'healing', 'nodes', 'state'];
+
+const decisionRules = decisionLayers.slice(1).map(
+  (folder, above): IForbiddenRuleType => ({
+    name: 'decision-layers',
+    from: { ...product, path: `^control-api/src/decisions/${folder}/` },
+    to: { path: `^control-api/src/decisions/(${decisionLayers.slice(0, above + 1).join('|')})/` },
+  }),
+);
+
 const linuxLayers = [['namespaces'], ['network', 'files'], ['programs'], ['computer']];
 
 const agentLayers = [
@@ -152,6 +162,7 @@ const forbidden: IForbiddenRuleType[] = [
   ...layerRules('linux', linuxLayers),
   ...layerRules('node-agent', agentLayers),
   ...layerRules('control-api', controlApiLayers),
+  ...decisionRules,
   ...layerRules('experiments', experimentLayers),
   ...cliRules,
   { name: 'import-workspaces-by-name', from: product, to: { dependencyTypes: ['local'], pathNot: '^$1/' } },

@@ -5,7 +5,7 @@
 import type { Download, MachineId, SlotName } from '@skep/contract';
 import type { Compute } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
-import { machineKey } from '../decisions/rows.ts';
+import { machineKey } from '../decisions/state/rows.ts';
 import type { MachineRef } from '../ports/launcher.ts';
 
 const encoder = new TextEncoder();

@@ -5,7 +5,7 @@
  */
 import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import { hashText } from './credentials.ts';
 import type { Grant } from './tokens.ts';
 

@@ -6,7 +6,7 @@
  */
 import { type TokenRole, TokenView, tokenRoles } from '@skep/contract';
 import * as z from 'zod';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { BuiltInName } from '../ports/token-secrets.ts';
 
 const StoredToken = TokenView.omit({ isExpired: true }).extend({

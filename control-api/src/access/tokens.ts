@@ -4,7 +4,7 @@ import { defined, messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { KeyedQueue } from '@skep/host/timing';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import { type Json, type Store, StoreError, type Write } from '../ports/store.ts';
 import type { BuiltInName, TokenSecrets } from '../ports/token-secrets.ts';
 import { hashText, tokenId, viewerSecret } from './credentials.ts';

@@ -24,11 +24,9 @@ import {
 } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { type Clusters, gone } from '../clusters/clusters.ts';
-import { commandsFor, revisionOf, type Silent } from '../decisions/commands.ts';
-import type { NetworkContext } from '../decisions/conditions.ts';
-import { isPeerOfLargeCluster } from '../decisions/decision.ts';
-import { ProblemError, tooMany } from '../decisions/problem-error.ts';
-import { decideStart, isDueToStart } from '../decisions/programs.ts';
+import { commandsFor, revisionOf, type Silent } from '../decisions/agents/commands.ts';
+import type { NetworkContext } from '../decisions/agents/conditions.ts';
+import { decideStart, isDueToStart } from '../decisions/agents/programs.ts';
 import {
   changesAnything,
   decideReport,
@@ -36,8 +34,10 @@ import {
   hasNewTags,
   isOver,
   journalCharacters,
-} from '../decisions/report.ts';
-import { type MachineRow, machineKey, type SlotRow } from '../decisions/rows.ts';
+} from '../decisions/agents/report.ts';
+import { isPeerOfLargeCluster } from '../decisions/state/decision.ts';
+import { ProblemError, tooMany } from '../decisions/state/problem-error.ts';
+import { type MachineRow, machineKey, type SlotRow } from '../decisions/state/rows.ts';
 import { StoreError } from '../ports/store.ts';
 import { Allowance } from './allowance.ts';
 import { Copies } from './copies.ts';

@@ -6,7 +6,7 @@ import type { MachineId } from '@skep/contract';
 import type { Clock } from '@skep/host';
 import { type Rate, TokenBucket } from '@skep/host/timing';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { machineKey } from '../decisions/rows.ts';
+import { machineKey } from '../decisions/state/rows.ts';
 
 /** A bucket can go negative, but by no more than it refills in this time. */
 const MAX_DEBT_SECONDS = 30;

@@ -2,16 +2,17 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { commandsFor, revisionOf } from '../decisions/commands.ts';
-import { currentMachine, type Decision, put } from '../decisions/decision.ts';
-import { decideDelete } from '../decisions/deletion.ts';
-import { decideFaultsDue, decideInjectFault } from '../decisions/faults.ts';
+import { commandsFor, revisionOf } from '../decisions/agents/commands.ts';
+import { decideReport } from '../decisions/agents/report.ts';
 import { decideLease } from '../decisions/healing/lease.ts';
-import { decideRedeployNode } from '../decisions/healing/operator.ts';
-import { decideAddNode, decideRemoveNode, decideRingStep } from '../decisions/healing/ring-change.ts';
-import { decideExit, decideLaunched, decideStopped } from '../decisions/machine-life.ts';
-import { decideReport } from '../decisions/report.ts';
-import { decideAddTorrent, decideRemoveTorrent } from '../decisions/torrents.ts';
+import { decideExit, decideLaunched, decideStopped } from '../decisions/healing/machine-life.ts';
+import { decideRemoveNode, decideRingStep } from '../decisions/healing/ring-change.ts';
+import { decideDelete } from '../decisions/requests/deletion.ts';
+import { decideFaultsDue, decideInjectFault } from '../decisions/requests/faults.ts';
+import { decideAddNode } from '../decisions/requests/nodes.ts';
+import { decideRedeployNode } from '../decisions/requests/redeployments.ts';
+import { decideAddTorrent, decideRemoveTorrent } from '../decisions/requests/torrents.ts';
+import { currentMachine, type Decision, put } from '../decisions/state/decision.ts';
 import { apply, networkContext, reportOf, serving, T0 } from '../testing/serving-cluster.ts';
 
 const hash = (text: string) => createHash('sha256').update(text).digest('hex');

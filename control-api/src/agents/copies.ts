@@ -6,8 +6,8 @@ import { readAtMost } from '@skep/host/bytes';
 import { machineTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import { machineKey } from '../decisions/rows.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import { machineKey } from '../decisions/state/rows.ts';
 
 type Bytes = ReadableStream<Uint8Array>;
 /** The three requests that can join a copy: the node's two, and the admin's with the input of a command. */

@@ -4,7 +4,7 @@
  */
 import { formatMachineId, type Report } from '@skep/contract';
 import type { Pacer } from '../basics/pacer.ts';
-import { type ClusterState, isPeerOfLargeCluster } from '../decisions/decision.ts';
+import { type ClusterState, isPeerOfLargeCluster } from '../decisions/state/decision.ts';
 import { MetricHistory } from './metric-history.ts';
 import { SampleHistory } from './sample-history.ts';
 

@@ -1,7 +1,7 @@
 /** Finds what the faults of a cluster mean for the status of one node. */
 import { faultKinds, type NodeView, stateDuring, type ViewContext } from '@skep/contract';
-import type { ClusterState } from '../decisions/decision.ts';
-import { type FaultRow, type MachineRow, machineKey, type SlotRow } from '../decisions/rows.ts';
+import type { ClusterState } from '../decisions/state/decision.ts';
+import { type FaultRow, type MachineRow, machineKey, type SlotRow } from '../decisions/state/rows.ts';
 
 /** A fault can name 10,000 nodes, and the view of each asks. */
 const slotSets = new WeakMap<FaultRow, ReadonlySet<string>>();

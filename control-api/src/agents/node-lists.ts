@@ -1,9 +1,9 @@
 /** Keeps the recent versions of each cluster's list of nodes, so that an agent can fetch only the changes. */
 import { hasPrograms, type ListedNode, listParts, type NodeListParts } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { storedSpecs } from '../decisions/decision.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import { nodeList } from '../decisions/programs.ts';
+import { nodeList } from '../decisions/agents/programs.ts';
+import { storedSpecs } from '../decisions/state/decision.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 
 /** An agent that has missed more changes than this gets the whole list. */
 const MAX_VERSIONS = 64;

@@ -13,12 +13,11 @@ import {
   traitsOf,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import { addressOf } from '../decisions/addresses.ts';
-import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/decision.ts';
-import { missingSlots } from '../decisions/programs.ts';
-import { openHostOf } from '../decisions/public-addresses.ts';
-import type { MachineRow, SlotRow } from '../decisions/rows.ts';
-import { slotChanges } from '../decisions/updates/update-row.ts';
+import { addressOf } from '../decisions/nodes/addresses.ts';
+import { missingSlots, slotChanges } from '../decisions/nodes/differences.ts';
+import { openHostOf } from '../decisions/nodes/public-addresses.ts';
+import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/state/decision.ts';
+import type { MachineRow, SlotRow } from '../decisions/state/rows.ts';
 import type { Liveness } from './liveness.ts';
 import { faultContextOf } from './node-faults.ts';
 import { healthOverTime } from './program-health.ts';

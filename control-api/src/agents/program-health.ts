@@ -1,8 +1,8 @@
 /** The part of a lasting program's health that needs its past. Without it, a node could hide in `starting`, or between its crashes. */
 import { crashLoop, endOfCrashLoop, type NodeView, type ProgramStatus, rulesOf } from '@skep/contract';
-import type { ClusterState } from '../decisions/decision.ts';
-import { policyOf, startTimeOf, stopGraceOf } from '../decisions/groups.ts';
-import { type MachineRow, machineKey, type SlotRow } from '../decisions/rows.ts';
+import type { ClusterState } from '../decisions/state/decision.ts';
+import { policyOf, startTimeOf, stopGraceOf } from '../decisions/state/groups.ts';
+import { type MachineRow, machineKey, type SlotRow } from '../decisions/state/rows.ts';
 
 interface Observed {
   readonly slot: SlotRow;

@@ -7,7 +7,7 @@
  */
 import { isPeerOrProgram, peerReportIntervalMs, type Role } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { currentMachine } from '../decisions/decision.ts';
+import { currentMachine } from '../decisions/state/decision.ts';
 import type { Liveness } from './liveness.ts';
 
 /** A tick that is delayed by more than this means that the process was stalled. */

@@ -3,8 +3,8 @@ import { formatMachineId, type MachineId, type ReputationView, traitsOf } from '
 import { peerNameOf } from '@skep/p2p-core/reputation';
 import { machineTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { addressedSlots } from '../decisions/addresses.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { addressedSlots } from '../decisions/nodes/addresses.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 
 const TIMEOUT_MS = 5_000;
 

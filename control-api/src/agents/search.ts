@@ -11,9 +11,14 @@ import { formatAddress, type Host, shuffle } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { formatMagnet } from '@skep/p2p-core/metainfo';
 import { IndexError, type IndexRow, searchIndex } from '@skep/p2p-core/search';
-import type { ClusterState } from '../decisions/decision.ts';
-import { type IndexNode, indexNodes, isServing, type ServingIndexNode } from '../decisions/index-nodes.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
+import {
+  type IndexNode,
+  indexNodes,
+  isServing,
+  type ServingIndexNode,
+} from '../decisions/agents/index-nodes.ts';
+import type { ClusterState } from '../decisions/state/decision.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { Liveness } from './liveness.ts';
 import { nodeViews } from './node-views.ts';
 

@@ -4,8 +4,6 @@ import type { Host, Timer } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import type { TestRow } from '../decisions/rows.ts';
 import {
   decideRunScript,
   decideRunTests,
@@ -13,7 +11,9 @@ import {
   decideTestsStep,
   isAwaited,
   isTesting,
-} from '../decisions/self-tests.ts';
+} from '../decisions/agents/self-tests.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import type { TestRow } from '../decisions/state/rows.ts';
 
 const TICK_MS = 250;
 const ID_BYTES = 8;

@@ -20,10 +20,10 @@ import {
   traitsOf,
 } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import type { Silent } from '../decisions/commands.ts';
-import { policyOf, templateOf } from '../decisions/groups.ts';
-import type { MachineRow } from '../decisions/rows.ts';
-import { isUp } from '../decisions/updates/health.ts';
+import type { Silent } from '../decisions/agents/commands.ts';
+import { isUp } from '../decisions/nodes/health.ts';
+import { policyOf, templateOf } from '../decisions/state/groups.ts';
+import type { MachineRow } from '../decisions/state/rows.ts';
 import type { Liveness } from './liveness.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
 

@@ -10,8 +10,8 @@ import { MAX_PICTURED_PEERS } from '@skep/contract/cluster/detail-limits';
 import { type Clock, formatAddress, spareOwner } from '@skep/host';
 import type { Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { addressedSlots } from '../decisions/addresses.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { addressedSlots } from '../decisions/nodes/addresses.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { Liveness } from './liveness.ts';
 import { reportIntervalOf } from './reachability.ts';
 

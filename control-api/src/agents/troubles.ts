@@ -2,10 +2,10 @@
 import { rulesOf } from '@skep/contract';
 import type { Clock, Timer } from '@skep/host';
 import type { Clusters } from '../clusters/clusters.ts';
-import type { ClusterState } from '../decisions/decision.ts';
-import { missingSlots } from '../decisions/programs.ts';
-import type { TroubleRow } from '../decisions/rows.ts';
-import { decideTroubles } from '../decisions/troubles.ts';
+import { decideTroubles } from '../decisions/agents/troubles.ts';
+import { missingSlots } from '../decisions/nodes/differences.ts';
+import type { ClusterState } from '../decisions/state/decision.ts';
+import type { TroubleRow } from '../decisions/state/rows.ts';
 import type { Liveness } from './liveness.ts';
 import { observeNode } from './node-views.ts';
 import { healthOverTime } from './program-health.ts';

@@ -1,10 +1,10 @@
 import { currentDisks, type Disk, hasGroupWith, hasPrograms } from '@skep/contract';
-import { isKept } from '../decisions/addresses.ts';
-import { plannedSlot } from '../decisions/cluster-creation.ts';
-import type { ClusterState } from '../decisions/decision.ts';
-import { getsDisk } from '../decisions/disks.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import type { AboutRow } from '../decisions/rows.ts';
+import { isKept } from '../decisions/nodes/addresses.ts';
+import { getsDisk } from '../decisions/nodes/disks.ts';
+import { plannedSlot } from '../decisions/requests/cluster-creation.ts';
+import type { ClusterState } from '../decisions/state/decision.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import type { AboutRow } from '../decisions/state/rows.ts';
 import { LaunchError, type Launcher, type NewSlot, type SlotPlace, slotPorts } from '../ports/launcher.ts';
 import type { Clusters } from './clusters.ts';
 import type { Disks } from './disks.ts';

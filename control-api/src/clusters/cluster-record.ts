@@ -9,8 +9,8 @@ import {
   type Tags,
   unknownFieldsOf,
 } from '@skep/contract';
-import type { Change, ClusterState } from '../decisions/decision.ts';
-import { hasSlowerPeer, isAwaited } from '../decisions/programs.ts';
+import { hasSlowerPeer, isAwaited } from '../decisions/agents/programs.ts';
+import type { Change, ClusterState } from '../decisions/state/decision.ts';
 import {
   type AboutRow,
   type DiskRow,
@@ -31,8 +31,8 @@ import {
   type TorrentRow,
   tableSchemas,
   type UpdateRow,
-} from '../decisions/rows.ts';
-import { heldSlots } from '../decisions/updates/records.ts';
+} from '../decisions/state/rows.ts';
+import { heldSlots } from '../decisions/state/update-records.ts';
 import type { Json, Row, Write } from '../ports/store.ts';
 import { isTable, readRow } from './stored-rows.ts';
 

@@ -16,9 +16,9 @@ import {
   type Decision,
   isPeerOfLargeCluster,
   MAX_CHANGES,
-} from '../decisions/decision.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import { machineKey, SINGLE } from '../decisions/rows.ts';
+} from '../decisions/state/decision.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import { machineKey, SINGLE } from '../decisions/state/rows.ts';
 import type { Journal } from '../ports/journal.ts';
 import { type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';

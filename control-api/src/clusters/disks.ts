@@ -21,11 +21,11 @@ import {
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock } from '@skep/host';
 import { KeyedQueue, sleep } from '@skep/host/timing';
-import { decideDiskDeleted } from '../decisions/disks.ts';
-import { isTracked } from '../decisions/machine-life.ts';
-import { wouldJoin } from '../decisions/members/membership.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import type { AboutRow } from '../decisions/rows.ts';
+import { isTracked } from '../decisions/healing/machine-life.ts';
+import { decideDiskDeleted } from '../decisions/nodes/disks.ts';
+import { wouldJoin } from '../decisions/nodes/membership.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import type { AboutRow } from '../decisions/state/rows.ts';
 import type { Launcher, LauncherDisks, MachineRef } from '../ports/launcher.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';

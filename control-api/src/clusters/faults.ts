@@ -5,16 +5,16 @@
 
 import type { Fault } from '@skep/contract';
 import { addressFamily, type Host, type Timer } from '@skep/host';
-import type { NetworkContext } from '../decisions/conditions.ts';
-import type { ClusterState } from '../decisions/decision.ts';
+import type { NetworkContext } from '../decisions/agents/conditions.ts';
 import {
   decideCancelFault,
   decideFaultsDue,
   decideInjectFault,
   type FaultInput,
   nextFaultDueMs,
-} from '../decisions/faults.ts';
-import type { FaultRow } from '../decisions/rows.ts';
+} from '../decisions/requests/faults.ts';
+import type { ClusterState } from '../decisions/state/decision.ts';
+import type { FaultRow } from '../decisions/state/rows.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';

@@ -2,7 +2,7 @@
 
 import { ClusterSpec } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
+import { decideCreateCluster, plannedSlots } from '../decisions/requests/cluster-creation.ts';
 import type { Row, Write } from '../ports/store.ts';
 import { MemoryStore } from '../stores/memory.ts';
 import { crashAtCommit } from '../testing/dying-store.ts';

@@ -1,5 +1,5 @@
 import type { Compute } from '@skep/host';
-import type { MachineRow } from '../decisions/rows.ts';
+import type { MachineRow } from '../decisions/state/rows.ts';
 import { type Launcher, machineRef } from '../ports/launcher.ts';
 
 /** Returns the last `tailBytes` of a machine's log. Rejects with the launcher's errors. */

@@ -15,10 +15,10 @@ import {
 import { messageOf } from '@skep/contract/unknown-values';
 import { toBase64 } from '@skep/host/bytes';
 import { KeyedQueue, mapLimit } from '@skep/host/timing';
-import { type ClusterState, currentMachine, put } from '../decisions/decision.ts';
-import { targetGroups, templateOf } from '../decisions/groups.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import type { Attempt, MachineRow } from '../decisions/rows.ts';
+import { type ClusterState, currentMachine, put } from '../decisions/state/decision.ts';
+import { targetGroups, templateOf } from '../decisions/state/groups.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import type { Attempt, MachineRow } from '../decisions/state/rows.ts';
 import type { SecretStore } from '../ports/secret-store.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';

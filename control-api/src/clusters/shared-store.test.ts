@@ -2,9 +2,9 @@
 
 import { ClusterSpec, currentAgent } from '@skep/contract';
 import { beforeEach, expect, it, vi } from 'vitest';
-import { decideCreateCluster, plannedSlots } from '../decisions/cluster-creation.ts';
-import { type ClusterState, type Decision, put, refuse } from '../decisions/decision.ts';
-import { decideJoin } from '../decisions/join.ts';
+import { decideJoin } from '../decisions/agents/join.ts';
+import { decideCreateCluster, plannedSlots } from '../decisions/requests/cluster-creation.ts';
+import { type ClusterState, type Decision, put, refuse } from '../decisions/state/decision.ts';
 import { MemoryStore } from '../stores/memory.ts';
 import { MemoryLauncher } from '../testing/memory-launcher.ts';
 import { newCluster } from '../testing/serving-cluster.ts';

@@ -1,8 +1,8 @@
 /** Adds a torrent to a cluster. A large .torrent file takes several commits. */
 
-import { MAX_PARTS_PER_COMMIT, splitMetainfo } from '../decisions/metainfo-parts.ts';
-import type { TorrentRow } from '../decisions/rows.ts';
-import { decideAddTorrent, decidePutMetainfo } from '../decisions/torrents.ts';
+import { MAX_PARTS_PER_COMMIT, splitMetainfo } from '../decisions/nodes/metainfo-parts.ts';
+import { decideAddTorrent, decidePutMetainfo } from '../decisions/requests/torrents.ts';
+import type { TorrentRow } from '../decisions/state/rows.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
 

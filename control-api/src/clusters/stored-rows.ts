@@ -1,7 +1,7 @@
 /** Reads the rows of clusters. The row `name/<name>` has the format of all rows of its cluster. */
 import { BASE_FORMAT, ClusterUid, knownVersion, LATEST_FORMAT, readStored, tableKeys } from '@skep/contract';
 import * as z from 'zod';
-import { type TableName, type Tables, tableSchemas } from '../decisions/rows.ts';
+import { type TableName, type Tables, tableSchemas } from '../decisions/state/rows.ts';
 import { type Row, type Store, StoreError } from '../ports/store.ts';
 
 const remedy =

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import { apply, silentFollower as ask, networkContext, serving, T0 } from '../testing/serving-cluster.ts';
-import { machineActor } from './actor.ts';
-import { commandsFor, revisionOf } from './commands.ts';
-import { currentMachine, put } from './decision.ts';
-import { decideDelete, isEnded } from './deletion.ts';
+import { commandsFor, revisionOf } from './agents/commands.ts';
 import { decideLease } from './healing/lease.ts';
-import { decideRedeployNode } from './healing/operator.ts';
+import { decideExit, decideNextAttempt, decideStopped } from './healing/machine-life.ts';
 import { decideRedeployment } from './healing/redeployment.ts';
 import { decideWatchdog } from './healing/watchdog.ts';
-import { decideExit, decideNextAttempt, decideStopped } from './machine-life.ts';
-import type { Attempt, EffectRow } from './rows.ts';
+import { decideDelete, isEnded } from './requests/deletion.ts';
+import { decideRedeployNode } from './requests/redeployments.ts';
+import { machineActor } from './state/actor.ts';
+import { currentMachine, put } from './state/decision.ts';
+import type { Attempt, EffectRow } from './state/rows.ts';
 
 describe('decideLease', () => {
   it.each([

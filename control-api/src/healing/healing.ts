@@ -12,16 +12,16 @@ import type { Silence } from '../agents/silence.ts';
 import { silenceTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { isSameHolder, type LeaseHolder, machineActor } from '../decisions/actor.ts';
-import { currentMachine, type Decision } from '../decisions/decision.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
-import { decideRedeployNode, type RedeployNodeInput } from '../decisions/healing/operator.ts';
 import { decideRedeployment, type RedeploymentInput } from '../decisions/healing/redeployment.ts';
 import { decideWatchdog, lostVoters } from '../decisions/healing/watchdog.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import { decideStopForRestore } from '../decisions/restore.ts';
-import { machineKey, type RedeploymentRow } from '../decisions/rows.ts';
-import { decideStartNode } from '../decisions/stops.ts';
+import { decideRedeployNode, type RedeployNodeInput } from '../decisions/requests/redeployments.ts';
+import { decideStopForRestore } from '../decisions/requests/restore.ts';
+import { decideStartNode } from '../decisions/requests/stops.ts';
+import { isSameHolder, type LeaseHolder, machineActor } from '../decisions/state/actor.ts';
+import { currentMachine, type Decision } from '../decisions/state/decision.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import { machineKey, type RedeploymentRow } from '../decisions/state/rows.ts';
 
 const TICK_MS = 250;
 /** A machine that reported within this many intervals counts as alive and gets time to shut down. */

@@ -1,12 +1,12 @@
-/** Asks the runner and the nodes for the images behind tags. decisions/image-pins.ts decides what to do with the answers. */
+/** Asks the runner and the nodes for the images behind tags. decisions/nodes/image-pins.ts decides what to do with the answers. */
 import { type ClusterSpec, isFixedImage, movableImagesOf, repositoryOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import type { Liveness } from '../agents/liveness.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { decideAdoptImage, type Resolutions, unpinnedImages } from '../decisions/image-pins.ts';
-import type { MachineRow } from '../decisions/rows.ts';
+import { decideAdoptImage, type Resolutions, unpinnedImages } from '../decisions/nodes/image-pins.ts';
+import type { MachineRow } from '../decisions/state/rows.ts';
 import { type Launcher, machineRef } from '../ports/launcher.ts';
 
 interface ImagesComponents {

@@ -1,7 +1,7 @@
-import { type ClusterState, currentMachine } from '../decisions/decision.ts';
-import { diskOrderOf } from '../decisions/disks.ts';
-import { templateOf } from '../decisions/groups.ts';
-import type { SlotRow } from '../decisions/rows.ts';
+import { diskOrderOf } from '../decisions/nodes/disks.ts';
+import { type ClusterState, currentMachine } from '../decisions/state/decision.ts';
+import { templateOf } from '../decisions/state/groups.ts';
+import type { SlotRow } from '../decisions/state/rows.ts';
 
 const MAX_DOWNLOADS = 6;
 

@@ -1,8 +1,8 @@
-/** Deletes what the machines have left on the runner, once the rows have forgotten them. decisions/retention.ts has the rule. */
+/** Deletes what the machines have left on the runner, once the rows have forgotten them. decisions/nodes/retention.ts has the rule. */
 import { formatMachineId, rulesOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { keepsRemains, keptBuilds } from '../decisions/retention.ts';
+import { keepsRemains, keptBuilds } from '../decisions/nodes/retention.ts';
 import type { MachineRef, MachineRemains } from '../ports/launcher.ts';
 
 /** Runs a task in the place of a slot's effects, which go on afterwards. Returns false if the slot is busy. */

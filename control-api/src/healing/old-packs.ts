@@ -2,7 +2,7 @@
 import { hasEnded, rulesOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clusters } from '../clusters/clusters.ts';
-import { keptPacks } from '../decisions/retention.ts';
+import { keptPacks } from '../decisions/nodes/retention.ts';
 import type { PackStore } from '../ports/packs.ts';
 import type { Studies } from '../ports/studies.ts';
 

@@ -19,12 +19,7 @@ import { rowsTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { Disks } from '../clusters/disks.ts';
-import { type ClusterState, currentMachine, type Decision } from '../decisions/decision.ts';
-import { decideDelete, isEnded } from '../decisions/deletion.ts';
-import { diskOrderOf } from '../decisions/disks.ts';
-import { decideDone } from '../decisions/faults.ts';
-import { stopGraceOf, templateOf } from '../decisions/groups.ts';
-import { waitsForHealing } from '../decisions/growth.ts';
+import { waitsForHealing } from '../decisions/healing/growth.ts';
 import {
   decideExit,
   decideGivenUp,
@@ -36,11 +31,22 @@ import {
   decideWaiting,
   isTracked,
   needsProofOfEnd,
-} from '../decisions/machine-life.ts';
-import { placementCount } from '../decisions/placement.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import { networkOrderOf } from '../decisions/public-addresses.ts';
-import { type AboutRow, type Attempt, type EffectRow, effectKey, machineKey } from '../decisions/rows.ts';
+} from '../decisions/healing/machine-life.ts';
+import { diskOrderOf } from '../decisions/nodes/disks.ts';
+import { placementCount } from '../decisions/nodes/placement.ts';
+import { networkOrderOf } from '../decisions/nodes/public-addresses.ts';
+import { decideDelete, isEnded } from '../decisions/requests/deletion.ts';
+import { decideDone } from '../decisions/requests/faults.ts';
+import { type ClusterState, currentMachine, type Decision } from '../decisions/state/decision.ts';
+import { stopGraceOf, templateOf } from '../decisions/state/groups.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import {
+  type AboutRow,
+  type Attempt,
+  type EffectRow,
+  effectKey,
+  machineKey,
+} from '../decisions/state/rows.ts';
 import {
   EndUnconfirmed,
   FaultDelayed,

@@ -6,19 +6,19 @@ import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import { asRequest, type Disks } from '../clusters/disks.ts';
 import type { Secrets } from '../clusters/secrets.ts';
-import { policyOf, templateOf } from '../decisions/groups.ts';
-import { decideWaiting } from '../decisions/machine-life.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import { withCurrentSpec } from '../decisions/programs.ts';
+import { decideWaiting } from '../decisions/healing/machine-life.ts';
+import { withCurrentSpec } from '../decisions/nodes/differences.ts';
 import {
   assignmentOf,
   decideRestore,
   decideRestored,
   slotsToStop,
   stoppedRestore,
-} from '../decisions/restore.ts';
-import { planRestore } from '../decisions/restore-plan.ts';
-import type { PendingRestore } from '../decisions/rows.ts';
+} from '../decisions/requests/restore.ts';
+import { planRestore } from '../decisions/requests/restore-plan.ts';
+import { policyOf, templateOf } from '../decisions/state/groups.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import type { PendingRestore } from '../decisions/state/rows.ts';
 import type { Launcher, SlotPlace } from '../ports/launcher.ts';
 import type { Healing } from './healing.ts';
 

@@ -7,14 +7,10 @@ import type { Liveness } from '../agents/liveness.ts';
 import { maxReportGapMs } from '../agents/reachability.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import {
-  decideRemoveOnRequest,
-  decideRingStep,
-  isChanging,
-  type RingReports,
-} from '../decisions/healing/ring-change.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import type { SlotRow } from '../decisions/rows.ts';
+import { decideRingStep, isChanging, type RingReports } from '../decisions/healing/ring-change.ts';
+import { decideRemoveOnRequest } from '../decisions/requests/nodes.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
+import type { SlotRow } from '../decisions/state/rows.ts';
 
 const TICK_MS = 250;
 

@@ -9,7 +9,7 @@ import {
   runsProgram,
 } from '@skep/contract';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { TorrentRow } from '../decisions/rows.ts';
+import type { TorrentRow } from '../decisions/state/rows.ts';
 import type { Json } from '../ports/store.ts';
 import { ADMIN_TOKEN, createWorld, FakeAgent } from '../testing/world.ts';
 

@@ -3,7 +3,7 @@ import { type buildEndpoints, dockerOptions } from '@skep/contract';
 import { times } from '@skep/contract/scenario/units';
 import { toHex } from '@skep/host/bytes';
 import { sleep } from '@skep/host/timing';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { ImageBuilder } from '../ports/image-builder.ts';
 import { badRequest } from '../seedbox/sources.ts';
 import type { HandlerComponents, Handlers } from './handler-types.ts';

@@ -8,7 +8,7 @@ import type { Liveness } from '../agents/liveness.ts';
 import { nodeViews } from '../agents/node-views.ts';
 import { viewTopic, type Wakeups } from '../basics/wakeups.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { Journal } from '../ports/journal.ts';
 import { clusterView } from './views.ts';
 

@@ -7,7 +7,7 @@ import { hashText } from '../access/credentials.ts';
 import { responseUntilAborted, untilAborted } from '../access/revocable.ts';
 import type { SignIns } from '../access/sign-ins.ts';
 import type { Grant, Tokens } from '../access/tokens.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { CallRequest } from './handler-types.ts';
 import { refusalOf } from './problems.ts';
 import type { ParsedRequest } from './requests.ts';

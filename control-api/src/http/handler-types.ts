@@ -15,7 +15,7 @@ import type { Clusters } from '../clusters/clusters.ts';
 import type { Disks } from '../clusters/disks.ts';
 import type { Faults } from '../clusters/faults.ts';
 import type { Secrets } from '../clusters/secrets.ts';
-import type { MachineRow } from '../decisions/rows.ts';
+import type { MachineRow } from '../decisions/state/rows.ts';
 import type { Healing } from '../healing/healing.ts';
 import type { OldPacks } from '../healing/old-packs.ts';
 import type { Restores } from '../healing/restores.ts';

@@ -3,8 +3,8 @@ import { formatMachineId } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { Allowance } from '../agents/allowance.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { templateOf } from '../decisions/groups.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { templateOf } from '../decisions/state/groups.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { HandlerComponents, Handlers } from './handler-types.ts';
 
 /** The whole AWS account shares one quota of STS, which a single node must not use up. */

@@ -2,8 +2,8 @@
 
 import type { Packs } from '@skep/contract';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
-import { keptPacks } from '../decisions/retention.ts';
+import { keptPacks } from '../decisions/nodes/retention.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { PackStore } from '../ports/packs.ts';
 import { badRequest } from '../seedbox/sources.ts';
 import { NO_STORAGE } from './file-handlers.ts';

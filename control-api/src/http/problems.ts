@@ -1,8 +1,8 @@
 /** Turns refusals into RFC 9457 problem documents. */
 import { DataLossRefused, type Problem, StudyRefusal } from '@skep/contract';
 import { problemType } from '@skep/contract/api/problem-types';
-import type { Refusal } from '../decisions/decision.ts';
-import { ProblemError } from '../decisions/problem-error.ts';
+import type { Refusal } from '../decisions/state/decision.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import { StoreError } from '../ports/store.ts';
 
 export function problemResponse(

@@ -3,7 +3,7 @@ import type { Endpoint } from '@skep/contract';
 import { jsonOf } from '@skep/contract/unknown-values';
 import { readAtMost } from '@skep/host/bytes';
 import * as z from 'zod';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 
 /** The validated parts of a request. A part is undefined if the endpoint has no schema for it. */
 export interface ParsedRequest {

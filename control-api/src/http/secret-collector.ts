@@ -3,9 +3,9 @@ import type { KnownSecret, NewStudy } from '@skep/contract';
 import { envIn, KnownSecrets } from '@skep/contract/cluster/known-secrets';
 import { readYaml, YamlError } from '@skep/contract/yaml/read-yaml';
 import { toHex } from '@skep/host/bytes';
-import { type ClusterState, storedSpecs } from '../decisions/decision.ts';
-import { templateOf } from '../decisions/groups.ts';
-import type { MachineRow, SlotRow } from '../decisions/rows.ts';
+import { type ClusterState, storedSpecs } from '../decisions/state/decision.ts';
+import { templateOf } from '../decisions/state/groups.ts';
+import type { MachineRow, SlotRow } from '../decisions/state/rows.ts';
 import type { HandlerComponents } from './handler-types.ts';
 
 type Components = Pick<HandlerComponents, 'host' | 'clusters' | 'secrets' | 'studies'>;

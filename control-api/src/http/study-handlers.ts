@@ -3,7 +3,7 @@
 import type { Page, PageQuery, studyEndpoints } from '@skep/contract';
 import { times } from '@skep/contract/scenario/units';
 import { HISTORY_FILE } from '@skep/contract/study/history';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { PackStore } from '../ports/packs.ts';
 import type { Studies } from '../ports/studies.ts';
 import type { Handlers } from './handler-types.ts';

@@ -17,13 +17,15 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import type { Liveness } from '../agents/liveness.ts';
 import { nodeViews } from '../agents/node-views.ts';
-import { formatActor } from '../decisions/actor.ts';
-import { slotsWithOlderAgents } from '../decisions/agent-versions.ts';
-import type { ClusterState } from '../decisions/decision.ts';
-import { declaredSpec } from '../decisions/groups.ts';
+import { slotsWithOlderAgents } from '../decisions/agents/agent-versions.ts';
+import { resultsOf } from '../decisions/agents/self-tests.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
-import { membersViews } from '../decisions/members/membership.ts';
-import { missingSlots } from '../decisions/programs.ts';
+import { missingSlots } from '../decisions/nodes/differences.ts';
+import { membersViews } from '../decisions/nodes/membership.ts';
+import { updateView } from '../decisions/scheduler/update-row.ts';
+import { formatActor } from '../decisions/state/actor.ts';
+import type { ClusterState } from '../decisions/state/decision.ts';
+import { declaredSpec } from '../decisions/state/groups.ts';
 import type {
   FaultRow,
   LeaseRow,
@@ -32,9 +34,7 @@ import type {
   TestRow,
   TorrentRow,
   UpdateRow,
-} from '../decisions/rows.ts';
-import { resultsOf } from '../decisions/self-tests.ts';
-import { updateView } from '../decisions/updates/update-row.ts';
+} from '../decisions/state/rows.ts';
 
 export function leaseView(lease: LeaseRow, now: number): LeaseView {
   return {

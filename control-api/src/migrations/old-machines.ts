@@ -3,7 +3,7 @@ import { BASE_FORMAT, describeTooOld, isTooOld } from '@skep/contract';
 import { shortList } from '@skep/contract/words';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { readNameRow } from '../clusters/stored-rows.ts';
-import { machineKey } from '../decisions/rows.ts';
+import { machineKey } from '../decisions/state/rows.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import { type Row, type Store, StoreError } from '../ports/store.ts';
 

@@ -3,7 +3,7 @@
 import type { Role } from '@skep/contract';
 import { OTHERS, rulesOf } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { isKept } from '../decisions/addresses.ts';
+import { isKept } from '../decisions/nodes/addresses.ts';
 import {
   type Launcher,
   type LaunchRequest,

@@ -19,7 +19,7 @@ import { forEachLimit, KeyedQueue, sleep } from '@skep/host/timing';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
 import { fitToDisk, formatMagnet, parseMagnet, type TorrentInfo } from '@skep/p2p-core/metainfo';
 import { filterOf, rangesOf, selectFiles } from '@skep/p2p-core/torrent';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import { copyContent, type StoredContent } from './content.ts';
 import { type Entry, SavedList } from './saved-list.ts';
 import {

@@ -14,7 +14,7 @@ import {
   sizeOf,
   type TorrentInfo,
 } from '@skep/p2p-core/metainfo';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 
 export interface ResolvedSource {
   readonly infoHash: string;

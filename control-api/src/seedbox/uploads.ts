@@ -1,7 +1,7 @@
 /** Files that arrive in parts. Each has its own folder until it is shared or expires. */
 import type { Host, Timer } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
-import { ProblemError } from '../decisions/problem-error.ts';
+import { ProblemError } from '../decisions/state/problem-error.ts';
 import { badRequest, type ResolvedSource, refuseOnFailure, resolveContent } from './sources.ts';
 
 /** An upload expires this long after its last part. */

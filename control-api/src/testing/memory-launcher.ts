@@ -1,7 +1,7 @@
 /** A launcher of fake machines that records its calls. The machines survive a restart of the control API. */
 
 import { currentDisks, type Disk, type DiskFilter, type RestoreSource, type Volume } from '@skep/contract';
-import { describePlacement } from '../decisions/placement.ts';
+import { describePlacement } from '../decisions/nodes/placement.ts';
 import {
   type DiskRestorer,
   diskFor,

@@ -2,12 +2,16 @@
 
 import { ClusterSpec, isPeerOrProgram, type Report, rulesOf, runnerSettingsOf } from '@skep/contract';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
-import { machineActor } from '../decisions/actor.ts';
-import { decideCreateCluster, type NewCluster, plannedSlots } from '../decisions/cluster-creation.ts';
-import type { Decision } from '../decisions/decision.ts';
 import { decideLease } from '../decisions/healing/lease.ts';
+import { decideLaunched } from '../decisions/healing/machine-life.ts';
 import type { RedeploymentInput } from '../decisions/healing/redeployment.ts';
-import { decideLaunched } from '../decisions/machine-life.ts';
+import {
+  decideCreateCluster,
+  type NewCluster,
+  plannedSlots,
+} from '../decisions/requests/cluster-creation.ts';
+import { machineActor } from '../decisions/state/actor.ts';
+import type { Decision } from '../decisions/state/decision.ts';
 
 export const T0 = 1_000_000;
 

@@ -20,7 +20,7 @@ import type { LaunchAgreements } from '../launches/agreement.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
 import { readRunningCluster, readUpdate } from './cluster-rows.ts';
 
-/** The fields that we read from the control API's rows (control-api/src/decisions/rows.ts). */
+/** The fields that we read from the control API's rows (control-api/src/decisions/state/rows.ts). */
 const Slot = z.object({ slot: SlotName, generation: Generation, held: z.literal(true).optional() });
 const Machine = z.object({
   slot: SlotName,

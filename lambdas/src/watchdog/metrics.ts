@@ -8,7 +8,7 @@ import type { Clock } from '@skep/host';
 import * as z from 'zod';
 import { isControlApiUp } from './watchdog.ts';
 
-/** The fields that we read from the control API's rows (control-api/src/decisions/rows.ts). */
+/** The fields that we read from the control API's rows (control-api/src/decisions/state/rows.ts). */
 const Heartbeat = z.object({ health: z.record(z.string(), z.number()) });
 const Lease = z.object({ untilMs: z.number() });
 

@@ -5,9 +5,9 @@
  */
 import { formatMachineId, type LeaseAnswer, type LeaseRequest } from '@skep/contract';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
-import { isSameHolder, machineActor } from '../actor.ts';
-import { type ClusterState, type Decision, put, refuse } from '../decision.ts';
-import type { LeaseRow } from '../rows.ts';
+import { isSameHolder, machineActor } from '../state/actor.ts';
+import { type ClusterState, type Decision, put, refuse } from '../state/decision.ts';
+import type { LeaseRow } from '../state/rows.ts';
 
 export function isHeld(lease: LeaseRow, now: number): boolean {
   return lease.term > 0 && now < lease.untilMs;

@@ -3,8 +3,8 @@
  * new machine is serving and the old one is confirmed gone.
  */
 import type { RedeploymentState, RedeploymentTimes } from '@skep/contract';
-import { type Change, type ClusterState, type DecidedEvent, put } from '../decision.ts';
-import { machineKey, type RedeploymentRow } from '../rows.ts';
+import { type Change, type ClusterState, type DecidedEvent, put } from '../state/decision.ts';
+import { machineKey, type RedeploymentRow } from '../state/rows.ts';
 
 export interface Progress {
   readonly changes: readonly Change[];

@@ -10,17 +10,17 @@ import {
   serving,
   T0,
 } from '../../testing/serving-cluster.ts';
-import { commandsFor } from '../commands.ts';
-import { currentMachine, type Decision } from '../decision.ts';
-import { decideDelete } from '../deletion.ts';
-import { targetGroups } from '../groups.ts';
-import { decideJoin } from '../join.ts';
-import { decideExit, decideGivenUp, decideLaunched, decideStopped } from '../machine-life.ts';
-import { describePlacement, placementCount, placementFor } from '../placement.ts';
-import { decideReport } from '../report.ts';
-import type { EffectRow } from '../rows.ts';
+import { commandsFor } from '../agents/commands.ts';
+import { decideJoin } from '../agents/join.ts';
+import { decideReport } from '../agents/report.ts';
+import { describePlacement, placementCount, placementFor } from '../nodes/placement.ts';
+import { decideDelete } from '../requests/deletion.ts';
+import { decideCancelRedeployment, decideRedeployNode } from '../requests/redeployments.ts';
+import { currentMachine, type Decision } from '../state/decision.ts';
+import { targetGroups } from '../state/groups.ts';
+import type { EffectRow } from '../state/rows.ts';
 import { decideLease } from './lease.ts';
-import { decideCancelRedeployment, decideRedeployNode } from './operator.ts';
+import { decideExit, decideGivenUp, decideLaunched, decideStopped } from './machine-life.ts';
 import { decideRedeployment } from './redeployment.ts';
 import { decideWatchdog } from './watchdog.ts';
 

@@ -10,8 +10,10 @@
  */
 
 import type { ClusterWideSpec, RingConfiguration } from '@skep/contract';
-import { type Actor, formatActor, isSameHolder, type LeaseHolder } from '../actor.ts';
-import { keptRingAddress } from '../addresses.ts';
+import { keptRingAddress } from '../nodes/addresses.ts';
+import { placementFor } from '../nodes/placement.ts';
+import { forgetMachines } from '../nodes/retention.ts';
+import { type Actor, formatActor, isSameHolder, type LeaseHolder } from '../state/actor.ts';
 import {
   type Change,
   type ClusterState,
@@ -24,11 +26,9 @@ import {
   type Refused,
   refuse,
   remove,
-} from '../decision.ts';
-import { policyOf, stopGraceOf, templateOf } from '../groups.ts';
-import { placementFor } from '../placement.ts';
-import { forgetMachines } from '../retention.ts';
-import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../rows.ts';
+} from '../state/decision.ts';
+import { policyOf, stopGraceOf, templateOf } from '../state/groups.ts';
+import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../state/rows.ts';
 import { isHeld } from './lease.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
 

@@ -9,9 +9,10 @@ import type { RingConfiguration } from '@skep/contract';
 import { expect, it } from 'vitest';
 import type { ClusterRecord } from '../../clusters/cluster-record.ts';
 import { apply, serving, T0 } from '../../testing/serving-cluster.ts';
-import { currentMachine } from '../decision.ts';
-import { decideStopped } from '../machine-life.ts';
-import { decideAddNode, decideRemoveNode, decideRingStep, type RingReports } from './ring-change.ts';
+import { decideAddNode } from '../requests/nodes.ts';
+import { currentMachine } from '../state/decision.ts';
+import { decideStopped } from './machine-life.ts';
+import { decideRemoveNode, decideRingStep, type RingReports } from './ring-change.ts';
 
 /** A deliberate bug, to show that the search can find violations. */
 type Planted = 'steps do not wait for reports' | 'members vote in old terms';

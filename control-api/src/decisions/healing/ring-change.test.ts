@@ -1,20 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../../clusters/cluster-record.ts';
 import { apply, serving, T0 } from '../../testing/serving-cluster.ts';
-import { machineActor } from '../actor.ts';
-import { commandsFor } from '../commands.ts';
-import { currentMachine, type Decision } from '../decision.ts';
-import { decideExit, decideLaunched, decideStopped } from '../machine-life.ts';
+import { commandsFor } from '../agents/commands.ts';
+import { decideAddNode } from '../requests/nodes.ts';
+import { decideRedeployNode } from '../requests/redeployments.ts';
+import { machineActor } from '../state/actor.ts';
+import { currentMachine, type Decision } from '../state/decision.ts';
 import { decideLease } from './lease.ts';
-import { decideRedeployNode } from './operator.ts';
+import { decideExit, decideLaunched, decideStopped } from './machine-life.ts';
 import { decideRedeployment } from './redeployment.ts';
-import {
-  decideAddNode,
-  decideRemoveNode,
-  decideRingStep,
-  isChanging,
-  type RingReports,
-} from './ring-change.ts';
+import { decideRemoveNode, decideRingStep, isChanging, type RingReports } from './ring-change.ts';
 import { decideWatchdog } from './watchdog.ts';
 
 const DRAIN_MS = 5_000;

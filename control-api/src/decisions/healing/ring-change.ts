@@ -16,29 +16,26 @@
  */
 
 import {
-  clusterKindOf,
   edgesForJoin,
   edgesForLeave,
   formatMachineId,
-  graphJoinRefusal,
-  isPeerOrProgram,
-  isUpdating,
-  joinRefusal,
   MAX_BOOTSTRAP,
   type MachineId,
   type NewNode,
   Numbering,
-  prefixOf,
   type Report,
   type RingConfiguration,
   roleOf,
-  roleOfGroup,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
-import { isKept, keptRingAddress } from '../addresses.ts';
-import { firstMachine } from '../cluster-creation.ts';
+import { isKept, keptRingAddress } from '../nodes/addresses.ts';
+import { getsDisk } from '../nodes/disks.ts';
+import { decideArrival } from '../nodes/founding.ts';
+import { wouldJoin } from '../nodes/membership.ts';
+import { newAddressNumber } from '../nodes/public-addresses.ts';
+import { rewire } from '../nodes/topology.ts';
 import {
   type Change,
   type ClusterState,
@@ -52,17 +49,10 @@ import {
   type Refused,
   refuse,
   remove,
-} from '../decision.ts';
-import { getsDisk } from '../disks.ts';
-import { stopGraceOf } from '../groups.ts';
-import { decideArrival } from '../members/founding.ts';
-import { wouldJoin } from '../members/membership.ts';
-import { mustLeave, requestDeparture, resume, skipCommands } from '../members/requests.ts';
-import { missingSlots } from '../programs.ts';
-import { newAddressNumber, openJoinRefusal } from '../public-addresses.ts';
-import { machineKey, type SlotPlace, type SlotRow } from '../rows.ts';
-import { rewire } from '../topology.ts';
-import { inPhase, recordsOf } from '../updates/records.ts';
+} from '../state/decision.ts';
+import { stopGraceOf } from '../state/groups.ts';
+import { machineKey, type SlotPlace, type SlotRow } from '../state/rows.ts';
+import { firstMachine } from './machine-life.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
 
 type Member = RingConfiguration['members'][number];
@@ -73,74 +63,6 @@ export type RingReports = (
 ) => Pick<NonNullable<Report['ring']>, 'configurationVersion' | 'term'> | undefined;
 
 const nothing: Decided<undefined> = { answer: undefined };
-
-/** Brings back a slot that is missing. Otherwise adds one that the spec does not count, with a name that no slot has had. */
-export function decideAddNode(
-  state: ClusterState,
-  node: NewNode,
-  addresses: SlotPlace,
-  now: number,
-): Decision<SlotRow> {
-  const { about } = state;
-  if (about.state === 'deleting') {
-    return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be added`);
-  }
-  const { group } = node;
-  const role = roleOfGroup(about.spec, group);
-  if (!isPeerOrProgram(role) && !clusterKindOf(about.spec).electsLeader) {
-    return refuse(
-      'ring-size',
-      `${about.name} has no ring. To add such nodes, create a cluster with \`bootstrap\`.`,
-    );
-  }
-  const refusal = joinRefusal(about.spec, group) ?? graphJoinRefusal(about.spec, group);
-  if (refusal) return refuse('bad-request', refusal);
-  const unknown = node.bootstrap?.find((slot) => state.slots.get(slot)?.role !== 'bootstrap');
-  if (unknown !== undefined) {
-    return refuse('node-not-found', `${unknown} is not a bootstrap slot of ${about.name}`);
-  }
-  const companion = node.startsWith === undefined ? undefined : state.slots.get(node.startsWith);
-  if (node.startsWith !== undefined && !(isPeerOrProgram(companion?.role) && isPeerOrProgram(role)))
-    return refuse(
-      'node-not-found',
-      `Only peers and programs can start with another node of ${about.name}. Check startsWith.`,
-    );
-  const slot = nameToAdd(state, node);
-  const isMissing = missingSlots(state).includes(slot) && prefixOf(slot) === group;
-  // A member that has left may be above the count, and its group may still need it.
-  const hasLeft = node.force && state.removedSlots.has(slot) && prefixOf(slot) === group;
-  if (node.slot !== undefined && !isMissing && !hasLeft)
-    return refuse(
-      'bad-request',
-      `${slot} is not a missing node of ${group}. To add a new node, run \`skep nodes add --group ${group}\`.`,
-    );
-  if (state.slots.has(slot))
-    return refuse('held', `${slot} is still being removed. Try again when it has left.`);
-  const fields = {
-    slot,
-    group,
-    addresses,
-    batch: companion?.batch ?? about.lastBatch + 1,
-    ...(!isMissing && !hasLeft && { isAddedByHand: true as const }),
-    ...(node.bootstrap && { bootstrap: node.bootstrap }),
-  };
-  const added = decideAddSlot(state, fields, now, node);
-  if ('refusal' in added) return added;
-  const obstacle = openJoinRefusal(state, added.answer);
-  if (obstacle) return refuse('bad-request', obstacle);
-  return node.force ? added : { ...added, changes: [...resume(state, group, now), ...added.changes!] };
-}
-
-/** The name of the next node that an operator adds. It avoids the names that a running update will add. */
-export function nameToAdd(state: ClusterState, { slot, group }: NewNode): string {
-  const { about, update } = state;
-  const wanted = slot ?? missingSlots(state).find((each) => prefixOf(each) === group);
-  if (wanted !== undefined) return wanted;
-  const numbering = new Numbering(about.lastNumbers);
-  for (const planned of isUpdating(update) ? inPhase(recordsOf(update), 'to-add') : [])
-    numbering.add(planned.slot, planned.group);
-  return numbering.next(roleOfGroup(about.spec, group), group).slot;
-}
 
 type NewSlotFields = Omit<SlotRow, 'role' | 'numberInGroup' | 'generation' | 'specVersion'>;
 
@@ -209,23 +131,6 @@ export function decideAddSlot(
     changes: [...changes, put.ring(next)],
     events: [...events, ringChanged(next, member, 'admitted')],
   };
-}
-
-/** An operator's request to remove a node. A member first leaves its group, unless the request is forced. */
-export function decideRemoveOnRequest(
-  state: ClusterState,
-  { name, isForced }: { name: string; isForced: boolean },
-  reports: RingReports,
-  drainMs: number,
-  now: number,
-): Decision<SlotRow> {
-  const slot = state.slots.get(name);
-  const removal = decideRemoveNode(state, name, reports, drainMs, now);
-  if ('refusal' in removal || !mustLeave(state, slot!)) return removal;
-  if (isForced)
-    return { ...removal, changes: [...removal.changes!, ...skipCommands(state, slot!, false, now)] };
-  const departure = { kind: 'remove' } as const;
-  return { answer: { ...slot!, departure }, changes: requestDeparture(state, slot!, departure, now) };
 }
 
 /** Starts removing a slot. Its machine gets `drainMs` to exit. Idempotent. */

@@ -14,8 +14,8 @@
  */
 
 import { clusterKindOf, formatMachineId } from '@skep/contract';
-import { type Change, type ClusterState, currentMachine, type Decided, put } from '../decision.ts';
-import { policyOf } from '../groups.ts';
+import { type Change, type ClusterState, currentMachine, type Decided, put } from '../state/decision.ts';
+import { policyOf } from '../state/groups.ts';
 import { isHeld } from './lease.ts';
 
 export interface WatchdogOrder {

@@ -1,8 +1,8 @@
 /** Converts the row of a rolling update, which had a list for each phase. */
 import { type Fields, parseMachineId, type UpdateView } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
-import type { NodeRecord } from '../../decisions/rows.ts';
-import { pack } from '../../decisions/updates/records.ts';
+import type { NodeRecord } from '../../decisions/state/rows.ts';
+import { pack } from '../../decisions/state/update-records.ts';
 
 export interface Format1Update extends Omit<UpdateView, 'starting' | 'toAdd'> {
   readonly takesOutdated: boolean;

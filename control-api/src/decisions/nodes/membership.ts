@@ -1,0 +1,155 @@
+/** Reads the membership of groups, for the commands of their nodes, for updates and for views. */
+import {
+  formatMachineId,
+  MEMBERS_WITHIN_MS,
+  MemberCommand,
+  type MembersView,
+  numberOf,
+  prefixOf,
+  type RunProgram,
+} from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
+import type { ClusterState } from '../state/decision.ts';
+import { currentGroups } from '../state/groups.ts';
+import type { MemberStep, MembershipRow } from '../state/membership-row.ts';
+import type { AboutRow, SlotRow } from '../state/rows.ts';
+import { recordOf } from '../state/update-records.ts';
+
+/** Undefined for a group without `members`. */
+export const commandsOf = ({ about }: { about: Pick<AboutRow, 'spec'> }, group: string) =>
+  currentGroups(about).get(group)?.policy.members;
+
+export const withinMsOf = (state: ClusterState, group: string): number =>
+  commandsOf(state, group)?.withinMs ?? MEMBERS_WITHIN_MS;
+
+/** In the order of their numbers, without those that are being removed. */
+export function slotsIn({ slots }: ClusterState, group: string): SlotRow[] {
+  return [...slots.values()]
+    .filter((slot) => slot.group === group && !slot.leaving)
+    .sort((one, other) => numberOf(one.slot) - numberOf(other.slot));
+}
+
+export const sortedNames = (names: Iterable<string>): string[] =>
+  [...new Set(names)].sort((one, other) => numberOf(one) - numberOf(other));
+
+export const without = (names: readonly string[] = [], name: string): string[] =>
+  names.filter((each) => each !== name);
+
+/** The row with these changes, as a later version. */
+export function revised(row: MembershipRow, changes: Partial<MembershipRow>, now: number): MembershipRow {
+  return defined({ ...row, ...changes, version: Math.max(now, row.version + 1) });
+}
+
+/** Whether a slot of this name would have to pass `join`. */
+export function wouldJoin(state: ClusterState, slot: string): boolean {
+  const { members, recovery } = state.memberships.get(prefixOf(slot)) ?? {};
+  return (
+    members !== undefined && !recovery && !members.includes(slot) && slotsIn(state, prefixOf(slot)).length > 0
+  );
+}
+
+/** Whether a slot's program must not start. A machine that has had a command keeps it, so this holds only new ones back. */
+export function isHeldBack({ memberships }: ClusterState, { slot, group, departure }: SlotRow): boolean {
+  const { recovery, members } = memberships.get(group) ?? {};
+  return recovery !== undefined || members?.includes(slot) === false || departure?.isEmpty === true;
+}
+
+/** Whether a slot is on its way into its group or out of it. */
+export function isChanging({ memberships }: ClusterState, { slot, group, departure }: SlotRow): boolean {
+  return departure !== undefined || memberships.get(group)?.step?.member === slot;
+}
+
+/** Whether a slot changes, or cannot join before the change of another one has ended. An update neither restarts nor judges it. */
+export function isInTransit(state: ClusterState, slot: SlotRow): boolean {
+  const { members, step } = state.memberships.get(slot.group) ?? {};
+  return isChanging(state, slot) || (step !== undefined && members?.includes(slot.slot) === false);
+}
+
+/** The members whose slots are gone while the rest of their group goes on, as after `count: 0` and a lower count. */
+export function absentMembers(state: ClusterState, { group, members = [], step }: MembershipRow): string[] {
+  const isSurplus = (slot: string) =>
+    state.update !== undefined && recordOf(state.update, slot).phase === 'to-remove';
+  if (slotsIn(state, group).every(({ slot }) => isSurplus(slot))) return [];
+  return members.filter(
+    (name) => name !== step?.member && (state.slots.get(name)?.leaving ?? !state.slots.has(name)),
+  );
+}
+
+const phaseWords: Record<MemberStep['phase'], (member: string) => string> = {
+  join: (member) => `Running \`join\` for ${member}.`,
+  start: (member) => `${member} has joined, and must become ready.`,
+  leave: (member) => `Running \`leave\` for ${member}.`,
+  stop: (member) => `${member} has left, and is stopping.`,
+  forget: (member) => `Running \`forget\` for ${member}.`,
+  settle: (member) => `The other members must be ready without ${member}.`,
+};
+
+/** Says what Skep is doing or must still do with a group's members. Undefined if nothing. */
+export function describeWork(state: ClusterState, group: string): string | undefined {
+  const row = state.memberships.get(group);
+  if (row === undefined) return undefined;
+  const { recovery, step, members, failure } = row;
+  const slots = slotsIn(state, group);
+  if (recovery && slots.length > 0) return `Skep is reading the disks of ${group}.`;
+  if (step?.stalledAtMs !== undefined) return failure!.message;
+  if (step) return [phaseWords[step.phase](step.member), step.last?.problem ?? []].flat().join(' ');
+  const [absent] = absentMembers(state, row);
+  if (absent !== undefined) return `${absent} is a member, so it must start again.`;
+  const departing = slots.find(({ departure }) => departure);
+  if (departing !== undefined) return `${departing.slot} is about to leave.`;
+  const candidate = slots.find(({ slot, held }) => !held && members?.includes(slot) === false);
+  return candidate && `${candidate.slot} is about to join.`;
+}
+
+export function membersViews(state: ClusterState): Record<string, MembersView> | undefined {
+  const views = [...state.memberships.values()]
+    .filter(({ group }) => commandsOf(state, group))
+    .map(({ group, members = [], step, failure }): [string, MembersView] => [
+      group,
+      defined({
+        names: [...members],
+        change: describeWork(state, group),
+        isStalled: step?.stalledAtMs === undefined ? undefined : (true as const),
+        failure: failure && { member: failure.member, message: failure.message, atMs: failure.atMs },
+      }),
+    ]);
+  return views.length > 0 ? Object.fromEntries(views) : undefined;
+}
+
+/** The fields of a node's command that come from the membership of its group. */
+export function membershipOrders(
+  state: ClusterState,
+  slot: SlotRow,
+): Pick<RunProgram, 'membership' | 'isLeaving' | 'memberRun'> {
+  const row = state.memberships.get(slot.group);
+  if (row === undefined) return {};
+  const { version, founders, members, step } = row;
+  const isFounder = founders !== undefined && (members !== undefined || founders === slot.batch);
+  const isLeaving = step?.member === slot.slot && step.phase === 'leave';
+  return defined({
+    membership: defined({
+      version,
+      isFounding: isFounder ? (true as const) : undefined,
+      members: members && [...members],
+      step: step && { member: step.member, phase: step.phase },
+    }),
+    isLeaving: isLeaving ? (true as const) : undefined,
+    memberRun: step?.run?.machine === formatMachineId(slot) ? runOf(state, row, step) : undefined,
+  });
+}
+
+/** One try gets half of the time, so that a command which hangs on one member can still succeed on another. */
+export const tryLimitMs = (state: ClusterState, group: string): number => withinMsOf(state, group) / 2;
+
+function runOf(
+  state: ClusterState,
+  { group, members }: MembershipRow,
+  { member, phase, run }: MemberStep,
+): RunProgram['memberRun'] {
+  const name = MemberCommand.parse(phase);
+  const command = commandsOf(state, group)?.[name];
+  const others = without(members, member);
+  const after = name === 'join' ? sortedNames([...others, member]) : others;
+  if (command === undefined) return undefined;
+  return { id: run!.id, name, command, member, members: after, limitMs: tryLimitMs(state, group) };
+}
