@@ -124,7 +124,7 @@ async function populate(
   const idle = Object.assign(new MemoryLauncher(), { abilities: { runsPrograms: true, hasVolumes: true } });
   idle.sources.push({ ...examples.restoreNodes.response.nodes[0]!.source!, slot: 'app-1' });
   const programApi = await start(world.createHost({ address: '10.0.0.3' }), { launcher: idle });
-  const groups = { app: { count: 2, command: 'app' } };
+  const groups = { app: { count: 2, command: 'app', maxUnavailable: 2 } };
   await clientOf(programApi).createCluster({
     body: { name: the.cluster.name, groups },
   });

@@ -33,11 +33,13 @@ const harmful: readonly EndpointName[] = [
   'importTorrent',
   'report',
   'rotateToken',
+  'stopNode',
 ];
 const needsPrograms: readonly EndpointName[] = [
   'setWorkload',
   'deleteDisk',
   'restoreNodes',
+  'restartNodes',
   'stopNode',
   'startNode',
 ];
@@ -180,6 +182,9 @@ async function withRealValues(
     .replace(the.secret, route?.name === 'join' ? agent.join.joinSecret! : signInCode)
     .replace(examples.join.body.tokenSha256, agent.join.tokenSha256!)
     .replace(`"${examples.restoreNodes.body.nodes[0]!.slot}"`, '"app-1"')
+    .replace(`"${examples.restartNodes.body.nodes}"`, (name) =>
+      route?.name === 'restartNodes' ? '"app"' : name,
+    )
     // The fixture already has the example's cluster.
     .replace(`"${the.spec.name}"`, (name) => (route?.name === 'createCluster' ? '"wasps"' : name));
   return new Request(url, {

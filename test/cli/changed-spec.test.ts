@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { runCli } from 'skep/testing';
+import { runCli, startCli } from 'skep/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { COUNTER, openProject, patiently } from './kept-data.ts';
 
@@ -23,7 +23,7 @@ function newState() {
     writeFileSync(join(folder, 'lab.yaml'), JSON.stringify({ groups }));
     return join(folder, 'lab.yaml');
   }
-  return { skep, json, fileWith };
+  return { skep, json, fileWith, start: (...args: string[]) => startCli(args, join(folder, 'state')) };
 }
 
 it('a node whose disk has vanished gets an empty one only on request', async () => {
@@ -105,6 +105,30 @@ it('`skep update` shows and cancels a rolling update, and says if there is none'
   });
   expect(await json('update', 'status')).toMatchObject({ id: 1, state: 'cancelled' });
   expect((await skep('update', 'cancel')).stdout).toContain('has already ended');
+});
+
+it('a removal outlasts its command until a cancellation, and `skep down` ends the wait for a restart', async () => {
+  const { skep, json, fileWith, start } = newState();
+  const members = { leave: 'false', within: '5m' };
+  const db = { count: 2, command: 'exec sleep 1d', ready: { command: 'true' }, minReady: '1m', members };
+  await json('up', fileWith({ db }));
+  const status = async () => (await skep('update', 'status')).stdout;
+  const removal = start('nodes', 'remove', 'db-2');
+  await expect.poll(status, patiently).toMatch(/The removal of db-2 is open.*`skep update cancel`/s);
+  removal.child.kill('SIGTERM');
+  expect((await removal.finished).stderr).toContain('Skep goes on with the change');
+  expect((await skep('update', 'cancel')).stdout).toContain('Cancelled the removal of db-2.');
+  await expect.poll(status, patiently).toBe('');
+
+  const restart = skep('nodes', 'restart', 'db');
+  await expect
+    .poll(() => json('nodes'), patiently)
+    .toMatchObject([{}, { generation: 1, program: { starts: 2 } }]);
+  await json('down');
+  expect(await restart).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Someone has stopped the cluster'),
+  });
 });
 
 it('an option changes only its own field, and a dry run nothing', async () => {

@@ -62,7 +62,7 @@ describe('an operator’s page', { timeout: 240_000 }, () => {
     const own = await Tab.open(browser, `${new URL(link).origin}/#token=${token}`, { isPrivate: true });
     await own.click('db-3');
     await own.sees('.card button', 'Stop');
-    expect(await own.texts('.toolbar button, .card .btn')).toEqual(['Stop', 'Redeploy']);
+    expect(await own.texts('.toolbar button, .card .btn')).toEqual(['Stop', 'Restart in turn', 'Redeploy']);
     await own.click('Stop');
     await own.confirm('Stop it');
     await own.click('db-2');

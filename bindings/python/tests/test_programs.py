@@ -64,9 +64,11 @@ def test_only_a_request_deletes_a_disk() -> None:
         assert [disk["slot"] for disk in cluster.disks()] == ["app-2"]
 
 
-def test_a_program_stops_until_it_is_started() -> None:
+def test_a_program_stops_until_it_is_started_and_restarts() -> None:
     with Cluster.start(groups={"app": {"count": 2, "command": COMMAND}}) as cluster:
         stopped = cluster.stop_node("app-2")
         assert (stopped["health"], stopped.get("stop")) == ("stopped", "complete")
         started = cluster.start_node("app-2")
         assert (started["health"], started.get("stop")) == ("healthy", None)
+        cluster.restart_nodes("app-2")
+        assert [(node["generation"], node["program"]["starts"]) for node in cluster.nodes()] == [(1, 1), (1, 3)]

@@ -6,6 +6,7 @@ const actionWords: Readonly<Record<string, string>> = {
   recordExec: 'exec',
   runCommand: 'exec',
   startUpdate: 'redeploy in turn',
+  restartNodes: 'restart in turn',
   recordTunnel: 'port-forward',
   copyFromNode: 'cp from',
   copyToNode: 'cp to',

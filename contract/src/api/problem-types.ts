@@ -39,6 +39,7 @@ const problemTypes: Record<ProblemCode, readonly [status: number, title: string]
   'ring-size': [409, 'The ring cannot have this size'],
   'update-running': [409, 'Another update has not ended'],
   'update-not-possible': [409, 'This update is not possible'],
+  'max-unavailable': [409, 'Too many nodes would be down'],
   'test-conflict': [409, 'The test conflicts with other tests'],
   'generation-over': [410, 'The machine has been replaced'],
   'position-gone': [410, 'This position in the events does not exist'],

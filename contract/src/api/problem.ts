@@ -47,6 +47,7 @@ export const ProblemCode = z.enum([
   'ring-size',
   'update-running',
   'update-not-possible',
+  'max-unavailable',
   'test-conflict',
   'no-free-address',
   'too-large',

@@ -375,6 +375,15 @@ export const ClusterView = z
         'Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.',
       ),
     members: z.record(GroupName, MembersView).optional().describe('For each group with `members`.'),
+    olderStore: z
+      .object({
+        message: z.string(),
+        awaitsSpec: z.boolean().describe('Whether Skep changes no node until a request applies a spec.'),
+      })
+      .optional()
+      .describe(
+        'Set if a disk has shown that the store is an older copy, until the next request that applies a spec.',
+      ),
     olderAgents: z
       .array(SlotName)
       .optional()

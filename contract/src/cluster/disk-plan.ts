@@ -22,7 +22,9 @@ export interface DiskSituation {
   /** The slots that the cluster does not have yet. */
   readonly add: readonly string[];
   /** Those of them that will join a group with `members`. */
-  readonly joining?: readonly string[];
+  readonly joining?: readonly string[] | undefined;
+  /** The slots whose unknown machines the scheduler takes back one at a time. */
+  readonly inTurn?: readonly string[];
   readonly isNewCluster: boolean;
   /** All disks with the cluster's name. */
   readonly disks: readonly Disk[];
@@ -67,10 +69,11 @@ export function planDisks(situation: DiskSituation): DiskPlan | { readonly refus
 
   const notes = [];
   const unknown = disks.filter(({ state }) => state === 'unknown-machine');
-  if (unknown.length > 0)
+  const paceOf = ({ slot }: Disk) => (situation.inTurn?.includes(slot) ? 'one at a time' : 'together');
+  for (const [pace, own] of Map.groupBy(unknown, paceOf))
     notes.push(
-      `These nodes run on machines that the store does not list: ${shortList(unknown.map(({ slot }) => slot))}. ` +
-        'Skep stops those machines together, and starts the nodes of this spec on their disks.',
+      `These nodes run on machines that the store does not list: ${shortList(own.map(({ slot }) => slot))}. ` +
+        `Skep stops those machines ${pace}, and starts the nodes of this spec on their disks.`,
     );
   const withData = found.filter(({ mayHaveData }) => mayHaveData);
   const foreign = otherProject(withData, situation);
@@ -86,8 +89,14 @@ export function planDisks(situation: DiskSituation): DiskPlan | { readonly refus
     );
     const way = isRunning ? `\`skep down --cluster ${spec.name} --delete-disks\`` : deletion(inTheWay);
     // The data of another project is not the user's to give up.
-    const advice = foreign.length > 0 ? '' : ` To start empty instead, run ${way} before you start them.`;
+    // In a running quorum, an empty disk is no way to start again.
+    const hasAdvice = foreign.length === 0 && withData.every(({ slot }) => !situation.inTurn?.includes(slot));
+    const advice = hasAdvice ? ` To start empty instead, run ${way} before you start them.` : '';
     notes.push(`These nodes get their earlier disks, with the data: ${shortList(aged)}.${advice}`);
+    if (groupsOfMembers.size > 0)
+      notes.push(
+        'If the disks say that such a node has left its group, it joins with an empty disk instead.',
+      );
     const groups = Object.entries(spec.groups ?? {}).filter(([name]) =>
       withData.some(({ slot }) => prefixOf(slot) === name),
     );

@@ -68,6 +68,8 @@ export const RunningCluster = z.object({
   disks: z.array(z.string()),
   /** The slots that an operator has stopped, also those that were removed. */
   stopped: z.array(z.string()),
+  /** By group: the members that stay. A group is missing if only its disks know them. */
+  members: z.record(z.string(), z.array(z.string())).optional(),
   /** In the order of their names, without those that are leaving. */
   nodes: z.array(RunningNode),
 });
@@ -99,6 +101,10 @@ export const ClusterPlan = z
   .object({
     changed: z.array(z.string()).describe('The fields in which the spec differs from the stored one.'),
     add: z.array(SlotName),
+    join: z
+      .array(SlotName)
+      .optional()
+      .describe('The nodes of `add` that pass `join`, each with an empty disk.'),
     adopt: z.array(SlotName).describe('Nodes that were added by hand, and that the spec counts from now on.'),
     restart: z
       .array(OutdatedNode)
@@ -280,10 +286,14 @@ export function planChange(
   // CloudFormation cannot follow the advice, and a rollback must at least repair the nodes that are down.
   if (unsafe !== undefined && !isRollback) return { refusal: unsafe };
   const moves = movesOf(running, spec, pins);
+  const join = add.filter(
+    (slot) => membersOnceApplied(running, spec, prefixOf(slot))?.includes(slot) === false,
+  );
   const plan = {
     ...work,
     changed: [...new Set([...specChanges(running.spec, spec).map(({ path }) => path), ...moves.paths])],
     add,
+    ...(join.length > 0 && { join }),
     adopt,
     replace: [...work.replace, ...empty.map(({ slot }) => ({ slot, parts: ['machine'] }))],
     remove,
@@ -414,7 +424,7 @@ function slotsLeavingContainers({ restart, replace }: Pick<ClusterPlan, 'restart
 }
 
 /** `stopped` are the stopped nodes of one group, and `limit` is its `maxUnavailable` as a number. */
-export function describeStoppedObstacle(cluster: string, stopped: readonly string[], limit: number): string {
+function describeStoppedObstacle(cluster: string, stopped: readonly string[], limit: number): string {
   const subject = `${shortList(stopped)} ${stopped.length === 1 ? 'is' : 'are'} stopped`;
   return (
     `${subject}, and maxUnavailable of ${prefixOf(stopped[0]!)} is ${limit}, so an update may stop no other node. ` +
@@ -550,9 +560,17 @@ export function planOutdated(
 const noteOn = (text: string, slots: readonly string[]) =>
   slots.length > 0 ? [`${text}: ${shortList(slots)}.`] : [];
 
-/** Says which nodes pass the commands of `members`. A group that loses or gets all its nodes only pauses or goes on. */
+/** The members of a group with `members`, if they are known. If a running group gets that field, its nodes are the members. */
+function membersOnceApplied(running: RunningCluster, spec: ClusterSpec, group: string): string[] | undefined {
+  if (!spec.groups?.[group]?.members) return undefined;
+  if (running.spec.groups?.[group]?.members) return running.members?.[group];
+  const slots = running.nodes.filter((node) => node.group === group).map(({ slot }) => slot);
+  return slots.length > 0 ? slots : undefined;
+}
+
+/** Says which nodes pass the commands of `members`. A group that loses all its nodes only pauses. */
 function notesOnMembers(
-  { add, remove }: Pick<ClusterPlan, 'add' | 'remove'>,
+  { join = [], remove }: Pick<ClusterPlan, 'join' | 'remove'>,
   { nodes }: RunningCluster,
   spec: ClusterSpec,
 ): string[] {
@@ -560,7 +578,7 @@ function notesOnMembers(
     spec.groups?.[prefixOf(slot)]?.members &&
     nodes.some((node) => node.group === prefixOf(slot) && !remove.includes(node.slot));
   return [
-    ...noteOn('These nodes join one at a time, each with an empty disk', add.filter(isChange)),
+    ...noteOn('These nodes join one at a time, each with an empty disk', join),
     ...noteOn('These members leave one at a time', remove.filter(isChange)),
   ];
 }

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { Disk } from './disks.ts';
 import { Address, ClusterName, ClusterUid, SlotName } from './identity.ts';
+import { MaxUnavailable } from './programs.ts';
 
 /** One commit must hold a row for each node. */
 const MAX_RESTORED_NODES = 80;
@@ -61,6 +62,9 @@ export const NewRestore = z
       .describe(
         'Goes on if the runner cannot confirm the end of an old machine. Two copies of its node may then run.',
       ),
+    maxUnavailable: MaxUnavailable.optional().describe(
+      'Replaces the value of the spec for this request. A whole group, and a request with `force`, have no limit.',
+    ),
     start: z
       .boolean()
       .optional()

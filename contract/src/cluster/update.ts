@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { countOfShare, NodeSelector } from '../scenario/selectors.ts';
 import { shortList } from '../words.ts';
 import type { Group } from './groups.ts';
+import { SlotName } from './identity.ts';
 import { MaxUnavailable } from './programs.ts';
 import type { UpdateView } from './redeployment.ts';
 import { isPeerOrProgram } from './roles.ts';
@@ -24,6 +25,24 @@ export const NewUpdate = z
   })
   .meta({ id: 'NewUpdate' });
 export type NewUpdate = z.infer<typeof NewUpdate>;
+
+export const NewRestart = z
+  .strictObject({ nodes: NodeSelector, maxUnavailable: NewUpdate.shape.maxUnavailable })
+  .meta({ id: 'NewRestart' });
+export type NewRestart = z.infer<typeof NewRestart>;
+
+export const Operation = z
+  .object({
+    slot: SlotName,
+    kind: z.enum(['join', 'remove', 'empty-disk', 'restore']),
+    message: z.string().describe('What Skep is doing, or why the operation waits.'),
+    canCancel: z.boolean(),
+  })
+  .meta({
+    id: 'Operation',
+    description: 'Open work on one node, which the control API completes by itself.',
+  });
+export type Operation = z.infer<typeof Operation>;
 
 /** Whether the update has not ended. */
 export function isUpdating(update: Pick<UpdateView, 'state'> | undefined): boolean {

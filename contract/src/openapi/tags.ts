@@ -22,6 +22,8 @@ export const tags = [
       'lease',
       'redeployments',
       'update',
+      'restart',
+      'operations',
     ],
   },
   {

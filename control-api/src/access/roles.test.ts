@@ -7,11 +7,13 @@ import { ADMIN_TOKEN, createWorld } from '../testing/world.ts';
 const rights = {
   viewer: [],
   operator: [
+    'cancelOperations',
     'cancelUpdate',
     'createSignInCode',
     'listAudit',
     'listWarnings',
     'redeployNode',
+    'restartNodes',
     'signOut',
     'startNode',
     'startUpdate',

@@ -1,6 +1,7 @@
 /**
  * Handles agent reports as long polls: the response waits until the commands change or the poll times out.
  */
+
 import {
   type Command,
   type Download,
@@ -35,6 +36,7 @@ import {
   isOver,
   journalCharacters,
 } from '../decisions/agents/report.ts';
+import { decideLaterRecord, laterRecordIn } from '../decisions/nodes/later-records.ts';
 import { isPeerOfLargeCluster } from '../decisions/state/decision.ts';
 import { ProblemError, tooMany } from '../decisions/state/problem-error.ts';
 import { type MachineRow, machineKey, type SlotRow } from '../decisions/state/rows.ts';
@@ -179,10 +181,15 @@ export class AgentReports {
 
   async #take(record: ClusterRecord, report: Report): Promise<number> {
     const machine = this.#machine(record, report);
+    const { clusters, commitAllowance, journalAllowance } = this.#components;
+    // This comes first, because the answer has the store's record, and an older agent writes that to its disk.
+    if (laterRecordIn(record, report) && commitAllowance.left(record, machine) >= 1) {
+      commitAllowance.spend(record, machine, 1);
+      await clusters.transact(record, (state, now) => decideLaterRecord(state, report, now));
+    }
     const bringsTags = hasNewTags(record, report);
     if (!bringsTags && !hasLaterRequest(record, report) && !changesAnything(record, machine, report))
       return machine.eventsTaken;
-    const { clusters, commitAllowance, journalAllowance } = this.#components;
     // Skipping the commit loses nothing: the agent repeats its state and events in its next report.
     if (commitAllowance.left(record, machine) < 1) return machine.eventsTaken;
     commitAllowance.spend(record, machine, 1);

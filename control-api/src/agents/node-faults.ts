@@ -1,6 +1,8 @@
 /** Finds what the faults of a cluster mean for the status of one node. */
+
 import { faultKinds, type NodeView, stateDuring, type ViewContext } from '@skep/contract';
 import type { ClusterState } from '../decisions/state/decision.ts';
+import { intentOf } from '../decisions/state/intent.ts';
 import { type FaultRow, type MachineRow, machineKey, type SlotRow } from '../decisions/state/rows.ts';
 
 /** A fault can name 10,000 nodes, and the view of each asks. */
@@ -29,10 +31,16 @@ export function faultContextOf(
   const isOnItsWay = ({ id, programs }: FaultRow) =>
     Number(id) > lastApplied && programs?.includes(machineKey(slot.slot, machine.generation));
   const isUpdated = program?.heldFor !== undefined || program?.specVersion !== slot.specVersion;
+  // The agent counts a fault's time from its arrival, so it ends the fault up to one report later.
+  const stillHolds = ({ id, untilMs }: FaultRow) =>
+    Number(id) === lastApplied &&
+    now - untilMs < Math.min(state.about.spec.reportIntervalMs, program?.downMs ?? 0);
   return {
     faults: own.filter((row) => isActive(row) && affects(row)).map(({ fault }) => fault),
     isKilled: machine.state === 'serving' && kills.some(killsMachine),
     awaitsKill: kills.some(isOnItsWay),
-    restartsByFault: kills.some(isActive) || (own.length > 0 && !isUpdated && !slot.departure),
+    restartsByFault:
+      kills.some((row) => isActive(row) || stillHolds(row)) ||
+      (own.length > 0 && !isUpdated && !intentOf(state, slot).leave),
   };
 }

@@ -7,6 +7,7 @@ import {
   isTroubled,
   type NodeView,
   partsOf,
+  roleOf,
   rulesOf,
   runsProgram,
   statusOfView,
@@ -15,8 +16,11 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import { addressOf } from '../decisions/nodes/addresses.ts';
 import { missingSlots, slotChanges } from '../decisions/nodes/differences.ts';
+import type { JudgedNode, Reports } from '../decisions/nodes/health.ts';
+import { judgeNodes } from '../decisions/nodes/health.ts';
 import { openHostOf } from '../decisions/nodes/public-addresses.ts';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/state/decision.ts';
+import { intentOf, isLeaving, isStop } from '../decisions/state/intent.ts';
 import type { MachineRow, SlotRow } from '../decisions/state/rows.ts';
 import type { Liveness } from './liveness.ts';
 import { faultContextOf } from './node-faults.ts';
@@ -44,6 +48,22 @@ export function observeNode(state: ClusterState, slot: SlotRow, liveness: Livene
   return { slot, machine, report: latest?.report, program, heardAgoMs, isSilent, health };
 }
 
+/** The latest reports of a cluster, as the decisions read them. */
+export function reportsOf(state: ClusterState, liveness: Liveness, now: number): Reports {
+  return {
+    sinceMs: liveness.startedMs,
+    of(machine) {
+      const latest = liveness.of(state.about.uid, machine);
+      const maxGapMs = maxReportGapMs(state, roleOf(machine.slot)) + liveness.delayOf(state, machine);
+      return latest && { ...latest, isOverdue: now - latest.atMs > maxGapMs };
+    },
+  };
+}
+
+export function judgedNodes(state: ClusterState, liveness: Liveness, now: number): JudgedNode[] {
+  return judgeNodes(state, reportsOf(state, liveness, now), now);
+}
+
 export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness, now: number): NodeView {
   const observed = observeNode(state, slot, liveness, now);
   const { machine, report, program, heardAgoMs, isSilent } = observed;
@@ -66,7 +86,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...defined({ placement: machine.placement, kubernetesNode: machine.kubernetesNode }),
     ...revisionOf(state, slot, machine),
     ...movingOf(state, slot),
-    ...(slot.held ? { held: true as const } : {}),
+    ...(intentOf(state, slot).isVacant ? { held: true as const } : {}),
     ...(machine.reason === undefined ? {} : { reason: machine.reason }),
     ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
     ...(reportIntervalMs !== state.about.spec.reportIntervalMs && { reportIntervalMs }),
@@ -94,8 +114,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
 }
 
 function stopOf({ desired }: SlotRow, program: NodeView['program']): Pick<NodeView, 'stop'> {
-  if (!desired?.isStopped) return {};
-  return { stop: program?.desired?.atMs === desired.atMs ? 'complete' : 'pending' };
+  if (!isStop(desired)) return {};
+  return { stop: program?.desired?.atMs === desired!.atMs ? 'complete' : 'pending' };
 }
 
 function suspicionOf({ about, ring }: ClusterState, suspect: string, liveness: Liveness) {
@@ -115,7 +135,7 @@ function revisionOf(
   slot: SlotRow,
   machine: MachineRow,
 ): Pick<NodeView, 'revision' | 'agent' | 'specVersion' | 'outdated'> {
-  if (slot.held) return {};
+  if (intentOf(state, slot).isVacant) return {};
   const outdated = partsOf(slotChanges(state, slot));
   return {
     ...defined({ revision: machine.revision, agent: machine.agent }),
@@ -124,11 +144,10 @@ function revisionOf(
   };
 }
 
-function movingOf(
-  { ring, memberships }: ClusterState,
-  { slot, group, role, leaving, departure }: SlotRow,
-): Pick<NodeView, 'moving'> {
-  if (leaving || departure) return { moving: 'leaving' };
+function movingOf(state: ClusterState, row: SlotRow): Pick<NodeView, 'moving'> {
+  const { ring, memberships } = state;
+  const { slot, group, role } = row;
+  if (isLeaving(row) || intentOf(state, row).leave) return { moving: 'leaving' };
   const { members, step } = memberships.get(group) ?? {};
   if (members?.includes(slot) === false || step?.member === slot) return { moving: 'joining' };
   if (role !== 'bootstrap') return {};

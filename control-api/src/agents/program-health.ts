@@ -1,7 +1,9 @@
 /** The part of a lasting program's health that needs its past. Without it, a node could hide in `starting`, or between its crashes. */
+
 import { crashLoop, endOfCrashLoop, type NodeView, type ProgramStatus, rulesOf } from '@skep/contract';
 import type { ClusterState } from '../decisions/state/decision.ts';
 import { policyOf, startTimeOf, stopGraceOf } from '../decisions/state/groups.ts';
+import { isStop } from '../decisions/state/intent.ts';
 import { type MachineRow, machineKey, type SlotRow } from '../decisions/state/rows.ts';
 
 interface Observed {
@@ -16,7 +18,7 @@ export function healthOverTime(state: ClusterState, node: Observed, now: number)
   const { health, slot, program } = node;
   if (slot.role !== 'program' || !rulesOf(state.about).raisesAlarms) return health;
   const isOnItsWay = health === 'starting' || health === 'restarting';
-  if (slot.desired?.isStopped || !(isOnItsWay || health === 'healthy')) return health;
+  if (isStop(slot.desired) || !(isOnItsWay || health === 'healthy')) return health;
   const agesMs = [...(program?.crashesAgoMs ?? []), ...deathsAgoMs(state, slot, now)];
   if (endOfCrashLoop(agesMs.map((ageMs) => now - ageMs)) > now) return 'crashing';
   return isOnItsWay && isOverdue(state, node, now) ? 'unready' : health;

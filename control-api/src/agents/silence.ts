@@ -9,6 +9,7 @@
  * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
  * starting. That is wrong if the member hung before the other members were replaced.
  */
+
 import {
   hasPrograms,
   isOutage,
@@ -23,6 +24,7 @@ import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Silent } from '../decisions/agents/commands.ts';
 import { isUp } from '../decisions/nodes/health.ts';
 import { policyOf, templateOf } from '../decisions/state/groups.ts';
+import { wantsMachine } from '../decisions/state/intent.ts';
 import type { MachineRow } from '../decisions/state/rows.ts';
 import type { Liveness } from './liveness.ts';
 import { maxReportGapMs, reportIntervalOf } from './reachability.ts';
@@ -71,7 +73,7 @@ export class Silence {
     for (const machine of record.machines.values()) {
       if (!reporting.has(machine.state)) continue;
       const slot = record.slots.get(machine.slot);
-      if (slot?.generation !== machine.generation || slot.leaving || slot.held) continue;
+      if (slot?.generation !== machine.generation || !wantsMachine(slot)) continue;
       if (!policyOf(record, slot).heals) continue;
       const isProbed = slot.role === 'bootstrap';
       if (!isProbed) unprobed += 1;

@@ -1,4 +1,5 @@
 /** An in-memory copy of one cluster's rows and their versions. Decisions read from it. */
+
 import {
   type ClusterWideSpec,
   hasPrograms,
@@ -11,6 +12,7 @@ import {
 } from '@skep/contract';
 import { hasSlowerPeer, isAwaited } from '../decisions/agents/programs.ts';
 import type { Change, ClusterState } from '../decisions/state/decision.ts';
+import { heldSlots } from '../decisions/state/intent.ts';
 import {
   type AboutRow,
   type DiskRow,
@@ -32,7 +34,6 @@ import {
   tableSchemas,
   type UpdateRow,
 } from '../decisions/state/rows.ts';
-import { heldSlots } from '../decisions/state/update-records.ts';
 import type { Json, Row, Write } from '../ports/store.ts';
 import { isTable, readRow } from './stored-rows.ts';
 

@@ -2,6 +2,7 @@
  * Joins the runner's record of disks with the clusters in the store. The store may be lost or outdated, so a machine that it
  * does not list may still hold a user's data. Such an unknown machine runs until the user applies a spec, or deletes the cluster.
  */
+
 import {
   type Approved,
   approveDataLoss,
@@ -15,6 +16,7 @@ import {
   describeCandidates,
   inNodeOrder,
   planDisks,
+  prefixOf,
   rulesOf,
   UnreadableData,
 } from '@skep/contract';
@@ -23,7 +25,8 @@ import type { Clock } from '@skep/host';
 import { KeyedQueue, sleep } from '@skep/host/timing';
 import { isTracked } from '../decisions/healing/machine-life.ts';
 import { decideDiskDeleted } from '../decisions/nodes/disks.ts';
-import { wouldJoin } from '../decisions/nodes/membership.ts';
+import { hasRunningMembers } from '../decisions/nodes/membership.ts';
+import { openRestores } from '../decisions/state/intent.ts';
 import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { AboutRow } from '../decisions/state/rows.ts';
 import type { Launcher, LauncherDisks, MachineRef } from '../ports/launcher.ts';
@@ -55,7 +58,8 @@ export class Disks {
   readonly #onError: (message: string) => void;
   /** By cluster name: the stops and deletions for which a launch must wait. */
   readonly #queue = new KeyedQueue();
-  #unknownCount = 0;
+  /** The disks on unknown machines, in the latest listing. */
+  #unknown: readonly Disk[] = [];
 
   constructor(components: DisksComponents, { onError }: { onError: (message: string) => void }) {
     this.#components = components;
@@ -65,7 +69,12 @@ export class Disks {
 
   /** The number of unknown machines in the latest listing. */
   get unknownCount(): number {
-    return this.#unknownCount;
+    return this.#unknown.length;
+  }
+
+  /** The slots of a cluster that had unknown machines in the latest listing. */
+  unlistedSlots(cluster: string): string[] {
+    return inNodeOrder(this.#unknown.filter((disk) => disk.cluster === cluster)).map(({ slot }) => slot);
   }
 
   /** All disks of the deployment, or those of one cluster, in the order of their nodes. */
@@ -88,9 +97,7 @@ export class Disks {
     const living = listed.some(({ machine }) => machine) ? await launcher.list() : [];
     const machines = new Map(living.map(({ name, machine }) => [name, machine]));
     const byNode = Map.groupBy(currentDisks(listed), ({ cluster, slot }) => `${cluster}/${slot}`);
-    const awaited = new Set(
-      clusters.all().flatMap((record) => [...record.disks.values()].map(({ restore }) => restore?.id)),
-    );
+    const awaited = new Set(clusters.all().flatMap((record) => openRestores(record).map(({ id }) => id)));
     const unknown = new Map<Disk, MachineRef>();
     const disks = listed.map((disk): Disk => {
       const record = clusters.byName(disk.cluster);
@@ -107,7 +114,7 @@ export class Disks {
       const hasNode = record?.slots.has(disk.slot) && record.disks.has(disk.slot);
       return disk.state === 'unused' && isOnly && hasNode ? { ...disk, state: 'in-use' } : disk;
     });
-    this.#unknownCount = unknown.size;
+    this.#unknown = [...unknown.keys()];
     return { disks, unknown };
   }
 
@@ -117,7 +124,7 @@ export class Disks {
    */
   plan(
     all: readonly Disk[],
-    { spec, add, project }: Pick<DiskSituation, 'spec' | 'add' | 'project'>,
+    { spec, add, joining, project }: Pick<DiskSituation, 'spec' | 'add' | 'joining' | 'project'>,
     accepts: (parameter: Consent) => boolean,
   ): DiskPlan {
     const { clusters, launcher } = this.#components;
@@ -126,14 +133,19 @@ export class Disks {
       spec,
       project,
       add,
-      joining: add.filter((slot) => record !== undefined && wouldJoin(record, slot)),
+      joining,
+      inTurn: all
+        .map(({ slot }) => slot)
+        .filter((slot) => record && hasRunningMembers(record, prefixOf(slot))),
       isNewCluster: record === undefined,
       runningProject: record?.about.project,
       // A slot that is leaving still has its machine, but it returns only after that has ended.
       disks: all
         .filter(({ cluster }) => cluster === spec.name)
         .map((disk) =>
-          disk.state === 'in-use' && record?.slots.has(disk.slot) ? { ...disk, state: 'unused' } : disk,
+          disk.state === 'in-use' && add.includes(disk.slot) && record?.slots.has(disk.slot)
+            ? { ...disk, state: 'unused' }
+            : disk,
         ),
       zones: launcher.zones,
       nowMs: clusters.now(),
@@ -154,9 +166,20 @@ export class Disks {
     return this.#queue.run(cluster, async () => undefined);
   }
 
-  /** Stops the unknown machines in the background, so that the cluster's nodes can have their disks. */
+  /**
+   * Stops the unknown machines in the background, so that the cluster's nodes can have their disks. In a group with running
+   * members, the scheduler takes them one at a time instead.
+   */
   takeBack(cluster: string): void {
-    this.#inBackground(cluster, () => this.#stopUnknown(cluster, true));
+    const record = this.#components.clusters.byName(cluster);
+    const isDue = (slot: string) => !record || !hasRunningMembers(record, prefixOf(slot));
+    this.#inBackground(cluster, () => this.#stopUnknown(cluster, true, isDue));
+  }
+
+  /** Resolves when the slot's unknown machine has ended. */
+  async takeBackNode(cluster: string, slot: string): Promise<void> {
+    await this.#queue.run(cluster, () => this.#stopUnknown(cluster, true, (each) => each === slot));
+    await this.list(cluster);
   }
 
   /** The last step of a cluster's deletion. Call it when the launcher has forgotten the cluster. */
@@ -190,14 +213,18 @@ export class Disks {
     }
   }
 
-  async #stopUnknown(cluster: string, needsProof: boolean): Promise<void> {
+  async #stopUnknown(cluster: string, needsProof: boolean, isDue = (_slot: string) => true): Promise<void> {
     const { clusters, launcher } = this.#components;
-    const machines = await this.unknownMachines(cluster);
+    const { due: machines = [], spared = [] } = Object.groupBy(
+      await this.unknownMachines(cluster),
+      ({ slot }) => (isDue(slot) ? 'due' : 'spared'),
+    );
     await Promise.all(
       machines.map((machine) => launcher.stop(machine, { graceMs: UNKNOWN_STOP_MS, needsProof })),
     );
     for (const uid of new Set(machines.map(({ clusterUid }) => clusterUid)))
-      if (clusters.byName(cluster)?.uid !== uid) await launcher.forget(uid);
+      if (clusters.byName(cluster)?.uid !== uid && spared.every(({ clusterUid }) => clusterUid !== uid))
+        await launcher.forget(uid);
   }
 
   /** After a failure, the machines stay unknown. The status then shows them, and the user can repeat the request. */

@@ -12,8 +12,8 @@ export async function storeTorrent(
   record: ClusterRecord,
   { metainfo, ...rest }: TorrentRow,
 ): Promise<TorrentRow> {
-  const { held, parts = [] } = metainfo === undefined ? {} : splitMetainfo(rest.infoHash, metainfo);
-  const row = { ...rest, ...held };
+  const { held: inRow, parts = [] } = metainfo === undefined ? {} : splitMetainfo(rest.infoHash, metainfo);
+  const row = { ...rest, ...inRow };
   for (let first = 0; first < parts.length; first += MAX_PARTS_PER_COMMIT) {
     const some = parts.slice(first, first + MAX_PARTS_PER_COMMIT);
     await clusters.transact(record, (state) => decidePutMetainfo(state, row, some));

@@ -4,7 +4,7 @@ import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Timer } from '@skep/host';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { minAvailableOf } from '../decisions/nodes/evictions.ts';
+import { minAvailableOf } from '../decisions/nodes/availability.ts';
 import type { Launcher } from '../ports/launcher.ts';
 
 interface Components {

@@ -19,6 +19,7 @@ import { decideRedeployNode, type RedeployNodeInput } from '../decisions/request
 import { decideStopForRestore } from '../decisions/requests/restore.ts';
 import { decideStartNode } from '../decisions/requests/stops.ts';
 import { isSameHolder, type LeaseHolder, machineActor } from '../decisions/state/actor.ts';
+import type { ClusterState, Refused } from '../decisions/state/decision.ts';
 import { currentMachine, type Decision } from '../decisions/state/decision.ts';
 import { ProblemError } from '../decisions/state/problem-error.ts';
 import { machineKey, type RedeploymentRow } from '../decisions/state/rows.ts';
@@ -115,14 +116,18 @@ export class Healing {
   redeployNode(
     record: ClusterRecord,
     slot: string,
-    oldDisks?: RedeployNodeInput['oldDisks'],
+    oldDisks: RedeployNodeInput['oldDisks'],
+    refusalOf: (state: ClusterState) => Refused | undefined,
   ): Promise<RedeploymentRow> {
     return this.#components.clusters.transact(record, (state, now) => {
       const generation = state.slots.get(slot)?.generation ?? 0;
-      return decideRedeployNode(
-        state,
-        { slot, oldDisks, ...this.#observed(record, { slot, generation }, now) },
-        now,
+      return (
+        refusalOf(state) ??
+        decideRedeployNode(
+          state,
+          { slot, oldDisks, ...this.#observed(record, { slot, generation }, now) },
+          now,
+        )
       );
     });
   }

@@ -1,4 +1,5 @@
 /** Deletes the packs of the versions that the rows have forgotten. decisions/retention.ts has the rule. */
+
 import { hasEnded, rulesOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clusters } from '../clusters/clusters.ts';

@@ -39,6 +39,7 @@ import { decideDelete, isEnded } from '../decisions/requests/deletion.ts';
 import { decideDone } from '../decisions/requests/faults.ts';
 import { type ClusterState, currentMachine, type Decision } from '../decisions/state/decision.ts';
 import { stopGraceOf, templateOf } from '../decisions/state/groups.ts';
+import { intentOf, restoreOf } from '../decisions/state/intent.ts';
 import { ProblemError } from '../decisions/state/problem-error.ts';
 import {
   type AboutRow,
@@ -260,7 +261,7 @@ export class Reconciler {
       await disks.settled(record.about.name);
       if (!record.effects.has(effectKey(effect))) return;
     }
-    const awaitsDisk = record.disks.get(effect.slot)?.restore !== undefined;
+    const awaitsDisk = restoreOf(record, effect.slot) !== undefined;
     if (
       awaitsDisk ||
       (launcher.abilities?.hasQuota && waitsForHealing(record, effect, clusters.all(), clusters.now()))
@@ -462,8 +463,8 @@ export class Reconciler {
       }
       for (const slot of record.slots.values()) {
         const machine = currentMachine(record, slot);
-        const unjoined = machine.name !== undefined && machine.tokenSha256 === undefined && !slot.held;
-        if (!unjoined) continue;
+        const unjoined = machine.name !== undefined && machine.tokenSha256 === undefined;
+        if (!unjoined || intentOf(record, slot).isVacant) continue;
         const joinTimeoutMs =
           this.#options.joinTimeoutMs + this.#options.downloadMs * downloadsOf(record, slot);
         if (clusters.now() - machine.sinceMs < joinTimeoutMs) continue;

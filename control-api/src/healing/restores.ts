@@ -1,6 +1,9 @@
 /** Gives nodes other disks. decisions/restore.ts has the steps. */
+
 import type { Disk, DiskPreparation, NewRestore, RestorePlan, RestoreSource } from '@skep/contract';
 import { defined, messageOf } from '@skep/contract/unknown-values';
+import type { Liveness } from '../agents/liveness.ts';
+import { judgedNodes } from '../agents/node-views.ts';
 import { allocate } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
@@ -27,6 +30,7 @@ export interface RestoresComponents {
   readonly disks: Disks;
   readonly launcher: Launcher;
   readonly healing: Healing;
+  readonly liveness: Liveness;
   readonly secrets: Secrets;
 }
 
@@ -75,14 +79,14 @@ export class Restores {
         ({ id, assignment, mayHaveData }) => id === disk && assignment && !mayHaveData,
       );
       const isEmpty = source === undefined || isUnused;
-      const isStopped = isEmpty && !request.start ? undefined : !request.start;
+      const stops = isEmpty && !request.start ? undefined : !request.start;
       bySlot.set(slot, {
         id: disk!,
         isEmpty,
         replaces,
         addresses: places.get(slot)!,
         isForced,
-        ...defined({ leavesZone, isStopped }),
+        ...defined({ leavesZone, isStopped: stops }),
       });
     }
     await clusters.transact(record, (state) => decideRestore(state, bySlot));
@@ -91,7 +95,7 @@ export class Restores {
   }
 
   async #plan(record: ClusterRecord, request: NewRestore, disks: readonly Disk[]): Promise<RestorePlan> {
-    const { launcher } = this.#components;
+    const { clusters, launcher, liveness } = this.#components;
     const { restorer, zones } = launcher;
     if (restorer === undefined) {
       const detail =
@@ -100,7 +104,8 @@ export class Restores {
     }
     const sources = await asRequest(() => restorer.sources(request.nodes.flatMap(({ from }) => from ?? [])));
     const zoneOf = (host: string | undefined) => (host === undefined ? undefined : launcher.zoneOf?.(host));
-    const plan = planRestore(record, { request, sources, disks, zones, zoneOf });
+    const judged = judgedNodes(record, liveness, clusters.now());
+    const plan = planRestore(record, { request, judged, sources, disks, zones, zoneOf });
     if ('refusal' in plan) throw new ProblemError(plan.refusal);
     return plan;
   }

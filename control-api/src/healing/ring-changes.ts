@@ -2,12 +2,14 @@
  * Drives slot removal and ring resizing by passing recent reports to the decisions in
  * decisions/healing/ring-change.ts.
  */
+
 import type { Clock, Timer } from '@skep/host';
 import type { Liveness } from '../agents/liveness.ts';
-import { maxReportGapMs } from '../agents/reachability.ts';
+import { reportsOf } from '../agents/node-views.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
-import { decideRingStep, isChanging, type RingReports } from '../decisions/healing/ring-change.ts';
+import { decideRingStep, hasRingWork, ringReportsIn } from '../decisions/healing/ring-change.ts';
+import type { Removal } from '../decisions/requests/nodes.ts';
 import { decideRemoveOnRequest } from '../decisions/requests/nodes.ts';
 import { ProblemError } from '../decisions/state/problem-error.ts';
 import type { SlotRow } from '../decisions/state/rows.ts';
@@ -47,22 +49,18 @@ export class RingChanges {
   }
 
   /** Rejects with ProblemError if the decision refuses. */
-  remove(record: ClusterRecord, name: string, isForced: boolean): Promise<SlotRow> {
-    return this.#components.clusters.transact(record, (state, now) =>
-      decideRemoveOnRequest(
-        state,
-        { name, isForced },
-        this.#reports(record, now),
-        this.#options.drainMs,
-        now,
-      ),
+  remove(record: ClusterRecord, removal: Removal): Promise<SlotRow> {
+    const { clusters, liveness } = this.#components;
+    const { drainMs } = this.#options;
+    return clusters.transact(record, (state, now) =>
+      decideRemoveOnRequest(state, removal, { reports: reportsOf(state, liveness, now), drainMs }, now),
     );
   }
 
   #tick(): void {
     this.#timer = this.#components.clock.setTimer(TICK_MS, () => this.#tick());
     for (const record of this.#components.clusters.all()) {
-      if (this.#busy.has(record) || !isChanging(record)) continue;
+      if (this.#busy.has(record) || !hasRingWork(record)) continue;
       this.#busy.add(record);
       this.#step(record)
         .catch((error) => {
@@ -74,17 +72,9 @@ export class RingChanges {
   }
 
   #step(record: ClusterRecord): Promise<undefined> {
-    return this.#components.clusters.transact(record, (state, now) =>
-      decideRingStep(state, this.#reports(record, now), this.#options.drainMs, now),
+    const { clusters, liveness } = this.#components;
+    return clusters.transact(record, (state, now) =>
+      decideRingStep(state, ringReportsIn(reportsOf(state, liveness, now)), this.#options.drainMs, now),
     );
-  }
-
-  /** Ignores members that have not reported recently. */
-  #reports(record: ClusterRecord, now: number): RingReports {
-    const oldestMs = now - maxReportGapMs(record, 'bootstrap');
-    return (member) => {
-      const latest = this.#components.liveness.of(record.uid, member);
-      return latest === undefined || latest.atMs < oldestMs ? undefined : latest.report.ring;
-    };
   }
 }

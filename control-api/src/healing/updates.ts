@@ -1,4 +1,4 @@
-/** Drives rolling updates and the changes of members: it passes the reports and the runner's facts to their decisions. */
+/** Drives the scheduler: it passes the reports and the runner's facts to its decisions, and does what they ask for. */
 
 import {
   type ClusterPlan,
@@ -14,7 +14,7 @@ import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
 import type { Liveness } from '../agents/liveness.ts';
-import { maxReportGapMs } from '../agents/reachability.ts';
+import { reportsOf } from '../agents/node-views.ts';
 import { allocateSlot } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
@@ -24,11 +24,9 @@ import type { Secrets } from '../clusters/secrets.ts';
 import { slotsOf } from '../decisions/nodes/differences.ts';
 import { type Applied, type ApplyRequest, decideApply } from '../decisions/requests/apply.ts';
 import { decideUpdateOutdated, decideUpdateSelected } from '../decisions/requests/updates.ts';
-import { decideReturn } from '../decisions/scheduler/member-recovery.ts';
-import { decideMemberStep, hasMemberWork } from '../decisions/scheduler/member-steps.ts';
-import { decideGrow } from '../decisions/scheduler/resize.ts';
-import type { Addition, StepInput } from '../decisions/scheduler/situation.ts';
-import { decideFailUpdate, decideUpdateStep } from '../decisions/scheduler/step.ts';
+import { decideAddition } from '../decisions/scheduler/additions.ts';
+import type { Addition, Next, StepInput } from '../decisions/scheduler/situation.ts';
+import { decideFailUpdate, decideStep, hasSchedulerWork } from '../decisions/scheduler/step.ts';
 import { answerOf, type ClusterState, put } from '../decisions/state/decision.ts';
 import { targetGroups } from '../decisions/state/groups.ts';
 import { ProblemError } from '../decisions/state/problem-error.ts';
@@ -161,7 +159,7 @@ export class Updates {
   }
 
   async #advance(record: ClusterRecord): Promise<void> {
-    const { clusters } = this.#components;
+    const { clusters, disks } = this.#components;
     // A store of secrets can be slow, and must not delay an update. The next comparison repeats one that has failed.
     if (clusters.now() - (this.#comparedAtMs.get(record) ?? -Infinity) >= REFRESH_MS)
       this.#compareSecrets(record).catch(() => undefined);
@@ -169,39 +167,29 @@ export class Updates {
     if (ageMs >= (isUpdating(record.update) ? REFRESH_IN_UPDATE_MS : REFRESH_MS))
       await this.#refreshRevision(record);
     if (this.#components.launcher.resolveImage) await adoptImages(this.#components, record);
-    await this.#changeMembers(record);
-    for (let steps = 0; steps < MAX_STEPS_PER_TICK; steps++) {
-      const { update } = record;
-      if (update === undefined || !isUpdating(update) || this.#timer === undefined) return;
-      if (update.failure) return this.#fail(record, update);
-      const next = await clusters.transact(record, (state, now) =>
-        decideUpdateStep(state, this.#input(record, now), now),
-      );
+    if (isUpdating(record.update) && record.update!.failure) await this.#fail(record, record.update!);
+    for (let steps = 0; steps < MAX_STEPS_PER_TICK && this.#timer !== undefined; steps++) {
+      if (!hasSchedulerWork(record, disks.unlistedSlots(record.about.name), clusters.now())) return;
+      const next = await this.#step(record);
       if (next === undefined) return;
-      if (next !== 'again') await this.#grow(record, update, next);
+      if (typeof next === 'string') continue;
+      if ('takeBack' in next) await disks.takeBackNode(record.about.name, next.takeBack);
+      else await this.#add(record, next);
     }
   }
 
-  async #changeMembers(record: ClusterRecord): Promise<void> {
+  async #step(record: ClusterRecord): Promise<Next> {
     const { clusters, disks } = this.#components;
-    for (let steps = 0; steps < MAX_STEPS_PER_TICK; steps++) {
-      if (this.#timer === undefined || !hasMemberWork(record, clusters.now())) return;
-      const decide = (slotsWithDisks?: string[]) =>
-        clusters.transact(record, (state, now) =>
-          decideMemberStep(state, { ...this.#input(record, now), slotsWithDisks }, now),
-        );
-      let next = await decide();
-      if (next === 'list-disks') {
-        const withData = currentDisks(await disks.list(record.about.name)).filter(
-          ({ mayHaveData }) => mayHaveData,
-        );
-        next = await decide(withData.map(({ slot }) => slot));
-      }
-      if (next === undefined) return;
-      if (typeof next === 'string') continue;
-      const addresses = await allocateSlot(this.#components, record, next);
-      await clusters.transact(record, (state, now) => decideReturn(state, next, addresses, now));
-    }
+    const decide = (slotsWithDisks?: string[]) =>
+      clusters.transact(record, (state, now) =>
+        decideStep(state, { ...this.#input(record, now), slotsWithDisks }, now),
+      );
+    const next = await decide();
+    if (next !== 'list-disks') return next;
+    const withData = currentDisks(await disks.list(record.about.name)).filter(
+      ({ mayHaveData }) => mayHaveData,
+    );
+    return decide(slotsOf(withData));
   }
 
   /** Stores the launcher's revision, so that views, decisions and the deploy function all read the same one. */
@@ -227,20 +215,12 @@ export class Updates {
   }
 
   #input(record: ClusterRecord, now: number): StepInput {
-    const { launcher, liveness, healing } = this.#components;
+    const { disks, launcher, liveness, healing } = this.#components;
     const { minReadyMs = MIN_READY_MS, startMs = DEADLINE_MS } = launcher.abilities ?? {};
-    const reports: StepInput['reports'] = {
-      sinceMs: liveness.startedMs,
-      of(machine) {
-        const latest = liveness.of(record.uid, machine);
-        const maxGapMs =
-          maxReportGapMs(record, record.slots.get(machine.slot)!.role) + liveness.delayOf(record, machine);
-        return latest && { ...latest, isOverdue: now - latest.atMs > maxGapMs };
-      },
-    };
     const { drainMs } = this.#options;
     return {
-      reports,
+      reports: reportsOf(record, liveness, now),
+      unlisted: disks.unlistedSlots(record.about.name),
       abilities: launcher.abilities,
       minReadyMs,
       deadlineMs: startMs,
@@ -249,13 +229,15 @@ export class Updates {
     };
   }
 
-  async #grow(record: ClusterRecord, { id }: UpdateRow, addition: Addition): Promise<void> {
+  async #add(record: ClusterRecord, addition: Addition): Promise<void> {
     const { clusters } = this.#components;
+    const id = addition.asMember ? undefined : record.update!.id;
     try {
       const addresses = await allocateSlot(this.#components, record, addition);
-      await clusters.transact(record, (state, now) => decideGrow(state, addition, addresses, now));
+      await clusters.transact(record, (state, now) => decideAddition(state, addition, addresses, now));
     } catch (error) {
-      if (!(error instanceof ProblemError) || error.refusal.code === 'disks-unavailable') throw error;
+      const isFinal = error instanceof ProblemError && error.refusal.code !== 'disks-unavailable';
+      if (!isFinal || id === undefined) throw error;
       await clusters.transact(record, (state, now) =>
         decideFailUpdate(state, { id, message: error.message }, now),
       );

@@ -1,4 +1,5 @@
 /** The handlers that take a spec, and create or change its cluster. */
+
 import {
   architectureRefusal,
   buildsRefusal,
@@ -85,11 +86,16 @@ export function createSpecHandlers(
   }
 
   /** Lists the disks only for a spec with programs, because that may be a call to AWS. The clusters of runs ignore all disks. */
-  async function planDisks(spec: ClusterSpec, add: readonly string[], query: DiskQuery, isDryRun = false) {
+  async function planDisks(
+    spec: ClusterSpec,
+    { add, join }: ClusterPlan,
+    query: DiskQuery,
+    isDryRun = false,
+  ) {
     const all = rulesOf(query).hasDisks && hasPrograms(spec) ? currentDisks(await disks.list()) : [];
     const own = all.filter(({ cluster }) => cluster === spec.name);
     const accepts = (parameter: Consent) => isDryRun || query[parameter] === 'true';
-    const diskPlan = disks.plan(all, { spec, add, project: query.project }, accepts);
+    const diskPlan = disks.plan(all, { spec, add, joining: join, project: query.project }, accepts);
     const hasUnknown = own.some(({ state }) => state === 'unknown-machine');
     return { all, own, diskPlan, hasUnknown };
   }
@@ -105,7 +111,7 @@ export function createSpecHandlers(
         `There are disks of a cluster ${spec.name}, which this run would delete. Choose another name.`,
       );
     const plan = planCreation(spec, query);
-    const { all, own, diskPlan, hasUnknown } = await planDisks(spec, plan.add, query);
+    const { all, own, diskPlan, hasUnknown } = await planDisks(spec, plan, query);
     const cluster = {
       spec,
       owner,
@@ -152,7 +158,7 @@ export function createSpecHandlers(
       if (clusters.byName(name) === undefined && !query.ifVersion) {
         if (isDryRun) {
           const plan = planCreation(spec, query);
-          const { diskPlan } = await planDisks(spec, plan.add, query, isDryRun);
+          const { diskPlan } = await planDisks(spec, plan, query, isDryRun);
           return withSecrets(spec, async () => ({ plan: withDiskPlan(plan, diskPlan) }));
         }
         try {
@@ -177,7 +183,7 @@ export function createSpecHandlers(
         ifVersion,
         isDryRun,
       };
-      const checkDisks = ({ add }: ClusterPlan) => planDisks(spec, add, query, isDryRun);
+      const checkDisks = (plan: ClusterPlan) => planDisks(spec, plan, query, isDryRun);
       const { plan, update, checked } = await updates.apply(record, request, checkDisks);
       if (checked.hasUnknown && !isDryRun) disks.takeBack(name);
       return {

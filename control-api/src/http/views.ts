@@ -21,6 +21,7 @@ import { slotsWithOlderAgents } from '../decisions/agents/agent-versions.ts';
 import { resultsOf } from '../decisions/agents/self-tests.ts';
 import { isHeld } from '../decisions/healing/lease.ts';
 import { missingSlots } from '../decisions/nodes/differences.ts';
+import { olderStoreOf } from '../decisions/nodes/later-records.ts';
 import { membersViews } from '../decisions/nodes/membership.ts';
 import { updateView } from '../decisions/scheduler/update-row.ts';
 import { formatActor } from '../decisions/state/actor.ts';
@@ -99,7 +100,14 @@ export function clusterView(
     state: stage,
     spec: declaredSpec(spec),
     specVersion,
-    ...defined({ owner, run, shaping, pullsImages, members: membersViews(state) }),
+    ...defined({
+      owner,
+      run,
+      shaping,
+      pullsImages,
+      members: membersViews(state),
+      olderStore: olderStoreOf(state.about),
+    }),
     orphanMs,
     createdAtMs,
     lease: leaseView(state.lease, now),

@@ -8,14 +8,15 @@
  * 3. Write the new rows, which depend only on the copy. They give each slot a new machine.
  * 4. Raise the format in the name row.
  */
+
 import { type Address, BASE_FORMAT, type Fields, tableKeys, UnreadableData } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import { countOf } from '@skep/contract/words';
 import type { Clock } from '@skep/host';
 import { ClusterRecord } from '../clusters/cluster-record.ts';
 import { listNameRows, readNameRow } from '../clusters/stored-rows.ts';
-import { replace } from '../decisions/healing/redeployment.ts';
-import { currentMachine } from '../decisions/state/decision.ts';
+import { replaceOnRequest } from '../decisions/healing/redeployment.ts';
+import { wantsMachine } from '../decisions/state/intent.ts';
 import type { Launcher } from '../ports/launcher.ts';
 import { commitLimits, type Json, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import type { AdoptDisks } from './format-1/old-disks.ts';
@@ -103,21 +104,17 @@ function convert(uid: string, newRows: () => ReadonlyMap<string, Fields>, now: n
   try {
     const rows = new Map<string, unknown>(newRows());
     record.load([...rows].map(([id, value]) => ({ key: prefix + id, version: 1, value: value as Json })));
-    const { term } = record.lease;
     const request = {
-      by: { kind: 'operator' },
-      cause: 'operator',
       reason: 'Skep was upgraded',
-      term,
-      reportedTerm: term,
+      reportedTerm: record.lease.term,
       heard: false,
       drainMs: 0,
       // The runner no longer lists the machine, but a launcher has no other proof of its end.
       isForced: true,
     } as const;
     const slots = record.about.state === 'active' ? [...record.slots.values()] : [];
-    for (const slot of slots.filter(({ held, leaving }) => !held && !leaving)) {
-      for (const change of replace(record, slot, currentMachine(record, slot), request, now).changes) {
+    for (const slot of slots.filter(wantsMachine)) {
+      for (const change of replaceOnRequest(record, slot, request, now).changes) {
         const { key, put } = record.writeOf(change);
         if (put === undefined) rows.delete(key.slice(prefix.length));
         else rows.set(key.slice(prefix.length), put);

@@ -6,7 +6,7 @@ import { Action } from '../shell/dialog.tsx';
 import { askFault, faultActions, reachesPrograms, refusalOf } from './faults.tsx';
 import { showReputation } from './inspect.tsx';
 import { showLog } from './log.tsx';
-import { redeployNode, removeNode, startNode, stopNode } from './operations.tsx';
+import { redeployNode, removeNode, restartNode, startNode, stopNode } from './operations.tsx';
 import type { Player } from './player.ts';
 
 export function NodeActions({ player, node: { slot, generation } }: { player: Player; node: NodeMoment }) {
@@ -35,6 +35,9 @@ export function NodeActions({ player, node: { slot, generation } }: { player: Pl
       )}
       {isStoppable && isDown && player.may('startNode') && (
         <Action onClick={() => startNode(player, slot)}>Start</Action>
+      )}
+      {isStoppable && !isDown && player.may('restartNodes') && (
+        <Action onClick={() => restartNode(player, current)}>Restart in turn</Action>
       )}
       {player.may('redeployNode') && <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>}
       {player.may('removeNode') && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}

@@ -1,6 +1,6 @@
 /** The actions that change a cluster's size, and that create and delete clusters. */
 
-import type { NewNode } from '@skep/contract';
+import type { NewNode, NodeView } from '@skep/contract';
 import { describeDisks } from '@skep/contract/cluster/disk-names';
 import { OTHERS } from '@skep/contract/cluster/layout';
 import type { ComponentChildren } from 'preact';
@@ -62,9 +62,13 @@ export const removeNode = (player: Player, slot: string) =>
         It stops, and nothing replaces it. Data that only this node has is lost to the cluster, but the disk
         of a program stays.
       </p>
-      <Warnings player={player} slot={slot} />
+      <Warnings player={player} slot={slot} override="Remove it anyway (--max-unavailable)" />
     </>,
-    () => api.removeNode({ params: { cluster: player.recording.name, slot } }),
+    ({ text }) =>
+      api.removeNode({
+        params: { cluster: player.recording.name, slot },
+        query: { maxUnavailable: text('override') ? '100%' : undefined },
+      }),
   );
 
 export const stopNode = (player: Player, slot: string) =>
@@ -83,6 +87,26 @@ export const startNode = ({ recording }: Player, slot: string) =>
     await api.startNode({ params: { cluster: recording.name, slot } });
     return `${slot} is starting.`;
   });
+
+export const restartNode = (player: Player, { slot, group }: NodeView) =>
+  confirmThen(
+    player,
+    { title: `Restart ${slot}?`, confirm: 'Restart' },
+    <>
+      <p>
+        Each program stops gracefully when its group can spare it, and starts again on its machine. The leader
+        goes last.
+      </p>
+      <Choice
+        label="Programs"
+        name="nodes"
+        options={{ [slot]: `Only ${slot}`, [group]: `All of ${group}` }}
+      />
+      <Warnings player={player} slot={slot} />
+    </>,
+    ({ text }) =>
+      api.restartNodes({ params: { cluster: player.recording.name }, body: { nodes: text('nodes') } }),
+  );
 
 /** Does the same as `skep nodes redeploy`, with or without `--force`. */
 export function redeployNode(player: Player, slot: string): void {

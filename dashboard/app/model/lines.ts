@@ -113,6 +113,8 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return ['new', `${slot} has joined its group.`];
     case 'member-left':
       return ['gone', `${slot} has left its group.`];
+    case 'store-outdated':
+      return ['doubt', data.message];
     case 'member-change-failed':
       return ['dead', `${slot} could not join or leave. ${data.message}`];
     case 'lease-granted':

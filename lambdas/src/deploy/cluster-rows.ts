@@ -18,7 +18,15 @@ export async function readOwner(store: Store, uid: string): Promise<Owner | unde
 export async function readRunningCluster(store: Store, uid: string): Promise<RunningCluster> {
   // The machines come last, so that each slot's machine is among them.
   return runningCluster(
-    await readTables(store, uid, ['about', 'earlierSpecs', 'removedSlots', 'disks', 'slots', 'machines']),
+    await readTables(store, uid, [
+      'about',
+      'earlierSpecs',
+      'removedSlots',
+      'disks',
+      'memberships',
+      'slots',
+      'machines',
+    ]),
   );
 }
 

@@ -55,6 +55,8 @@ export class SavedMembership {
     const { host, config } = this.#context;
     await this.#read;
     const before = this.status!.record;
+    // The control API may have an older copy of its store. It takes the later record from the next report.
+    if (before?.members && membership.members && before.version > membership.version) return;
     const { isFounding, ...rest } = membership;
     const record = isFounding && (before === undefined || before.isFounding) ? membership : rest;
     const text = `${JSON.stringify(record)}\n`;

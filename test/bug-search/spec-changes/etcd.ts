@@ -2,7 +2,7 @@
  * A model of etcd, which the machines play for the command `etcd`. A new member is a learner until it first starts. A removed member
  * exits, and its data can never run again.
  */
-import type { MemberRun } from '@skep/contract';
+import type { MemberRun, RunProgram } from '@skep/contract';
 import type { ModelDisk, Outcome } from './machine-members.ts';
 
 /** The part of a machine that this model needs. */
@@ -10,6 +10,7 @@ interface Machine {
   readonly slot: string;
   readonly disk: ModelDisk | undefined;
   readonly isRunning: boolean;
+  readonly started: Pick<RunProgram, 'ready'> | undefined;
   readonly members: { readonly variables: Readonly<Record<string, string>> };
 }
 
@@ -56,6 +57,8 @@ export class Etcd {
   troubleOf: (run: MemberRun) => Trouble | undefined = () => undefined;
   /** The slots whose programs crash at their start. */
   broken: readonly string[] = [];
+  /** The `ready` commands that fail although the program works. */
+  brokenChecks: readonly unknown[] = [];
   leader: string | undefined;
   hasBeenReady = false;
   readonly #clusters: EtcdCluster[] = [];
@@ -70,6 +73,11 @@ export class Etcd {
   get names(): string[] {
     const founded = this.#clusters.find(({ hasHadQuorum }) => hasHadQuorum);
     return [...(founded?.members.keys() ?? [])].sort();
+  }
+
+  /** The disk with the data of a member. */
+  diskOf(name: string): ModelDisk | undefined {
+    return this.#clusters.find(({ hasHadQuorum }) => hasHadQuorum)?.members.get(name)?.disk;
   }
 
   hasData(disk: ModelDisk): boolean {
@@ -138,7 +146,7 @@ export class Etcd {
     const founded = this.#clusters.filter(({ hasHadQuorum }) => hasHadQuorum);
     if (founded.length > 1)
       this.violations.push(`two clusters are founded: ${founded.map(({ id }) => id).join(', and ')}`);
-    return undefined;
+    return this.brokenChecks.includes(machine.started?.ready?.command) ? 'not found' : undefined;
   }
 
   run(machine: Machine, run: MemberRun): Outcome {

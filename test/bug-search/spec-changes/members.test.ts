@@ -96,6 +96,17 @@ it('founds a group before it removes one of the founders', async () => {
   expect(lab.etcd.names).toEqual(['db-1', 'db-3']);
 });
 
+it('lets a node found its group, even if it was stopped before its first start', async () => {
+  const lab = await Lab.open();
+  onTestFinished(() => lab.close());
+  await lab.api.applySpec({ params, body: etcdSpec({ count: 1 }) });
+  await lab.api.stopNode(node('db-1'));
+  await lab.pass(5);
+  await lab.api.startNode(node('db-1'));
+  await lab.pass(5);
+  expect(lab.etcd.names).toEqual(['db-1']);
+});
+
 it('takes out a new member that never becomes ready', async () => {
   const { etcd, apply, health, members } = await start({ count: 3 });
   etcd.broken = ['db-4'];

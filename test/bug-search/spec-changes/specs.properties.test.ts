@@ -10,12 +10,13 @@ import {
   runsProgram,
 } from '@skep/contract';
 import type { Launcher } from '@skep/control-api';
-import { inPhase, recordsOf, type Tables, withRecords } from '@skep/control-api/decisions';
+import { inPhase, recordsOf, withRecords } from '@skep/control-api/decisions';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { sized } from '../soak/size.ts';
 import { ignoreRefusal, Lab, params } from './lab.ts';
 import { badCommands, type Machine } from './machine.ts';
+import { type Bug, plant } from './planted-bugs.ts';
 
 const rarely = <T>(rare: T, ...usual: T[]) =>
   fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...usual) }, { weight: 1, arbitrary: fc.constant(rare) });
@@ -361,23 +362,6 @@ class Operator {
       );
     }
   }
-}
-
-/** Changes the rows of a commit. The control API keeps the same objects, so it acts on the changed rows. */
-type Bug = (rows: Partial<Tables>, about: Tables['about']) => void;
-
-function plant({ world: { store } }: Lab, bug: Bug): void {
-  const commit = store.commit.bind(store);
-  let about: Tables['about'] | undefined;
-  store.commit = (writes, events) => {
-    const rows = Object.fromEntries(
-      writes.flatMap((write) => ('put' in write ? [[write.key.split('/')[2], write.put]] : [])),
-    );
-    about = rows.about ?? about;
-    // The entry of the audit record comes before the cluster's first rows.
-    if (about) bug(rows, about);
-    return commit(writes, events);
-  };
 }
 
 const followsItsSpec = (bug?: Bug) =>

@@ -171,9 +171,20 @@ class Cluster:
         """
         return cast(models.Node, self._request("POST", "/nodes", {"group": group}))
 
-    def remove_node(self, slot: str) -> None:
-        """Stops a node gracefully in the background, then removes its slot. A member first leaves its group."""
-        self._request("DELETE", _node_path(slot))
+    def remove_node(self, slot: str, *, max_unavailable: int | str | None = None) -> None:
+        """Stops a node gracefully in the background, then removes its slot. A member first leaves its group.
+
+        It fails if too many programs would be down. `max_unavailable` replaces the limit of their group.
+        """
+        self._request("DELETE", _node_path(slot), maxUnavailable=max_unavailable)
+
+    def restart_nodes(
+        self, nodes: Selector, *, max_unavailable: int | str | None = None, timeout: float | None = None
+    ) -> None:
+        """Restarts programs in turn on their machines, with the leader last. Returns when all are healthy."""
+        limit = {} if max_unavailable is None else {"maxUnavailable": max_unavailable}
+        update: models.Update = self._request("POST", "/restart", {"nodes": nodes, **limit})
+        self._wait_for_update(update["id"], timeout)
 
     def stop_node(self, slot: str) -> models.Node:
         """Stops a program gracefully, until `start_node`. Returns when it is down. Its machine keeps running."""

@@ -98,6 +98,18 @@ class BuiltImage(TypedDict):
     """
 
 
+class ClusterOlderStore(TypedDict):
+    """
+    Set if a disk has shown that the store is an older copy, until the next request that applies a spec.
+    """
+
+    message: str
+    awaitsSpec: bool
+    """
+    Whether Skep changes no node until a request applies a spec.
+    """
+
+
 class ClusterFileGroupsReady(TypedDict):
     """
     When the program counts as ready. By default, when it has run for one second or exited with 0.
@@ -2810,6 +2822,10 @@ class ClusterPlan(TypedDict):
     The fields in which the spec differs from the stored one.
     """
     add: list[SlotName]
+    join: NotRequired[list[SlotName]]
+    """
+    The nodes of `add` that pass `join`, each with an empty disk.
+    """
     adopt: list[SlotName]
     """
     Nodes that were added by hand, and that the spec counts from now on.
@@ -3296,6 +3312,10 @@ class Cluster(TypedDict):
     members: NotRequired[dict[str, Members]]
     """
     For each group with `members`.
+    """
+    olderStore: NotRequired[ClusterOlderStore]
+    """
+    Set if a disk has shown that the store is an older copy, until the next request that applies a spec.
     """
     olderAgents: NotRequired[list[SlotName]]
     """

@@ -4,6 +4,7 @@ import type { Perform } from '../../basics/context.ts';
 import { type AddNodeFlags, addNode } from '../../operations/cluster/add-node.ts';
 import { type RemoveNodeFlags, removeNode } from '../../operations/cluster/remove-node.ts';
 import { clusterCommand } from '../../operations/daemon/connect.ts';
+import { maxUnavailableOption, OVERRIDES_LIMIT } from './max-unavailable.ts';
 import { type StopFlags, startNodes, stopNodes } from './nodes-stop.ts';
 
 export function addNodeCommand(perform: Perform): Command {
@@ -54,8 +55,9 @@ export function removeNodeCommand(perform: Perform): Command {
     .argument('<node>', 'node name, such as bootstrap-4')
     .option(
       '--force',
-      'skip the commands of `members`, and do not wait for proof that a silent machine has ended',
+      'ignore maxUnavailable, skip the commands of `members`, and do not wait for proof that a silent machine has ended',
     )
+    .addOption(maxUnavailableOption(OVERRIDES_LIMIT))
     .action((slot: string, flags: RemoveNodeFlags) =>
       perform(flags, (context) => removeNode(context, slot, flags)),
     );

@@ -2,6 +2,7 @@ import { addNodeCommand, removeNodeCommand, startNodeCommand, stopNodeCommand } 
 import { redeployCommand } from './redeploy.ts';
 import { redeploymentsCommand } from './redeployments.ts';
 import { reputationCommand } from './reputation.ts';
+import { restartCommand } from './restart.ts';
 import { moveCommand, restoreCommand } from './restore.ts';
 import { testCommand } from './test.ts';
 
@@ -9,6 +10,7 @@ import { testCommand } from './test.ts';
 export const nodesSubcommands = [
   stopNodeCommand,
   startNodeCommand,
+  restartCommand,
   addNodeCommand,
   removeNodeCommand,
   redeployCommand,

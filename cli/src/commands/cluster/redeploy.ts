@@ -1,5 +1,5 @@
 /** `skep nodes redeploy` starts and follows a rolling update. */
-import { MaxUnavailable, type NewUpdate, NodeSelector, prefixOf } from '@skep/contract';
+import { type NewUpdate, NodeSelector, prefixOf } from '@skep/contract';
 import { shortList } from '@skep/contract/words';
 import { type Command, Option } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -13,14 +13,15 @@ import {
   reportUpdate,
   type UpdateTarget,
 } from '../../operations/cluster/update.ts';
-import { warnOfOutage } from '../../operations/cluster/warnings.ts';
+import { refuseOutage, warnOfOutage } from '../../operations/cluster/warnings.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 import { parseInFileForm } from './file-form.ts';
+import { maxUnavailableOption } from './max-unavailable.ts';
 import { awaitingElection, selectNodes } from './selection.ts';
 
 interface RedeployFlags extends ClusterFlags {
   readonly outdated?: true;
-  readonly maxUnavailable?: string;
+  readonly maxUnavailable?: number | string;
   readonly force?: true;
   readonly emptyDisk?: true;
   readonly yes?: true;
@@ -40,7 +41,9 @@ export function redeployCommand(perform: Perform): Command {
     .description('Replace machines in a rolling update, and wait until the new ones are healthy')
     .argument('[nodes]', 'all, a slot such as bootstrap-2, a role, a group, leader, seeder or leech')
     .option('--outdated', 'replace the machines that have an old revision')
-    .option('--max-unavailable <count>', 'number or share of peers, and of each program, to replace at once')
+    .addOption(
+      maxUnavailableOption('number or share of peers, and of each program, that may be down at once'),
+    )
     .addOption(
       new Option(
         '--force',
@@ -50,8 +53,8 @@ export function redeployCommand(perform: Perform): Command {
     .addOption(
       new Option(
         '--empty-disk',
-        'like --force, but also delete the disks of these programs, with their data (in a group with `members`, each leaves and joins again, unless you add --force)',
-      ).conflicts(['outdated', 'maxUnavailable']),
+        'delete the disks of these programs, with their data, and replace them at once if their group can spare them (with `members`, each leaves and joins again, unless you add --force)',
+      ).conflicts('outdated'),
     )
     .option('-y, --yes', 'do not ask before --empty-disk deletes data')
     .action((text: string | undefined, flags: RedeployFlags) =>
@@ -65,20 +68,22 @@ async function redeploy(context: Context, text: string | undefined, flags: Redep
   if (flags.yes && !flags.emptyDisk)
     throw usageError('Only --empty-disk asks for confirmation. Remove --yes.');
   const nodes = text === undefined ? undefined : parseInFileForm(NodeSelector, text, 'selector');
-  const maxUnavailable =
-    flags.maxUnavailable === undefined
-      ? undefined
-      : parseInFileForm(MaxUnavailable, flags.maxUnavailable, 'value of --max-unavailable');
+  const { maxUnavailable } = flags;
   const target = await connectToCluster(context, flags);
   if (!flags.force && !flags.emptyDisk) return rollOut(context, target, { nodes, maxUnavailable }, flags);
   if (nodes === 'all') throw usageError('This would stop the whole cluster at once. Name the nodes.');
   const { slots } = await selectNodes(context, target, nodes!);
+  const isAtOnce = flags.force || !(await haveOtherMembers(target, slots));
+  if (flags.force) await warnOfOutage(context, target, slots);
+  else if (isAtOnce) await refuseOutage(target, slots, maxUnavailable);
   if (flags.emptyDisk) await confirmEmptying(context, target, slots, flags);
-  if (flags.force) return replaceAtOnce(context, target, slots, flags);
-  const { members = {} } = await target.api.getCluster({ params: { cluster: target.cluster } });
-  const hasOtherMembers = (slot: string) => members[prefixOf(slot)]?.names.some((name) => name !== slot);
-  if (!slots.some(hasOtherMembers)) return replaceAtOnce(context, target, slots, flags);
-  return rollOut(context, target, { nodes: slots, emptyDisk: true }, flags);
+  if (isAtOnce) return replaceAtOnce(context, target, slots, flags);
+  return rollOut(context, target, { nodes: slots, maxUnavailable, emptyDisk: true }, flags);
+}
+
+async function haveOtherMembers({ api, cluster }: UpdateTarget, slots: readonly string[]): Promise<boolean> {
+  const { members = {} } = await api.getCluster({ params: { cluster } });
+  return slots.some((slot) => members[prefixOf(slot)]?.names.some((name) => name !== slot));
 }
 
 async function rollOut(
@@ -111,14 +116,15 @@ async function replaceAtOnce(
   context: Context,
   target: UpdateTarget,
   slots: readonly string[],
-  { emptyDisk, force }: RedeployFlags,
+  { emptyDisk, force, maxUnavailable }: RedeployFlags,
 ): Promise<void> {
   const { api, cluster } = target;
   const query = {
     emptyDisk: emptyDisk ? 'true' : 'false',
     ...(emptyDisk && force && { force: 'true' as const }),
+    // The control API has judged several nodes together, and would now judge each one alone.
+    maxUnavailable: slots.length > 1 ? '100%' : maxUnavailable?.toString(),
   } as const;
-  await warnOfOutage(context, target, slots);
   const views = await Promise.all(
     slots.map((slot) => api.redeployNode({ params: { cluster, slot }, query })),
   );

@@ -19,6 +19,7 @@ import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { awaitStart } from '../../operations/cluster/await-node.ts';
 import { type ClusterFlags, clusterCommand } from '../../operations/daemon/connect.ts';
 import { findCluster } from '../../operations/daemon/find-cluster.ts';
+import { maxUnavailableOption, OVERRIDES_LIMIT } from './max-unavailable.ts';
 import { namesOf, nodeOf } from './nodes-stop.ts';
 
 interface RestoreFlags extends ClusterFlags {
@@ -28,6 +29,7 @@ interface RestoreFlags extends ClusterFlags {
   readonly zone?: string;
   readonly emptyDisk?: true;
   readonly force?: true;
+  readonly maxUnavailable?: number | string;
   readonly start?: true;
   readonly dryRun?: true;
   readonly yes?: true;
@@ -72,7 +74,11 @@ function withRestoreOptions(command: Command, perform: Perform): Command {
         .argParser(parseTime)
         .conflicts('backup'),
     )
-    .option('--force', 'go on if the runner cannot confirm the end of an old machine')
+    .option(
+      '--force',
+      'ignore maxUnavailable, and go on if the runner cannot confirm the end of an old machine',
+    )
+    .addOption(maxUnavailableOption(OVERRIDES_LIMIT))
     .option('--start', 'start the programs at once, although they have forgotten what they have signed since')
     .option('--dry-run', 'only check, and show the plan')
     .option('-y, --yes', 'do not ask for confirmation')
@@ -114,7 +120,7 @@ async function restore(
   }));
   const request = {
     params: { cluster: cluster.name },
-    body: defined({ nodes, force: flags.force, start: flags.start }),
+    body: defined({ nodes, force: flags.force, maxUnavailable: flags.maxUnavailable, start: flags.start }),
     timeoutMs: REQUEST_MS,
   };
 

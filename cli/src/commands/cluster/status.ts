@@ -31,6 +31,7 @@ import {
   describeMetrics,
   describeNewerAmi,
   describeOlderAgents,
+  describeOlderStore,
   describeOutdated,
   describeTroubles,
   describeUnknownMachines,
@@ -97,6 +98,7 @@ export function statusCommand(perform: Perform): Command {
         const lines = clusters.flatMap((cluster, index) => [
           ...describeCluster(cluster, healing[index]!),
           ...describeAccess(cluster).map((line) => `  public  ${line}`),
+          ...describeOlderStore(cluster).map((line) => `  store   ${line}`),
           ...describeAbsent(cluster, flags).map((line) => `  absent  ${line}`),
           ...describeMembers(cluster).map((line) => `  members ${line}`),
           ...[describeOutdated(cluster, flags) ?? []].flat().map((line) => `  update  ${line}`),
@@ -126,7 +128,7 @@ function warnIfDiskIsFull({ env, output }: Context): void {
 }
 
 /** A cluster is well if every node serves, has finished or is stopped on request, and nothing needs an operator. */
-function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: ClusterView) {
+function verdictOn({ name, state, nodes, missing = [], lease, spec, update, olderStore }: ClusterView) {
   if (state === 'deleting') return { isWell: false, text: `Cluster ${name} is being deleted.` };
   const say = (slots: readonly string[], word: string) =>
     slots.length === 0 ? [] : [`${shortList(slots)} ${slots.length === 1 ? 'is' : 'are'} ${word}`];
@@ -143,6 +145,7 @@ function verdictOn({ name, state, nodes, missing = [], lease, spec, update }: Cl
   const problems = [
     ...withOutlook('trouble'),
     ...say(slotsOf(nodes.filter(({ program }) => isNearlyFull(program?.disk))), 'nearly out of disk space'),
+    ...(olderStore?.awaitsSpec ? ['its store has gone back in time'] : []),
     ...(update?.state === 'failed' ? ['the latest update has failed'] : []),
     ...(clusterKindOf(spec).electsLeader && !lease.held ? ['it has no leader'] : []),
   ];

@@ -1,22 +1,32 @@
-/** `skep update` shows and cancels a rolling update. */
-import { ApiError, describeKills, describeProgress, isUpdating, type UpdateView } from '@skep/contract';
+/** `skep update` shows and cancels a rolling update, and the open work on single nodes. */
+import {
+  ApiError,
+  describeKills,
+  describeProgress,
+  isUpdating,
+  type Operation,
+  type UpdateView,
+} from '@skep/contract';
 import { failureLinesOf, quoteFailure } from '@skep/contract/cluster/update-log';
 import { countOf, shortList } from '@skep/contract/words';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
 import { notFoundError } from '../../basics/failure.ts';
 import { printable } from '../../basics/terminal/format.ts';
+import { advisedCommand } from '../../operations/cluster/advised-command.ts';
 import { failUpdate, followUpdate, reportUpdate } from '../../operations/cluster/update.ts';
 import { type ClusterFlags, clusterCommand, connectToCluster } from '../../operations/daemon/connect.ts';
 
-const NO_UPDATE_HELP = '\nExits with 3 if the cluster has had no rolling update.';
+const NO_UPDATE_HELP = '\nExits with 3 if the cluster has had no rolling update, and has no open operation.';
 
 export function updateCommand(perform: Perform): Command {
   const status = clusterCommand('status', NO_UPDATE_HELP)
-    .description('Show the progress or the result of the latest rolling update')
+    .description('Show the latest rolling update, and the open joins, removals and restores')
     .action((flags: ClusterFlags) => perform(flags, (context) => showStatus(context, flags)));
   const cancel = clusterCommand('cancel', NO_UPDATE_HELP)
-    .description('Cancel the rolling update, and wait for its open replacements')
+    .description(
+      'Cancel the open joins and removals and the rolling update, and wait for its open replacements',
+    )
     .action((flags: ClusterFlags) => perform(flags, (context) => cancelUpdate(context, flags)));
   return new Command('update')
     .addHelpText('after', '\nTo start an update, use `skep up` or `skep nodes redeploy`.')
@@ -26,34 +36,70 @@ export function updateCommand(perform: Perform): Command {
 
 async function showStatus(context: Context, flags: ClusterFlags): Promise<void> {
   const { api, cluster } = await connectToCluster(context, flags);
-  const update = await api.getUpdate({ params: { cluster } }).catch(explainNoUpdate(cluster));
-  context.output.result(update);
-  for (const line of describeUpdate(update)) context.output.line(printable(line));
+  const request = { params: { cluster } };
+  const operations = (await api.listOperations(request).catch(unlessMissing)) ?? [];
+  const update = await api.getUpdate(request).catch(unlessMissing);
+  if (update === undefined && operations.length === 0) throw hasNoUpdate(cluster);
+  context.output.result({ ...update, operations });
+  for (const line of [...(update ? describeUpdate(update) : []), ...describeOperations(operations, flags)])
+    context.output.line(printable(line));
 }
 
 async function cancelUpdate(context: Context, flags: ClusterFlags): Promise<void> {
+  const { output } = context;
   const target = await connectToCluster(context, flags);
   const { api, cluster } = target;
-  const stopping = await api.cancelUpdate({ params: { cluster } }).catch(explainNoUpdate(cluster));
-  if (!isUpdating(stopping)) {
-    context.output.result(stopping);
-    context.output.line(`Rolling update ${stopping.id} has already ended. Its state is ${stopping.state}.`);
+  const request = { params: { cluster } };
+  // The update goes first, or it would ask for a cancelled removal again.
+  const stopping = await api.cancelUpdate(request).catch(unlessMissing);
+  const cancelled = (await api.cancelOperations(request).catch(unlessMissing)) ?? [];
+  const open = (await api.listOperations(request).catch(unlessMissing)) ?? [];
+  if (stopping === undefined && cancelled.length + open.length === 0) throw hasNoUpdate(cluster);
+  for (const { slot, kind } of cancelled) output.line(`Cancelled the ${operationWords[kind]} of ${slot}.`);
+  if (stopping === undefined || !isUpdating(stopping)) {
+    output.result({ ...stopping, cancelled, operations: open });
+    if (stopping && cancelled.length === 0)
+      output.line(`Rolling update ${stopping.id} has already ended. Its state is ${stopping.state}.`);
+    if (open.length > 0) output.line('Skep must still finish these steps:');
+    for (const { message } of open) output.line(printable(`  ${message}`));
+    if (open.some(({ slot }) => cancelled.some((each) => each.slot === slot && each.kind !== 'join')))
+      output.line('If `leave` has already had its effect, that node joins again with an empty disk.');
     return;
   }
   const update = await followUpdate(context, target, stopping, flags);
   if (update.state !== 'cancelled') await failUpdate(context, target, update);
   const left = countOf(update.pending.length, 'old machine');
-  context.output.line(`Cancelled rolling update ${update.id}. It has left ${left} alone.`);
+  output.line(`Cancelled rolling update ${update.id}. It has left ${left} alone.`);
   reportUpdate(context, update);
 }
 
-function explainNoUpdate(cluster: string): (error: unknown) => never {
-  return (error) => {
-    if (!(error instanceof ApiError) || error.status !== 404) throw error;
-    throw notFoundError(
-      `${cluster} has had no rolling update. To start one, use \`skep up\` or \`skep nodes redeploy\`.`,
-    );
-  };
+/** The cluster may have had no update, and the control API of the previous release lists no operations. */
+function unlessMissing(error: unknown): undefined {
+  if (!(error instanceof ApiError) || error.status !== 404) throw error;
+}
+
+const hasNoUpdate = (cluster: string) =>
+  notFoundError(
+    `${cluster} has had no rolling update. To start one, use \`skep up\` or \`skep nodes redeploy\`.`,
+  );
+
+const operationWords: Record<Operation['kind'], string> = {
+  join: 'join',
+  remove: 'removal',
+  'empty-disk': 'emptying',
+  restore: 'restore',
+};
+
+function describeOperations(operations: readonly Operation[], flags: ClusterFlags): string[] {
+  const lines = operations.map(
+    ({ slot, kind, message }) => `The ${operationWords[kind]} of ${slot} is open. ${message}`,
+  );
+  const cancellable = operations.filter(({ canCancel }) => canCancel).map(({ slot }) => slot);
+  if (cancellable.length === 0) return lines;
+  return [
+    ...lines,
+    `\`${advisedCommand(['update', 'cancel'], flags)}\` cancels that for ${shortList(cancellable)}.`,
+  ];
 }
 
 function describeUpdate(update: UpdateView): string[] {

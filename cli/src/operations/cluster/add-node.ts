@@ -32,7 +32,7 @@ export async function addNode(
   const body = wanted === undefined ? { group: flags.group } : { group: prefixOf(wanted), slot: wanted };
   const { slot } = await api.addNode({ params, body: { ...body, ...(flags.force && { force: true }) } });
   const wait = { api, cluster, slot, timeoutMs: flags.timeout };
-  const joining = flags.force ? Promise.resolve() : awaitMemberChange(context, wait, before);
+  const joining = flags.force ? Promise.resolve() : awaitMemberChange(context, wait, before, flags);
   const node = await joining
     .then(() => awaitStart(context, wait))
     .catch(async (error) => {

@@ -121,6 +121,9 @@ export function describeMembers({ members = {} }: ClusterView): string[] {
   });
 }
 
+export const describeOlderStore = ({ olderStore }: ClusterView): string[] =>
+  olderStore ? [printable(olderStore.message)] : [];
+
 /** For example `12% of 9.7 GiB`. */
 export function describeUsage(disk: DiskUsage | undefined): string {
   return disk ? `${formatPercent(disk.usedBytes / disk.totalBytes)} of ${formatBytes(disk.totalBytes)}` : '-';
@@ -135,7 +138,8 @@ export function describeUnknownMachines(disks: readonly Disk[]): string[] {
       : '`skep up FILE`';
     return (
       `Cluster ${cluster} has machines that the store does not list, on the disks of ${shortList(own.map(({ slot }) => slot))}. ` +
-      `They keep running, but nothing heals them. To take them back, run ${apply}. To stop them, run \`skep down -c ${cluster}\`.`
+      `They keep running, but nothing heals them. To take them back, run ${apply}. To stop them, run \`skep down -c ${cluster}\`. ` +
+      'If the store is an older copy, revoked tokens work again, so check `skep tokens`.'
     );
   });
 }

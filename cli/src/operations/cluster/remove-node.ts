@@ -1,5 +1,7 @@
 /** The work of `skep nodes remove`. */
 import type { Context } from '../../basics/context.ts';
+import { exitCodes } from '../../basics/exit-codes.ts';
+import { CliError } from '../../basics/failure.ts';
 import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
 import { advisedCommand } from './advised-command.ts';
 import { awaitMemberChange } from './member-change.ts';
@@ -8,6 +10,7 @@ import { warnOfOutage } from './warnings.ts';
 
 export interface RemoveNodeFlags extends ClusterFlags {
   readonly force?: true;
+  readonly maxUnavailable?: number | string;
 }
 
 /** Waits until the node's program has stopped, and until a member has left its group. */
@@ -15,14 +18,20 @@ export async function removeNode(context: Context, slot: string, flags: RemoveNo
   const { output } = context;
   const { api, cluster } = await connectToCluster(context, flags);
   const before = await api.getCluster({ params: { cluster } });
-  await warnOfOutage(context, { api, cluster }, [slot]);
+  if (flags.force) await warnOfOutage(context, { api, cluster }, [slot]);
   const node = await api.removeNode({
     params: { cluster, slot },
-    query: { force: flags.force ? 'true' : 'false' },
+    query: { force: flags.force ? 'true' : 'false', maxUnavailable: flags.maxUnavailable?.toString() },
   });
   const { names = [] } = before.members?.[node.group] ?? {};
   const leaves = !flags.force && names.some((name) => name !== slot);
-  if (leaves) await awaitMemberChange(context, { api, cluster, slot }, before);
+  if (leaves) await awaitMemberChange(context, { api, cluster, slot }, before, flags);
+  if (leaves && (await api.getCluster({ params: { cluster } })).members?.[node.group]?.names.includes(slot))
+    throw new CliError(
+      'overruled',
+      exitCodes.refused,
+      `Another request has cancelled the removal, so ${slot} is still a member.`,
+    );
   await awaitProgramStops(context, { api, cluster }, [node]);
   output.result(node);
   output.line(

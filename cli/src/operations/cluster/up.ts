@@ -52,7 +52,7 @@ import { upgradeFirst } from '../upgrade/upgrade.ts';
 import { advisedCommand } from './advised-command.ts';
 import { requireReadyInTime, START_MS } from './await-node.ts';
 import { checkOtherRunners } from './disks.ts';
-import { describeAbsent, describeTroubles } from './live-state.ts';
+import { describeAbsent, describeOlderStore, describeTroubles } from './live-state.ts';
 import { requireMembersWell } from './member-change.ts';
 import { failUpdate, followUpdate } from './update.ts';
 
@@ -184,7 +184,11 @@ export async function applyAndReport(context: Context, target: Target, request: 
     return;
   }
   const { name } = cluster;
-  for (const trouble of [...describeTroubles(cluster.nodes), ...describeAbsent(cluster, request.flags)])
+  for (const trouble of [
+    ...describeOlderStore(cluster),
+    ...describeTroubles(cluster.nodes),
+    ...describeAbsent(cluster, request.flags),
+  ])
     context.output.note(`skep: ${trouble}`);
   const dashboard = { connection, cluster: name, tokenFile: request.flags.tokenFile };
   context.output.result({ api: connection.url, page: plainAddress(dashboard), plan, cluster });

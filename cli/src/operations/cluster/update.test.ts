@@ -11,6 +11,7 @@ it.each([
   const note = vi.fn();
   const context = {
     host: createNodeHost(),
+    env: { SKEP_STATE: '/nonexistent' },
     interrupts: { signal: AbortSignal.abort() },
     output: { note, progress: { write() {} } },
   } as unknown as Context;

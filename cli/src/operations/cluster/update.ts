@@ -1,4 +1,4 @@
-/** Follows a rolling update, for `skep up`, `skep nodes redeploy` and `skep update cancel`. */
+/** Follows a rolling update, for `skep up`, `skep nodes` and `skep update cancel`. */
 import {
   type ApiClient,
   describeKills,
@@ -14,12 +14,13 @@ import { sleep } from '@skep/host/timing';
 import { refusalCheck } from '../../api/refusals.ts';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError, isTransient } from '../../basics/failure.ts';
+import { CliError } from '../../basics/failure.ts';
 import { createBoard } from '../../basics/terminal/board.ts';
 import { formatDuration, printable } from '../../basics/terminal/format.ts';
 import { until } from '../../basics/timing.ts';
 import type { ClusterFlags } from '../daemon/connect.ts';
 import { advisedCommand } from './advised-command.ts';
+import { throughOutage } from './through-outage.ts';
 
 export interface UpdateTarget {
   readonly api: ApiClient;
@@ -49,8 +50,13 @@ export async function followUpdate(
       ? `The update is stopping, but still finishes its open replacements. See \`${advisedCommand(['update', 'status'], flags)}\`.`
       : `The update goes on. To stop it, run \`${advisedCommand(['update', 'cancel'], flags)}\`.`;
   const untilMs = host.clock.now() + (flags.timeout ?? Infinity);
+  const duringOutage = throughOutage(context, target.cluster, flags);
+  const onError = (error: unknown) => {
+    duringOutage(error);
+    printOnce('The control API does not respond. The update goes on when it is back.');
+  };
   try {
-    for (let update = begun; ; update = await readUpdate(context, target, printOnce)) {
+    for (let update = begun; ; update = await readUpdate(context, target, onError)) {
       if (update.id !== begun.id)
         throw new CliError(
           'update-replaced',
@@ -83,13 +89,12 @@ export async function followUpdate(
 function readUpdate(
   { host, interrupts }: Context,
   { api, cluster }: UpdateTarget,
-  note: (line: string) => void,
+  onError: (error: unknown) => void,
 ): Promise<UpdateView> {
   const timing = { clock: host.clock, signal: interrupts.signal, timeoutMs: OUTAGE_MS, everyMs: POLL_MS };
   return until({ ...timing, awaited: () => 'the control API to respond' }, () =>
     api.getUpdate({ params: { cluster } }).catch((error) => {
-      if (!isTransient(error)) throw error;
-      note('The control API does not respond. The update goes on when it is back.');
+      onError(error);
       return undefined;
     }),
   );
@@ -118,10 +123,14 @@ export async function failUpdate(
 }
 
 /** Prints the result of an update that is complete or cancelled. */
-export function reportUpdate({ output }: Context, update: UpdateView): void {
+export function reportUpdate(
+  { output }: Context,
+  update: UpdateView,
+  [verb, noun] = ['Updated', 'machine'],
+): void {
   const { state, done, startedAtMs, endedAtMs = startedAtMs } = update;
   output.result(update);
   if (done.length > 0)
-    output.line(`Updated ${countOf(done.length, 'machine')} in ${formatDuration(endedAtMs - startedAtMs)}.`);
+    output.line(`${verb} ${countOf(done.length, noun)} in ${formatDuration(endedAtMs - startedAtMs)}.`);
   else if (state === 'complete') output.line('No machine needs a replacement.');
 }

@@ -135,6 +135,7 @@ export function withDisks(
     ...situation,
     disks,
     add: plan.add,
+    joining: plan.join,
     isNewCluster,
     placeOptions: ` ${diskOptions(deployment)}`,
   });

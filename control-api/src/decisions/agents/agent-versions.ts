@@ -1,4 +1,5 @@
 /** Which version of Skep the agent of each machine runs. */
+
 import {
   type AgentVersion,
   currentAgent,
@@ -10,6 +11,7 @@ import {
 import { isEarlier } from '@skep/contract/versions';
 import { type ClusterState, currentMachine, inSlotOrder } from '../state/decision.ts';
 import { ownGroupOf } from '../state/groups.ts';
+import { wantsMachine } from '../state/intent.ts';
 import type { MachineRow, SlotRow } from '../state/rows.ts';
 
 /**
@@ -39,7 +41,7 @@ export function slotsWithOlderAgents(state: ClusterState): string[] {
     return hasOtherImage || isEarlier(agent.version, currentAgent.version);
   };
   return [...state.slots.values()]
-    .filter((slot) => runsProgram(slot.slot) && !slot.held && isOlder(currentMachine(state, slot)))
+    .filter((slot) => runsProgram(slot.slot) && wantsMachine(slot) && isOlder(currentMachine(state, slot)))
     .sort(inSlotOrder(state))
     .map(({ slot }) => slot);
 }

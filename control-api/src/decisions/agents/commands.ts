@@ -17,6 +17,7 @@ import { metainfoOf } from '../nodes/metainfo-parts.ts';
 import { isOpenSlot, publicAddressCommands } from '../nodes/public-addresses.ts';
 import type { ClusterState } from '../state/decision.ts';
 import { isBehindNat, policyOf, stopGraceOf } from '../state/groups.ts';
+import { intentOf, isLeaving } from '../state/intent.ts';
 import { type MachineRow, machineKey, type SlotRow, type TorrentRow } from '../state/rows.ts';
 import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
@@ -53,8 +54,8 @@ export function commandsFor(
   // A replaced ring member must not speak for its slot again. A program needs time to save its data.
   if (slot === undefined || machine.state === 'dead' || (isReplaced && !runsProgram(slot.slot)))
     return [{ kind: 'stop', reason: 'over' }];
-  const isRemoved = slot.leaving && machine.state === 'stopping';
-  if (state.about.state === 'deleting' || slot.held || isRemoved || isReplaced)
+  const isRemoved = isLeaving(slot) && machine.state === 'stopping';
+  if (state.about.state === 'deleting' || intentOf(state, slot).isVacant || isRemoved || isReplaced)
     return [
       {
         kind: 'stop',

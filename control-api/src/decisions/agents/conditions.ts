@@ -4,6 +4,7 @@
  * Network conditions apply per remote address. The control API does not shape its own traffic, so nodes apply
  * the delay and loss of both directions to their requests. This keeps the round-trip time correct.
  */
+
 import {
   CONTROL_API_NODE,
   type Conditions,

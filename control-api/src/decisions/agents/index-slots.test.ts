@@ -1,4 +1,5 @@
 /** Index slots are placed, numbered, healed and removed like peers, but receive no torrents. */
+
 import { MAX_BLOCKED, ServeIndex } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { Liveness } from '../../agents/liveness.ts';

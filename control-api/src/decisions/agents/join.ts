@@ -2,6 +2,7 @@
  * Authenticates a joining agent. The first join binds the agent's token to the machine. A join with the same
  * token is a retry and succeeds. A different token is rejected, because the join secret may have been stolen.
  */
+
 import {
   type AgentVersion,
   formatMachineId,
@@ -14,6 +15,7 @@ import { defined } from '@skep/contract/unknown-values';
 import { reached } from '../healing/redeployment-progress.ts';
 import { completeRing } from '../nodes/addresses.ts';
 import { type ClusterState, type Decision, put, refuse } from '../state/decision.ts';
+import { intentOf } from '../state/intent.ts';
 import { type MachineRow, machineKey } from '../state/rows.ts';
 import { agentRefusal } from './agent-versions.ts';
 
@@ -68,7 +70,7 @@ function admit(
     );
   }
   const isOver = machine === undefined || machine.attempt !== request.attempt || machine.state === 'dead';
-  if (isOver || row.held || machine.state === 'stopping') {
+  if (isOver || intentOf(state, row).isVacant || machine.state === 'stopping') {
     return refuse(
       'generation-over',
       `attempt ${request.attempt} of ${name} is no longer active and must stop`,

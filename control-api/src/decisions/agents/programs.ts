@@ -3,7 +3,6 @@
 import {
   CustomFaultSettings,
   cutsPower,
-  hasMovedImage,
   hasPrograms,
   isPeerOrProgram,
   isProgramFault,
@@ -22,6 +21,7 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import { isNewSlot } from '../healing/growth.ts';
 import { addressedSlots } from '../nodes/addresses.ts';
+import { nextDownload } from '../nodes/downloads.ts';
 import { imageFor } from '../nodes/image-pins.ts';
 import { isHeldBack, membershipOrders } from '../nodes/membership.ts';
 import { openHostOf } from '../nodes/public-addresses.ts';
@@ -34,16 +34,10 @@ import {
   put,
   refuse,
 } from '../state/decision.ts';
-import {
-  currentGroups,
-  policyOf,
-  programGroupsFor,
-  stopGraceOf,
-  targetGroups,
-  templateOf,
-} from '../state/groups.ts';
+import { currentGroups, policyOf, programGroupsFor, stopGraceOf, templateOf } from '../state/groups.ts';
+import { intentOf, isLeaving, wantsMachine } from '../state/intent.ts';
 import { type MachineRow, machineKey, type SlotRow } from '../state/rows.ts';
-import { heldSlots, inPhase, isAddingTo, recordOf, recordsOf } from '../state/update-records.ts';
+import { inPhase, isAddingTo, recordOf, recordsOf } from '../state/update-records.ts';
 
 /** `AgentReports` adds the version of the list of nodes, because it keeps the lists. */
 export type ProgramCommand = Omit<RunProgram, 'nodesVersion'>;
@@ -54,9 +48,9 @@ export function programCommands(state: ClusterState, own: SlotRow): ProgramComma
   const { group } = own;
   const machine = currentMachine(state, own);
   const start = { group, batch: own.batch, isFirst: !machine.hasServed };
-  const isHeld = perEpoch(state, 'held', () => new Set(heldSlots(state.update))).has(own.slot);
+  const { stoppedBy } = intentOf(state, own);
   if (machine.state === 'joined' && isHeldBack(state, own)) return [];
-  const mayWait = machine.state === 'joined' && !own.desired?.isStopped && !isHeld;
+  const mayWait = machine.state === 'joined' && stoppedBy === undefined;
   if (mayWait && perEpoch(state, JSON.stringify(start), () => mustWait(state, start))) return [];
   const template = templateOf(state, own);
   const policy = policyOf(state, own);
@@ -74,7 +68,7 @@ export function programCommands(state: ClusterState, own: SlotRow): ProgramComma
     ...(rulesOf(state.about).repeatsChecks && { repeatsChecks: true as const }),
     ...(own.desired && { desired: own.desired }),
     ...defined({ next: nextDownload(state, own) }),
-    ...(isHeld && { heldFor: state.update!.id }),
+    ...(stoppedBy === 'update' && { heldFor: state.update!.id }),
     ...(perEpoch(state, `awaits ${group} ${own.batch}`, () => awaitsMachines(state, own)) && {
       awaitsMachines: true as const,
     }),
@@ -102,22 +96,6 @@ export function programCommands(state: ClusterState, own: SlotRow): ProgramComma
   return [withinAbilities(machine.agent?.abilities ?? [], whole)];
 }
 
-/** The image and the files that the running update will bring to a slot, if its machine can download them in advance. */
-export function nextDownload(state: ClusterState, slot: SlotRow): RunProgram['next'] {
-  const { about, update } = state;
-  const wanted = targetGroups(about).get(slot.group)?.template;
-  if (update?.state !== 'running' || !update.takesOutdated || wanted === undefined) return undefined;
-  if (slot.role !== 'program' || recordOf(update, slot.slot).phase === 'to-remove') return undefined;
-  const own = templateOf(state, slot);
-  const isNew = own.machine.image !== wanted.machine.image || hasMovedImage(own, wanted);
-  const pullsImage = about.pullsImages && own.machine.image && isNew;
-  const image = pullsImage ? imageFor(wanted, currentMachine(state, slot)) : undefined;
-  const packs = String(own.program.packs) === String(wanted.program.packs) ? undefined : wanted.program.packs;
-  return (image ?? packs) === undefined
-    ? undefined
-    : defined({ update: update.id, specVersion: about.specVersion, image, packs });
-}
-
 /**
  * Whether the runner is still starting another machine of the slot's group. A program may need that one for its quorum.
  * In a run, later nodes do not count, because under churn there may always be one.
@@ -125,7 +103,7 @@ export function nextDownload(state: ClusterState, slot: SlotRow): RunProgram['ne
 function awaitsMachines(state: ClusterState, { group, batch }: SlotRow): boolean {
   const lastBatch = rulesOf(state.about).protectsNodes ? Infinity : batch;
   return state.slots.values().some((row) => {
-    if (row.group !== group || row.batch > lastBatch || row.leaving || row.held) return false;
+    if (row.group !== group || row.batch > lastBatch || !wantsMachine(row)) return false;
     return ['launching', 'failed'].includes(currentMachine(state, row).state);
   });
 }
@@ -145,7 +123,7 @@ function perEpoch<T>(state: ClusterState, name: string, compute: () => T): T {
 export function nodeList(state: ClusterState): ListedNode[] {
   const order = inSlotOrder(state);
   return addressedSlots(state)
-    .filter(({ row }) => isPeerOrProgram(row.role) && !row.leaving)
+    .filter(({ row }) => isPeerOrProgram(row.role) && !isLeaving(row))
     .sort((one, other) => order(one.row, other.row))
     .map(({ row, address }) => ({
       name: row.slot,
@@ -168,7 +146,8 @@ export function hasSlowerPeer(state: ClusterState, machine: MachineRow): boolean
   if (machine.state !== 'launching' && machine.state !== 'joined') return false;
   const { batch, group } = state.slots.get(machine.slot)!;
   return state.slots.values().some((row) => {
-    if (row.group !== group || row.leaving || row.batch !== batch || row.slot === machine.slot) return false;
+    if (row.group !== group || isLeaving(row) || row.batch !== batch || row.slot === machine.slot)
+      return false;
     const other = currentMachine(state, row);
     return isLaunching(machine) ? isLaunching(other) : other.state !== 'serving';
   });
@@ -215,7 +194,7 @@ function mustWait(state: ClusterState, start: Start): boolean {
  * keep other slots from healing.
  */
 function delaysStart(state: ClusterState, row: SlotRow, { group, batch, isFirst }: Start): boolean {
-  if (!isPeerOrProgram(row.role) || row.leaving || row.batch > batch) return false;
+  if (!isPeerOrProgram(row.role) || isLeaving(row) || row.batch > batch) return false;
   const machine = currentMachine(state, row);
   if (isFirst && currentGroups(state.about).get(group)?.policy.after.includes(row.group))
     return machine.state !== 'serving';
@@ -229,7 +208,7 @@ function delaysStart(state: ClusterState, row: SlotRow, { group, batch, isFirst 
 /** Whether the peers and programs with which the cluster has started are ready. A run starts its timeline then. */
 function isSetUp(state: ClusterState): boolean {
   return [...state.slots.values()]
-    .filter(({ role, batch, leaving }) => isPeerOrProgram(role) && batch === 0 && !leaving)
+    .filter((row) => isPeerOrProgram(row.role) && row.batch === 0 && !isLeaving(row))
     .every((row) => currentMachine(state, row).state === 'serving');
 }
 

@@ -2,6 +2,7 @@
  * Persists the machine state, the tags and the events in a report. Each event enters the journal once. Most reports
  * need no write, because rates and progress are kept only in memory.
  */
+
 import { isLater, isNodeEvent, prefixOf, type Report } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { commitLimits } from '../../ports/store.ts';
@@ -16,6 +17,7 @@ import {
   put,
   refuse,
 } from '../state/decision.ts';
+import { isStop } from '../state/intent.ts';
 import { type MachineRow, machineKey } from '../state/rows.ts';
 
 /** The order of reported states. `dead` is absent, so a delayed report cannot revive a dead machine. */
@@ -38,6 +40,12 @@ export function isOver(state: ClusterState, machine: MachineRow, attempt: number
 function stateAfter(machine: MachineRow, report: Report): MachineRow['state'] {
   const at = stateOrder.indexOf(machine.state);
   return at >= 0 && stateOrder.indexOf(report.state) > at ? report.state : machine.state;
+}
+
+/** A program that an operator has stopped before its start also reports `serving`, so that nothing waits for it. */
+function servesFirstTime(machine: MachineRow, report: Report): boolean {
+  const serves = report.state === 'serving' && stateAfter(machine, report) === 'serving';
+  return serves && !machine.hasServed && report.program?.state !== 'stopped';
 }
 
 /** Whether the slot's current machine reports other tags than the stored ones. */
@@ -77,6 +85,7 @@ function revisionAfter(
 export function changesAnything(state: ClusterState, machine: MachineRow, report: Report): boolean {
   return (
     stateAfter(machine, report) !== machine.state ||
+    servesFirstTime(machine, report) ||
     hasMovedData(machine, report) ||
     revisionAfter(state, machine, report) !== machine.revision ||
     report.events.some((event) => event.sequence > machine.eventsTaken)
@@ -129,15 +138,57 @@ export function decideReport(
   const takesTags = !isOutdated && hasNewTags(state, report);
   const takesRequest = hasLaterRequest(state, report);
   const revision = revisionAfter(state, machine, report);
+  const hasServed = servesFirstTime(machine, report);
   if (
     becomes === machine.state &&
     revision === machine.revision &&
     !takesTags &&
     !takesRequest &&
+    !hasServed &&
     eventsTaken === machine.eventsTaken &&
     !hasMovedData(machine, report)
   )
     return { answer: { eventsTaken } };
+  const { events, eventAtMs } = journalEventsOf(state, machine, fresh, now);
+  const last = fresh.at(-1);
+  const { emptyData: _, ...known } = machine;
+  const changes: Change[] = [
+    put.machine({
+      ...known,
+      ...defined({ emptyData: emptyDataAfter(machine, report), revision }),
+      state: becomes,
+      ...(hasServed && { hasServed }),
+      ...(events.some(({ kind }) => kind === 'program-started') && { hasStarted: true }),
+      eventsTaken,
+      ...(last && { eventAtMs, eventLamport: Math.min(last.lamport, report.lamport) }),
+      ...(takesTags && { eventLamport: report.lamport }),
+    }),
+    ...followProgram(state, machine, events, now),
+    // In this commit, so that the node's disk has it before anyone sees the group ready.
+    ...(hasServed ? followFounding(state, prefixOf(slot), now, slot) : []),
+  ];
+  // The tags come first, because the machine's new state may publish them.
+  const taken = {
+    ...(takesTags && { tags: report.tags }),
+    ...(takesRequest && { desired: report.program!.desired }),
+  };
+  if (takesTags || takesRequest) changes.unshift(put.slot({ ...state.slots.get(slot)!, ...taken }));
+  const wasStopped = isStop(state.slots.get(slot)?.desired);
+  // The request is older than this cluster or its store, so the events lack it.
+  if (takesRequest && isStop(report.program!.desired) !== wasStopped)
+    events.push({ kind: wasStopped ? 'start-requested' : 'stop-requested', slot, generation, data: {} });
+  if (becomes === 'serving' && machine.state !== 'serving') {
+    events.push({ kind: 'node-serving', slot, generation, data: {} });
+    const progress = reached(state, slot, generation, { servingMs: now }, now);
+    changes.push(...progress.changes);
+    events.push(...progress.events);
+  }
+  return { answer: { eventsTaken }, changes, events };
+}
+
+/** The entries of the journal for a machine's new events, and the time of the last one. */
+function journalEventsOf(state: ClusterState, machine: MachineRow, fresh: Report['events'], now: number) {
+  const { slot, generation, eventsTaken } = machine;
   const isBootstrap = state.slots.get(slot)?.role === 'bootstrap';
   const events: DecidedEvent[] = [];
   let eventAtMs = machine.eventAtMs ?? state.about.createdAtMs;
@@ -148,39 +199,7 @@ export function decideReport(
     events.push({ ...event, slot, generation, ...(ageMs !== undefined && { happenedAtMs: eventAtMs }) });
   }
   // This also counts the events that the agent dropped because its outbox was full.
-  const lost = eventsTaken - machine.eventsTaken - events.length;
+  const lost = (fresh.at(-1)?.sequence ?? eventsTaken) - eventsTaken - events.length;
   if (lost > 0) events.push({ kind: 'events-lost', slot, generation, data: { count: lost } });
-  const last = fresh.at(-1);
-  const { emptyData: _, ...known } = machine;
-  const changes: Change[] = [
-    put.machine({
-      ...known,
-      ...defined({ emptyData: emptyDataAfter(machine, report), revision }),
-      state: becomes,
-      ...(becomes === 'serving' && { hasServed: true }),
-      ...(events.some(({ kind }) => kind === 'program-started') && { hasStarted: true }),
-      eventsTaken,
-      ...(last && { eventAtMs, eventLamport: Math.min(last.lamport, report.lamport) }),
-      ...(takesTags && { eventLamport: report.lamport }),
-    }),
-    ...followProgram(state, machine, events, now),
-  ];
-  // The tags come first, because the machine's new state may publish them.
-  const taken = {
-    ...(takesTags && { tags: report.tags }),
-    ...(takesRequest && { desired: report.program!.desired }),
-  };
-  if (takesTags || takesRequest) changes.unshift(put.slot({ ...state.slots.get(slot)!, ...taken }));
-  const isStopped = state.slots.get(slot)?.desired?.isStopped ?? false;
-  // The request is older than this cluster or its store, so the events lack it.
-  if (takesRequest && report.program!.desired!.isStopped !== isStopped)
-    events.push({ kind: isStopped ? 'start-requested' : 'stop-requested', slot, generation, data: {} });
-  if (becomes === 'serving' && machine.state !== 'serving') {
-    events.push({ kind: 'node-serving', slot, generation, data: {} });
-    const progress = reached(state, slot, generation, { servingMs: now }, now);
-    // In this commit, so that the node's disk has it before anyone sees the group ready.
-    changes.push(...progress.changes, ...followFounding(state, prefixOf(slot), now, slot));
-    events.push(...progress.events);
-  }
-  return { answer: { eventsTaken }, changes, events };
+  return { events, eventAtMs };
 }

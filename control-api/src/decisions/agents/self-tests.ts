@@ -5,6 +5,7 @@
  * A run fixes its list of machines at the start, so a machine that dies during the run shows as missing.
  * There can be 10,000 results, so each has its own row and old runs are deleted in batches.
  */
+
 import {
   type Address,
   type Command,
@@ -33,6 +34,7 @@ import {
   remove,
 } from '../state/decision.ts';
 import { isBehindNat } from '../state/groups.ts';
+import { isLeaving } from '../state/intent.ts';
 import {
   type MachineRow,
   machineKey,
@@ -244,7 +246,7 @@ function runningChecks(state: ClusterState): TestRow | undefined {
 
 function currentMachines(state: ClusterState): MachineRow[] {
   return [...state.slots.values()]
-    .filter(({ leaving }) => !leaving)
+    .filter((slot) => !isLeaving(slot))
     .sort(inSlotOrder(state))
     .map((slot) => currentMachine(state, slot));
 }

@@ -2,6 +2,7 @@
  * Turns the troubles that the control API observes into events. The rows remember each open trouble, so that its end
  * also gets an event after a restart of the control API.
  */
+
 import {
   type Change,
   type ClusterState,

@@ -2,9 +2,11 @@
  * Healing comes before growth. All clusters of a control API share one quota, so a new slot could take the room
  * that a dead machine has left for its replacement.
  */
+
 import { rulesOf } from '@skep/contract';
 import { type Change, type ClusterState, put, remove } from '../state/decision.ts';
 import { policyOf } from '../state/groups.ts';
+import { wantsMachine } from '../state/intent.ts';
 import { type EffectRow, effectKey, machineKey } from '../state/rows.ts';
 import { cancelled } from './redeployment-progress.ts';
 
@@ -41,7 +43,7 @@ function needsRoom(state: ClusterState, now: number): boolean {
   // A dead machine has no redeployment until a leader asks for one.
   for (const machine of machines.values()) {
     const slot = machine.state === 'dead' ? slots.get(machine.slot) : undefined;
-    if (slot?.generation !== machine.generation || slot.leaving || slot.held) continue;
+    if (slot?.generation !== machine.generation || !wantsMachine(slot)) continue;
     if (policyOf(state, slot).heals) return true;
   }
   return false;

@@ -20,6 +20,7 @@ import {
   remove,
 } from '../state/decision.ts';
 import { targetGroups, templateOf } from '../state/groups.ts';
+import { isLeaving, wantsMachine } from '../state/intent.ts';
 import {
   type AboutRow,
   type Attempt,
@@ -185,7 +186,7 @@ export function isTracked(state: ClusterState, machine: Attempt): boolean {
 /** Whether the slot still needs a machine of this generation. */
 function isWanted(state: ClusterState, { slot, generation }: MachineRow): boolean {
   const row = state.slots.get(slot);
-  return row?.generation === generation && !row.held && !row.leaving && state.about.state === 'active';
+  return row?.generation === generation && wantsMachine(row) && state.about.state === 'active';
 }
 
 /** Stops an attempt that never joined, then launches the next attempt with the next placement. */
@@ -336,7 +337,7 @@ export function decideUnconfirmed(state: ClusterState, stop: EffectRow, why: str
   const { slot } = stop;
   // The user may have forced the stop while the launcher waited for the proof.
   if (state.effects.get(effectKey(stop))?.isForced) return nothing;
-  const command = state.slots.get(slot)?.leaving ? 'remove' : 'redeploy';
+  const command = isLeaving(state.slots.get(slot)!) ? 'remove' : 'redeploy';
   const advice = `If you are sure that it has ended, run \`skep nodes ${command} ${slot} --force\`.`;
   return decideWaiting(state, slot, `${doubtAbout(stop)} ${why} ${advice}`);
 }

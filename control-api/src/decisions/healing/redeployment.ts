@@ -10,6 +10,7 @@
  */
 
 import type { ClusterWideSpec, RingConfiguration } from '@skep/contract';
+import { defined } from '@skep/contract/unknown-values';
 import { keptRingAddress } from '../nodes/addresses.ts';
 import { placementFor } from '../nodes/placement.ts';
 import { forgetMachines } from '../nodes/retention.ts';
@@ -28,6 +29,7 @@ import {
   remove,
 } from '../state/decision.ts';
 import { policyOf, stopGraceOf, templateOf } from '../state/groups.ts';
+import { isLeaving, wantsMachine } from '../state/intent.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../state/rows.ts';
 import { isHeld } from './lease.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
@@ -112,8 +114,8 @@ export function decideRedeployment(
       `${about.name} does not redeploy ${slot.role} nodes. See "heal" in its spec.`,
     );
   }
-  if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
-  if (slot.held) {
+  if (isLeaving(slot)) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
+  if (!wantsMachine(slot)) {
     // Record no event: the leader keeps retrying while the slot is empty, which would fill the journal.
     const detail = `${input.slot} is held. The slot stays empty until an operator redeploys it.`;
     return refuse('held', detail);
@@ -235,12 +237,11 @@ export function replace(
     times: { askedMs: askedSinceMs(machine, now), acceptedMs: now },
   };
   const placement = placementFor(templateOf(state, slot), slot, next.attempt);
-  const { held: _, ...filled } = slot;
   const drainUntilMs = !dead && input.heard ? now + input.drainMs + stopGraceOf(state, slot) : now;
   return {
     answer: redeployment,
     changes: [
-      put.slot({ ...filled, generation: next.generation }),
+      put.slot(defined({ ...slot, held: undefined, generation: next.generation })),
       put.machine({ ...machine, state: dead ? 'dead' : 'stopping' }),
       put.machine({
         ...next,
@@ -284,6 +285,20 @@ export function replace(
       },
     ],
   };
+}
+
+/** What the control API has observed of a machine that must end. */
+export type Observed = Pick<RedeploymentInput, 'heard' | 'drainMs' | 'reportedTerm'>;
+
+/** Replaces the machine of a slot for an operator or an update. `slot` is its row with all other changes. */
+export function replaceOnRequest(
+  state: ClusterState,
+  slot: SlotRow,
+  request: Observed & Pick<Replacement, 'reason' | 'isForced'>,
+  now: number,
+): ReturnType<typeof replace> {
+  const input = { ...request, by: { kind: 'operator' }, cause: 'operator', term: state.lease.term } as const;
+  return replace(state, slot, currentMachine(state, slot), input, now);
 }
 
 /** A new generation does not know how its predecessors voted, so it may vote only in higher terms. */

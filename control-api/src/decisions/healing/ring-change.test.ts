@@ -9,7 +9,7 @@ import { currentMachine, type Decision } from '../state/decision.ts';
 import { decideLease } from './lease.ts';
 import { decideExit, decideLaunched, decideStopped } from './machine-life.ts';
 import { decideRedeployment } from './redeployment.ts';
-import { decideRemoveNode, decideRingStep, isChanging, type RingReports } from './ring-change.ts';
+import { decideRemoveNode, decideRingStep, hasRingWork, type RingReports } from './ring-change.ts';
 import { decideWatchdog } from './watchdog.ts';
 
 const DRAIN_MS = 5_000;
@@ -99,7 +99,7 @@ describe('a bootstrap slot that is added', () => {
     );
     expect(shapeOf(state)).toBe('1 2 3 4');
     expect(state.ring.members.map(({ admittedAtTerm }) => admittedAtTerm)).toEqual([8, 8, 8, 8]);
-    expect(isChanging(state)).toBe(false);
+    expect(hasRingWork(state)).toBe(false);
   });
 
   it('gets an unused ordinal', () => {
@@ -146,7 +146,7 @@ describe('a bootstrap slot that is removed', () => {
     apply(state, last);
     expect(state.slots.has('bootstrap-2')).toBe(false);
     expect([...state.machines.keys()].filter((key) => key.startsWith('bootstrap-2'))).toEqual([]);
-    expect(isChanging(state)).toBe(false);
+    expect(hasRingWork(state)).toBe(false);
   });
 
   it.each([

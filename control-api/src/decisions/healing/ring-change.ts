@@ -31,8 +31,10 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
 import { isKept, keptRingAddress } from '../nodes/addresses.ts';
+import { withDeparture } from '../nodes/departures.ts';
 import { getsDisk } from '../nodes/disks.ts';
 import { decideArrival } from '../nodes/founding.ts';
+import type { Reports } from '../nodes/health.ts';
 import { wouldJoin } from '../nodes/membership.ts';
 import { newAddressNumber } from '../nodes/public-addresses.ts';
 import { rewire } from '../nodes/topology.ts';
@@ -51,6 +53,7 @@ import {
   remove,
 } from '../state/decision.ts';
 import { stopGraceOf } from '../state/groups.ts';
+import { isLeaving } from '../state/intent.ts';
 import { machineKey, type SlotPlace, type SlotRow } from '../state/rows.ts';
 import { firstMachine } from './machine-life.ts';
 import { cancelled, isFinished } from './redeployment-progress.ts';
@@ -61,6 +64,13 @@ type Member = RingConfiguration['members'][number];
 export type RingReports = (
   member: MachineId,
 ) => Pick<NonNullable<Report['ring']>, 'configurationVersion' | 'term'> | undefined;
+
+export const ringReportsIn =
+  (reports: Reports): RingReports =>
+  (member) => {
+    const latest = reports.of(member);
+    return latest?.isOverdue ? undefined : latest?.report.ring;
+  };
 
 const nothing: Decided<undefined> = { answer: undefined };
 
@@ -147,23 +157,22 @@ export function decideRemoveNode(
   }
   const slot = state.slots.get(name);
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${name}`);
-  if (slot.leaving) return { answer: slot };
-  const { departure: _, ...staying } = slot;
-  const leaving: SlotRow = { ...staying, leaving: true };
+  if (isLeaving(slot)) return { answer: slot };
+  const ending: SlotRow = { ...withDeparture(slot, undefined), leaving: true };
   const member = ring.members.find((candidate) => candidate.slot === name);
   if (member === undefined) {
-    const changes = drainSlot(state, leaving, drainMs, now);
+    const changes = drainSlot(state, ending, drainMs, now);
     const rewired = rewire(state, name, edgesForLeave);
-    if (rewired === undefined) return { answer: leaving, changes, guards: ['about'] };
+    if (rewired === undefined) return { answer: ending, changes, guards: ['about'] };
     const { addedEdges, events } = rewired;
-    return { answer: leaving, changes: [put.about({ ...about, addedEdges }), ...changes], events };
+    return { answer: ending, changes: [put.about({ ...about, addedEdges }), ...changes], events };
   }
   // A learner never counts towards a majority, so it can be removed at any time.
   if (!member.voter) {
     const next = without(ring, name);
     return {
-      answer: leaving,
-      changes: [put.ring(next), ...drainSlot(state, leaving, drainMs, now)],
+      answer: ending,
+      changes: [put.ring(next), ...drainSlot(state, ending, drainMs, now)],
       guards: ['about'],
       events: [ringChanged(next, member, 'removed')],
     };
@@ -177,18 +186,16 @@ export function decideRemoveNode(
   const behind = reasonToWait(ring, next, reports);
   if (behind !== undefined) return refuse('ring-changing', behind);
   return {
-    answer: leaving,
-    changes: [put.slot(leaving), put.ring(next)],
+    answer: ending,
+    changes: [put.slot(ending), put.ring(next)],
     guards: ['about'],
     events: [ringChanged(next, member, 'demoted')],
   };
 }
 
 /** Whether `decideRingStep` may have anything to do. */
-export function isChanging({ ring, slots }: ClusterState): boolean {
-  if (ring.members.some((member) => !member.voter)) return true;
-  for (const slot of slots.values()) if (slot.leaving) return true;
-  return false;
+export function hasRingWork({ ring, slots }: ClusterState): boolean {
+  return ring.members.some((member) => !member.voter) || slots.values().some(isLeaving);
 }
 
 /** Takes the next step of a pending addition or removal, if that is safe now. */
@@ -200,12 +207,12 @@ export function decideRingStep(
 ): Decided<undefined> {
   const { about, ring, slots } = state;
   if (about.state === 'deleting') return nothing;
-  const gone = [...slots.values()].find((slot) => slot.leaving && isEmptied(state, slot));
+  const gone = [...slots.values()].find((slot) => isLeaving(slot) && isEmptied(state, slot));
   if (gone !== undefined) return deleteSlot(state, gone);
   const member = ring.members.find((candidate) => !candidate.voter);
   if (member === undefined) return nothing;
   const slot = slots.get(member.slot)!;
-  if (slot.leaving) {
+  if (isLeaving(slot)) {
     if (reasonToWait(ring, ring, reports) !== undefined) return nothing;
     const next = without(ring, member.slot);
     return {
@@ -245,7 +252,7 @@ function reasonToWait(
 function changing({ about, ring, slots }: ClusterState): Refused | undefined {
   const member = ring.members.find((candidate) => !candidate.voter);
   if (member === undefined) return undefined;
-  const way = slots.get(member.slot)?.leaving ? 'leaving' : 'joining';
+  const way = isLeaving(slots.get(member.slot)!) ? 'leaving' : 'joining';
   return refuse(
     'ring-changing',
     `${formatMachineId(member)} is ${way} the ring of ${about.name}. The ring changes one slot at a time, so try again later.`,

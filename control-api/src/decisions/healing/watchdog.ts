@@ -16,6 +16,7 @@
 import { clusterKindOf, formatMachineId } from '@skep/contract';
 import { type Change, type ClusterState, currentMachine, type Decided, put } from '../state/decision.ts';
 import { policyOf } from '../state/groups.ts';
+import { wantsMachine } from '../state/intent.ts';
 import { isHeld } from './lease.ts';
 
 export interface WatchdogOrder {
@@ -71,8 +72,8 @@ function victimsOf(
     : 'silent, and the ring has not elected a leader';
   return [...state.slots.values()]
     .filter((row) => {
-      const { slot, role, held, leaving } = row;
-      if (held || leaving || !policyOf(state, row).heals) return false;
+      const { slot, role } = row;
+      if (!wantsMachine(row) || !policyOf(state, row).heals) return false;
       const silenceCounts = !electsLeader || (role === 'bootstrap' && (lostMajority || isElectionStuck));
       return isDead(state, slot) || (silenceCounts && silent.has(slot));
     })

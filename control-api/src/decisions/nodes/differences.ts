@@ -12,15 +12,17 @@ import {
 import type { ClusterState } from '../state/decision.ts';
 import { currentMachine, inSlotOrder } from '../state/decision.ts';
 import { currentGroups, declaredSpec, policyOf, targetGroups, templateOf } from '../state/groups.ts';
+import { intentOf, isLeaving, isStop } from '../state/intent.ts';
 import type { MachineRow, SlotRow, UpdateRow } from '../state/rows.ts';
 import { recordOf } from '../state/update-records.ts';
 import { isUp } from './health.ts';
+import { isBeingRemoved, stayingMembers } from './membership.ts';
 
 export const slotsOf = (nodes: readonly { slot: string }[]): string[] => nodes.map(({ slot }) => slot);
 
 /** Whether the slot has no machine, and healing will not bring one. */
 export function staysEmpty(state: ClusterState, slot: SlotRow, machine: MachineRow): boolean {
-  return slot.held === true || (machine.state === 'dead' && !policyOf(state, slot).heals);
+  return intentOf(state, slot).isVacant || (machine.state === 'dead' && !policyOf(state, slot).heals);
 }
 
 function runningNode(state: ClusterState, slot: SlotRow, machine: MachineRow): RunningNode {
@@ -77,7 +79,7 @@ export function missingSlots({ about, slots, update }: ClusterState): string[] {
   const isComing = (slot: string) => isUpdating(update) && recordOf(update!, slot).phase === 'to-add';
   return programGroups(about.spec)
     .flatMap(({ name, count }) => Array.from({ length: count }, (_, at) => `${name}-${at + 1}`))
-    .filter((slot) => (!slots.has(slot) || slots.get(slot)!.leaving) && !isComing(slot));
+    .filter((slot) => (!slots.has(slot) || isLeaving(slots.get(slot)!)) && !isComing(slot));
 }
 
 /** The slot after an update has reached it. A program whose group has left the spec keeps its settings. */
@@ -88,9 +90,11 @@ export function withCurrentSpec({ about }: ClusterState, slot: SlotRow): SlotRow
 /** The input for `planChange`. */
 export function runningCluster(state: ClusterState): RunningCluster {
   const { about } = state;
-  const slots = [...state.slots.values()]
-    .filter(({ leaving, departure }) => !leaving && departure?.kind !== 'remove')
-    .sort(inSlotOrder(state));
+  const slots = [...state.slots.values()].filter((slot) => !isBeingRemoved(state, slot));
+  const members = [...state.memberships.keys()].flatMap((group) => {
+    const names = stayingMembers(state, group);
+    return names === undefined ? [] : [[group, names] as const];
+  });
   return {
     spec: declaredSpec(about.spec),
     specVersion: about.specVersion,
@@ -106,10 +110,11 @@ export function runningCluster(state: ClusterState): RunningCluster {
     lastNumbers: about.lastNumbers,
     disks: [...state.disks.keys()],
     stopped: slotsOf(
-      [...new Map([...state.removedSlots, ...state.slots]).values()].filter(
-        ({ desired }) => desired?.isStopped,
-      ),
+      [...new Map([...state.removedSlots, ...state.slots]).values()].filter(({ desired }) => isStop(desired)),
     ),
-    nodes: slots.map((slot) => runningNode(state, slot, currentMachine(state, slot))),
+    members: Object.fromEntries(members),
+    nodes: slots
+      .sort(inSlotOrder(state))
+      .map((slot) => runningNode(state, slot, currentMachine(state, slot))),
   };
 }

@@ -2,7 +2,7 @@
  * Decides who founds a group. Two foundings would make two clusters that both take writes. So a group is founded only if it has no
  * disk with data, and only the nodes that Skep has added together are its founders.
  */
-import { MAX_MEMBERS, type NewNode } from '@skep/contract';
+import { MAX_MEMBERS, type NewNode, prefixOf } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import {
   type Change,
@@ -16,6 +16,7 @@ import {
 import { currentGroups } from '../state/groups.ts';
 import type { MembershipRow } from '../state/membership-row.ts';
 import type { AboutRow, SlotRow } from '../state/rows.ts';
+import { resumed } from './departures.ts';
 import { getsDisk, withNewDisk } from './disks.ts';
 import { commandsOf, revised, slotsIn, sortedNames } from './membership.ts';
 
@@ -115,9 +116,17 @@ export function followSpec(state: ClusterState, next: AboutRow, now: number): Ch
   });
 }
 
-/** After a restore of all its members, a group has the members that it had at the time of the backup. */
-export function followRestore(state: ClusterState, restored: readonly string[]): Change[] {
-  return [...state.memberships.values()]
-    .filter(({ members }) => members?.every((name) => restored.includes(name)))
-    .map(({ group }) => put.membership({ group, version: 0, recovery: { mayFound: false } }));
+/**
+ * After a restore of all its members, a group has the members that it had at the time of the backup. Otherwise the store's list
+ * stays, and must be later than the record of any backup.
+ */
+export function followRestore(state: ClusterState, restored: readonly string[], now: number): Change[] {
+  return [...new Set(restored.map(prefixOf))].flatMap((group) => {
+    const row = state.memberships.get(group);
+    if (row?.members === undefined) return [];
+    const isWhole = row.members.every((name) => restored.includes(name));
+    return put.membership(
+      isWhole ? { group, version: 0, recovery: { mayFound: false } } : revised(resumed(row, now), {}, now),
+    );
+  });
 }

@@ -1,6 +1,8 @@
-/** Judges each node for a rolling update, from the rows and the latest reports. */
+/** Judges each node for the scheduler, from the rows and the latest reports. */
+
 import {
   formatMachineId,
+  hasProcesses,
   healthOf,
   isTorrentPeer,
   type MachineId,
@@ -10,9 +12,11 @@ import {
   type TorrentHolding,
 } from '@skep/contract';
 import { type ClusterState, currentMachine, inSlotOrder } from '../state/decision.ts';
-import { targetGroups } from '../state/groups.ts';
-import type { MachineRow, SlotRow, TorrentRow } from '../state/rows.ts';
-import { recordOf } from '../state/update-records.ts';
+import { policyOf, targetGroups } from '../state/groups.ts';
+import type { Intent } from '../state/intent.ts';
+import { intentOf, isLeaving } from '../state/intent.ts';
+import type { MachineRow, NodeRecord, SlotRow, TorrentRow } from '../state/rows.ts';
+import { openRecordOf, recordOf } from '../state/update-records.ts';
 
 /** The reports that this process has received from a cluster's machines. */
 export interface Reports {
@@ -35,6 +39,9 @@ type Health = 'down' | 'unhealthy' | 'unknown' | 'downloading' | 'ready';
 
 interface HeardNode {
   readonly slot: SlotRow;
+  readonly intent: Intent;
+  /** Its part in the update that has not ended. */
+  readonly record: NodeRecord;
   readonly machine: MachineRow;
   /** The machine's name, such as `peer-1@2`. */
   readonly name: string;
@@ -57,11 +64,11 @@ interface Judgement {
 export type JudgedNode = HeardNode & Judgement;
 
 /** Time for a node to find a new control API, whose address may have changed. */
-const RECONNECT_MS = 60_000;
+export const RECONNECT_MS = 60_000;
 
 /** Returns the nodes that are not leaving, in the order of their slots. */
 export function judgeNodes(state: ClusterState, reports: Reports, now: number): JudgedNode[] {
-  const slots = [...state.slots.values()].filter(({ leaving }) => !leaving).sort(inSlotOrder(state));
+  const slots = [...state.slots.values()].filter((slot) => !isLeaving(slot)).sort(inSlotOrder(state));
   const nodes = slots.map((slot): HeardNode => {
     const machine = currentMachine(state, slot);
     const latest = isUp(machine) ? reports.of(machine) : undefined;
@@ -71,6 +78,8 @@ export function judgeNodes(state: ClusterState, reports: Reports, now: number): 
     const askedAtMs = heardAtMs - (latest?.report.program?.leader?.agoMs ?? Infinity);
     return {
       slot,
+      intent: intentOf(state, slot),
+      record: openRecordOf(state, slot.slot),
       machine,
       name: formatMachineId(machine),
       report: latest?.report,
@@ -128,6 +137,22 @@ export function hasNothingToLose({ health, machine }: JudgedNode): boolean {
 /** Whether the node's program has become ready or has run for long, and has not ended. */
 export const isRunningProgram = ({ report }: JudgedNode): boolean =>
   ['ready', 'unready', 'paused'].includes(report?.program?.state ?? '');
+
+/** Whether the node's program may have processes. It may then do its job, whatever its check says. */
+export function mayRun({ machine, report, silentMs }: JudgedNode): boolean {
+  const program = report?.program;
+  if (!isUp(machine) || silentMs !== undefined) return isUp(machine);
+  return program !== undefined && program.starts > 0 && hasProcesses(program);
+}
+
+/** Whether the node runs the version of its slot, and has been unready for longer than its `ready.within`. */
+export function isOverdue(state: ClusterState, { slot, intent, report }: JudgedNode): boolean {
+  const { specVersion, waitedMs = 0 } = report?.program ?? {};
+  const isCurrent = specVersion === slot.specVersion && intent.stoppedBy === undefined;
+  return isCurrent && waitedMs > policyOf(state, slot).readyWithinMs;
+}
+
+export const leads = ({ report }: JudgedNode): boolean => report?.program?.leader?.isLeader === true;
 
 export const describeNode = ({ name, status }: JudgedNode): string => `${name} ${status}.`;
 
@@ -214,4 +239,9 @@ export function isAssigned(torrent: TorrentRow, slot: string): boolean {
 
 function isSeed({ seeds }: TorrentRow, slot: string): boolean {
   return seeds.some((seed) => seed.slot === slot);
+}
+
+/** Whether a pending node has nothing that its update could lose. */
+export function keepsData({ disks }: ClusterState, { slot, intent, machine }: JudgedNode): boolean {
+  return intent.kind !== 'replace' || !isUp(machine) || (intent.disk === 'kept' && disks.has(slot.slot));
 }

@@ -1,4 +1,5 @@
 /** Reads the membership of groups, for the commands of their nodes, for updates and for views. */
+
 import {
   formatMachineId,
   MEMBERS_WITHIN_MS,
@@ -11,6 +12,7 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import type { ClusterState } from '../state/decision.ts';
 import { currentGroups } from '../state/groups.ts';
+import { intentOf, isLeaving, wantsMachine } from '../state/intent.ts';
 import type { MemberStep, MembershipRow } from '../state/membership-row.ts';
 import type { AboutRow, SlotRow } from '../state/rows.ts';
 import { recordOf } from '../state/update-records.ts';
@@ -25,7 +27,7 @@ export const withinMsOf = (state: ClusterState, group: string): number =>
 /** In the order of their numbers, without those that are being removed. */
 export function slotsIn({ slots }: ClusterState, group: string): SlotRow[] {
   return [...slots.values()]
-    .filter((slot) => slot.group === group && !slot.leaving)
+    .filter((slot) => slot.group === group && !isLeaving(slot))
     .sort((one, other) => numberOf(one.slot) - numberOf(other.slot));
 }
 
@@ -40,23 +42,47 @@ export function revised(row: MembershipRow, changes: Partial<MembershipRow>, now
   return defined({ ...row, ...changes, version: Math.max(now, row.version + 1) });
 }
 
+/** Whether a group has nodes, and the store knows its members. */
+export function hasRunningMembers(state: ClusterState, group: string): boolean {
+  const { members, recovery } = state.memberships.get(group) ?? {};
+  return members !== undefined && !recovery && slotsIn(state, group).length > 0;
+}
+
 /** Whether a slot of this name would have to pass `join`. */
 export function wouldJoin(state: ClusterState, slot: string): boolean {
-  const { members, recovery } = state.memberships.get(prefixOf(slot)) ?? {};
-  return (
-    members !== undefined && !recovery && !members.includes(slot) && slotsIn(state, prefixOf(slot)).length > 0
-  );
+  const group = prefixOf(slot);
+  return hasRunningMembers(state, group) && !state.memberships.get(group)!.members!.includes(slot);
+}
+
+/** Whether the slot is on its way out, beyond the plan of an update. */
+export function isBeingRemoved(state: ClusterState, slot: SlotRow): boolean {
+  return isLeaving(slot) || intentOf(state, slot).leave?.kind === 'remove';
+}
+
+/** The members that are not about to leave for good. Undefined if only the disks know the members. */
+export function stayingMembers(state: ClusterState, group: string): string[] | undefined {
+  const { members, recovery } = state.memberships.get(group) ?? {};
+  const leaves = (slot: SlotRow | undefined) => slot && intentOf(state, slot).leave?.kind === 'remove';
+  return recovery ? undefined : members?.filter((name) => !leaves(state.slots.get(name)));
 }
 
 /** Whether a slot's program must not start. A machine that has had a command keeps it, so this holds only new ones back. */
-export function isHeldBack({ memberships }: ClusterState, { slot, group, departure }: SlotRow): boolean {
-  const { recovery, members } = memberships.get(group) ?? {};
-  return recovery !== undefined || members?.includes(slot) === false || departure?.isEmpty === true;
+export function isHeldBack(state: ClusterState, slot: SlotRow): boolean {
+  const { recovery, members } = state.memberships.get(slot.group) ?? {};
+  const isEmpty = intentOf(state, slot).leave?.isEmpty === true;
+  return recovery !== undefined || members?.includes(slot.slot) === false || isEmpty;
 }
 
 /** Whether a slot is on its way into its group or out of it. */
-export function isChanging({ memberships }: ClusterState, { slot, group, departure }: SlotRow): boolean {
-  return departure !== undefined || memberships.get(group)?.step?.member === slot;
+export function isChanging(state: ClusterState, slot: SlotRow): boolean {
+  const { step } = state.memberships.get(slot.group) ?? {};
+  return step?.member === slot.slot || intentOf(state, slot).leave !== undefined;
+}
+
+/** Whether a change of the group's members is under way. A stalled one waits for a request. */
+export function hasOpenStep({ memberships }: ClusterState, group: string): boolean {
+  const { step } = memberships.get(group) ?? {};
+  return step !== undefined && step.stalledAtMs === undefined;
 }
 
 /** Whether a slot changes, or cannot join before the change of another one has ended. An update neither restarts nor judges it. */
@@ -70,9 +96,8 @@ export function absentMembers(state: ClusterState, { group, members = [], step }
   const isSurplus = (slot: string) =>
     state.update !== undefined && recordOf(state.update, slot).phase === 'to-remove';
   if (slotsIn(state, group).every(({ slot }) => isSurplus(slot))) return [];
-  return members.filter(
-    (name) => name !== step?.member && (state.slots.get(name)?.leaving ?? !state.slots.has(name)),
-  );
+  const present = slotsIn(state, group).map(({ slot }) => slot);
+  return members.filter((name) => name !== step?.member && !present.includes(name));
 }
 
 const phaseWords: Record<MemberStep['phase'], (member: string) => string> = {
@@ -84,20 +109,22 @@ const phaseWords: Record<MemberStep['phase'], (member: string) => string> = {
   settle: (member) => `The other members must be ready without ${member}.`,
 };
 
+export const describeReading = (group: string): string => `Skep is reading the disks of ${group}.`;
+
 /** Says what Skep is doing or must still do with a group's members. Undefined if nothing. */
 export function describeWork(state: ClusterState, group: string): string | undefined {
   const row = state.memberships.get(group);
   if (row === undefined) return undefined;
   const { recovery, step, members, failure } = row;
   const slots = slotsIn(state, group);
-  if (recovery && slots.length > 0) return `Skep is reading the disks of ${group}.`;
+  if (recovery && slots.length > 0) return describeReading(group);
   if (step?.stalledAtMs !== undefined) return failure!.message;
   if (step) return [phaseWords[step.phase](step.member), step.last?.problem ?? []].flat().join(' ');
   const [absent] = absentMembers(state, row);
   if (absent !== undefined) return `${absent} is a member, so it must start again.`;
-  const departing = slots.find(({ departure }) => departure);
+  const departing = slots.find((slot) => intentOf(state, slot).leave);
   if (departing !== undefined) return `${departing.slot} is about to leave.`;
-  const candidate = slots.find(({ slot, held }) => !held && members?.includes(slot) === false);
+  const candidate = slots.find((slot) => wantsMachine(slot) && members?.includes(slot.slot) === false);
   return candidate && `${candidate.slot} is about to join.`;
 }
 
@@ -125,7 +152,7 @@ export function membershipOrders(
   if (row === undefined) return {};
   const { version, founders, members, step } = row;
   const isFounder = founders !== undefined && (members !== undefined || founders === slot.batch);
-  const isLeaving = step?.member === slot.slot && step.phase === 'leave';
+  const runsLeave = step?.member === slot.slot && step.phase === 'leave';
   return defined({
     membership: defined({
       version,
@@ -133,7 +160,7 @@ export function membershipOrders(
       members: members && [...members],
       step: step && { member: step.member, phase: step.phase },
     }),
-    isLeaving: isLeaving ? (true as const) : undefined,
+    isLeaving: runsLeave ? (true as const) : undefined,
     memberRun: step?.run?.machine === formatMachineId(slot) ? runOf(state, row, step) : undefined,
   });
 }

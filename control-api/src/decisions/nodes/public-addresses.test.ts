@@ -1,4 +1,5 @@
 /** Open clusters: their plans, their refusals and their commands. test/aws/open-cluster.test.ts tries the packets. */
+
 import {
   type ClusterPlan,
   ClusterSpec,

@@ -11,6 +11,7 @@ import {
 } from '@skep/contract';
 import { type ClusterState, type DecidedEvent, inSlotOrder } from '../state/decision.ts';
 import { declaredSpec } from '../state/groups.ts';
+import { isLeaving } from '../state/intent.ts';
 import type { AboutRow } from '../state/rows.ts';
 
 function buildGraph({ about, slots }: ClusterState) {
@@ -39,7 +40,7 @@ export function firstEdgesFor({ spec, uid, firstEdges }: AboutRow): readonly Edg
   return firstEdges ?? initialEdges(spec, declaredSpec(spec).seed ?? uid);
 }
 
-const stays = ({ slots }: ClusterState, slot: string) => slots.has(slot) && !slots.get(slot)!.leaving;
+const stays = ({ slots }: ClusterState, slot: string) => slots.has(slot) && !isLeaving(slots.get(slot)!);
 
 /** The names of a slot's neighbours, without those that leave. Undefined without a topology. */
 export function neighboursOf(state: ClusterState, slot: string): string[] | undefined {
@@ -53,7 +54,7 @@ export function rewire(state: ClusterState, slot: string, edgesFor: typeof edges
   if (graph?.degree === undefined || !graph.includes(slot)) return undefined;
   const { spec, addedEdges = [] } = state.about;
   const nodes = [...state.slots.values()]
-    .filter((row) => graph.includes(row.slot) && !row.leaving)
+    .filter((row) => graph.includes(row.slot) && !isLeaving(row))
     .sort(inSlotOrder(state))
     .map((row) => row.slot);
   const added = edgesFor({ nodes, edges: graph.edges, degree: graph.degree }, slot, graph.seed);

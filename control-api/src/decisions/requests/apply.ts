@@ -1,7 +1,6 @@
 /** Stores a new spec for a running cluster, and starts the update that performs its plan. */
 
 import {
-  type Abilities,
   type ClusterPlan,
   type Declaration,
   emptyPlan,
@@ -11,18 +10,21 @@ import {
   type Owner,
   type PlannedChange,
   planChange,
+  type RunningCluster,
   raisedFormat,
   runsProgram,
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { runningCluster, slotsOf } from '../nodes/differences.ts';
 import { followSpec } from '../nodes/founding.ts';
-import { isFailing, type JudgedNode, judgeNodes, type Reports } from '../nodes/health.ts';
+import { isFailing, type JudgedNode, judgeNodes, leads } from '../nodes/health.ts';
 import { choosePins, provenVersionOf, type Resolutions, withPins } from '../nodes/image-pins.ts';
+import { describeLaterRecord, isConfirmed, olderStoreOf } from '../nodes/later-records.ts';
 import { describeWork } from '../nodes/membership.ts';
 import { forgetVersions } from '../nodes/retention.ts';
 import { firstEdgesFor } from '../nodes/topology.ts';
-import { leads } from '../scheduler/members.ts';
+import { forecast } from '../scheduler/forecast.ts';
+import type { StepInput } from '../scheduler/situation.ts';
 import {
   type Change,
   type ClusterState,
@@ -32,7 +34,9 @@ import {
   put,
   type Refused,
   refuse,
+  withChanges,
 } from '../state/decision.ts';
+import { wantsMachine } from '../state/intent.ts';
 import type { AboutRow, NodeRecord, UpdateRow } from '../state/rows.ts';
 import { inPhase, recordsOf, watched } from '../state/update-records.ts';
 import { begin, refuseDeleting } from './updates.ts';
@@ -56,47 +60,65 @@ export interface Applied {
 export function decideApply(
   state: ClusterState,
   request: ApplyRequest,
-  { abilities, reports }: { abilities: Abilities | undefined; reports: Reports },
+  input: StepInput,
   now: number,
 ): Decision<Applied> {
   const { name, specVersion } = state.about;
   const early = callerRefusal(state.about, request) ?? answerToOldDeployment(state, request);
   if (early !== undefined) return early;
   const { pins, notes, provenImages } = choosePins(state, request, request.resolutions ?? new Map(), now);
-  const nodes = judgeNodes(state, reports, now);
-  const leaders = nodes.filter(leads).map(({ slot }) => slot.slot);
-  const planned = planChange(runningCluster(state), request, {
+  const nodes = judgeNodes(state, input.reports, now);
+  const planned = planChange(confirmedCluster(state, nodes), request, {
     base: state.baseRevision,
-    abilities,
+    abilities: input.abilities,
     pins,
-    leaders,
+    leaders: nodes.filter(leads).map(({ slot }) => slot.slot),
   });
   if ('refusal' in planned) return refuse('update-not-possible', planned.refusal);
-  const plan = { ...planned.plan, ...defined({ provenImages }), notes: [...planned.plan.notes, ...notes] };
   const { ifVersion = specVersion, declaredAtMs } = request;
-  if (ifVersion !== specVersion && plan.changed.length > 0)
+  if (ifVersion !== specVersion && planned.plan.changed.length > 0)
     return refuse(
       'update-not-possible',
       `The spec of ${name} has changed meanwhile. Try again to get a new plan.`,
     );
-  if (request.isDryRun) return { answer: { plan } };
 
   const stored = storeSpec(state, planned);
-  const { answer: update, changes = [], events = [] } = startUpdate(state, planned, nodes, now);
+  const { answer: update, ...started } = startUpdate(state, planned, nodes, now);
   const about = {
     ...stored.about,
     ...defined({ project: request.project, searchPaths: searchPathsAfter(state, stored.about, request) }),
     ...defined({ imagePins: withPins(state, stored.about.specVersion, pins) }),
+    appliedAtMs: now,
     lastBatch: Math.max(stored.about.lastBatch, update?.batch ?? 0),
     ...(declaredAtMs !== undefined && {
       deployment: defined({ declaredAtMs, update: update?.id, fromVersion: specVersion }),
     }),
   };
-  return {
-    answer: { plan, update },
-    changes: [...stored.changes, put.about(about), ...followSpec(state, about, now), ...changes],
-    events: [...stored.events, ...events],
+  const changes = [
+    ...stored.changes,
+    put.about(about),
+    ...followSpec(state, about, now),
+    ...(started.changes ?? []),
+  ];
+  const ofStore = olderStoreOf(state.about) ? [describeLaterRecord(about.laterRecord!.slot)] : [];
+  const ofScheduler = update ? forecast(withChanges(state, changes), input, now) : [];
+  const plan = {
+    ...planned.plan,
+    ...defined({ provenImages }),
+    notes: [...ofStore, ...planned.plan.notes, ...ofScheduler, ...notes],
   };
+  if (request.isDryRun) return { answer: { plan } };
+  return { answer: { plan, update }, changes, events: [...stored.events, ...(started.events ?? [])] };
+}
+
+/** Leaves out the lists of members that the disks may still correct, so that the plan promises nothing from them. */
+function confirmedCluster(state: ClusterState, nodes: readonly JudgedNode[]): RunningCluster {
+  const running = runningCluster(state);
+  const byGroup = Map.groupBy(nodes, ({ slot }) => slot.group);
+  const confirmed = Object.entries(running.members!).filter(
+    ([group]) => !byGroup.has(group) || isConfirmed(state, byGroup.get(group)!),
+  );
+  return { ...running, members: Object.fromEntries(confirmed) };
 }
 
 /** Keeps the PATH of each version that a slot still has. A node of an earlier version must find the same programs as before. */
@@ -190,7 +212,7 @@ function startUpdate(
   // A first deployment watches the programs that are not ready yet. So a bad one fails it early, and with its log.
   const isFirstDeployment = about.owner === 'stack' && about.deployment === undefined && last === undefined;
   const notReady = nodes.filter(
-    ({ slot, machine }) => runsProgram(slot.slot) && !slot.held && !machine.hasServed,
+    ({ slot, machine }) => runsProgram(slot.slot) && wantsMachine(slot) && !machine.hasServed,
   );
   const starting = notReady.slice(0, MAX_STARTING).map(({ machine }) => watched(machine, now));
   const toAdd = Object.entries(additions).flatMap(([group, slots]) =>

@@ -23,6 +23,7 @@ import { getsDisk } from '../nodes/disks.ts';
 import { firstMemberships } from '../nodes/founding.ts';
 import { type ClusterState, type Decided, put } from '../state/decision.ts';
 import { targetGroups } from '../state/groups.ts';
+import { isLeaving } from '../state/intent.ts';
 import type { AboutRow, SlotPlace, SlotRow } from '../state/rows.ts';
 
 /** What decides the rows of a new cluster. */
@@ -52,7 +53,7 @@ export function plannedSlot({ about, slots }: ClusterState, group: string, disk?
   const role = roleOfGroup(about.spec, group);
   if (!getsDisk(about, group)) return { role, group };
   const groupHosts = [...slots.values()]
-    .filter((row) => row.group === group && !row.leaving)
+    .filter((row) => row.group === group && !isLeaving(row))
     .flatMap(({ addresses }) => addresses.listen.host ?? []);
   return { role, group, zones: targetGroups(about).get(group)!.template.launch.zones, groupHosts, disk };
 }

@@ -2,6 +2,7 @@
 
 import { cancelled, isFinished } from '../healing/redeployment-progress.ts';
 import { type ClusterState, type Decided, MAX_CHANGES, put, remove } from '../state/decision.ts';
+import { openRestores } from '../state/intent.ts';
 import { effectKey } from '../state/rows.ts';
 
 /**
@@ -47,7 +48,7 @@ export function isEnded(state: ClusterState): boolean {
   return (
     state.about.state === 'deleting' &&
     state.effects.size === 0 &&
-    state.disks.values().every(({ restore }) => restore === undefined) &&
+    openRestores(state).length === 0 &&
     [...state.machines.values()].every((machine) => machine.gone)
   );
 }

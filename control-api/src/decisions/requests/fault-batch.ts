@@ -2,6 +2,7 @@
  * Turns crash, pause and restart faults, and the end of a pause, into effects on machines. Machines that do
  * not fit in one commit stay in `FaultRow.left` for the next decision.
  */
+
 import { cutsPower, isProcessFault, unknownFault } from '@skep/contract';
 import { replace } from '../healing/redeployment.ts';
 import {
@@ -13,6 +14,7 @@ import {
   put,
   remove,
 } from '../state/decision.ts';
+import { isLeaving } from '../state/intent.ts';
 import {
   type Attempt,
   type EffectRow,
@@ -93,7 +95,7 @@ export class FaultBatch {
     if (fault.kind === 'crash') return kills ? { changes: [kill], events: [] } : nothing;
     if (fault.kind !== 'restart') return unknownFault(fault);
     const slot = this.#state.slots.get(machine.slot);
-    if (slot?.generation !== machine.generation || slot.leaving) return nothing;
+    if (slot?.generation !== machine.generation || isLeaving(slot)) return nothing;
     const ask = {
       term: this.#state.lease.term,
       reason: 'restarted',

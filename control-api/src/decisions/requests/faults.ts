@@ -3,6 +3,7 @@
  * add a row, from which commands are derived. So do all faults of programs, because their agents apply them.
  * The row stores the expiry time, so faults still expire after the control API restarts.
  */
+
 import {
   type Abilities,
   approveDataLoss,
@@ -37,6 +38,7 @@ import {
   remove,
 } from '../state/decision.ts';
 import { declaredSpec } from '../state/groups.ts';
+import { isStop } from '../state/intent.ts';
 import { type Attempt, type EffectRow, effectKey, type FaultRow, machineKey } from '../state/rows.ts';
 import { attemptOf, FaultBatch, isPresent, runningMachines } from './fault-batch.ts';
 
@@ -138,9 +140,11 @@ export function slotsHeldBy(
   return nodesHitIn('program', fault.nodes).filter((name) => {
     const slot = state.slots.get(name);
     if (slot === undefined || later.some((row) => row.fault.nodes.includes(name))) return false;
-    const { isStopped = false, atMs = 0 } = slot.desired ?? {};
-    if (isOperatorStop(state, fault)) return isStopped && atMs === injectedAtMs;
-    return !isStopped && atMs <= injectedAtMs && programs.includes(machineKey(name, slot.generation));
+    const { atMs = 0 } = slot.desired ?? {};
+    if (isOperatorStop(state, fault)) return isStop(slot.desired) && atMs === injectedAtMs;
+    return (
+      !isStop(slot.desired) && atMs <= injectedAtMs && programs.includes(machineKey(name, slot.generation))
+    );
   });
 }
 

@@ -10,12 +10,19 @@ import {
   Numbering,
   prefixOf,
   roleOfGroup,
+  runsProgram,
 } from '@skep/contract';
-import type { RingReports } from '../healing/ring-change.ts';
-import { decideAddSlot, decideRemoveNode } from '../healing/ring-change.ts';
-import { mustLeave, requestDeparture, resume, skipCommands } from '../nodes/departures.ts';
+import { decideAddSlot, decideRemoveNode, ringReportsIn } from '../healing/ring-change.ts';
+import type { Counting } from '../nodes/availability.ts';
+import { outageRefusal } from '../nodes/availability.ts';
+import { mustLeave, requestDeparture, resume, skipCommands, withDeparture } from '../nodes/departures.ts';
 import { missingSlots } from '../nodes/differences.ts';
+import type { JudgedNode } from '../nodes/health.ts';
+import { judgeNodes } from '../nodes/health.ts';
+import { isConfirmed } from '../nodes/later-records.ts';
+import { hasOpenStep, wouldJoin } from '../nodes/membership.ts';
 import { openJoinRefusal } from '../nodes/public-addresses.ts';
+import type { StepInput } from '../scheduler/situation.ts';
 import type { ClusterState, Decision } from '../state/decision.ts';
 import { refuse } from '../state/decision.ts';
 import type { SlotPlace, SlotRow } from '../state/rows.ts';
@@ -89,19 +96,49 @@ export function nameToAdd(state: ClusterState, { slot, group }: NewNode): string
   return numbering.next(roleOfGroup(about.spec, group), group).slot;
 }
 
-/** An operator's request to remove a node. A member first leaves its group, unless the request is forced. */
+/** Refuses to set the earlier disk of a new member aside, while the store may not know that the node is a member. */
+export function unconfirmedRefusal(
+  state: ClusterState,
+  judge: (state: ClusterState) => JudgedNode[],
+  name: string,
+) {
+  const group = prefixOf(name);
+  if (!wouldJoin(state, name) || !state.disks.has(name)) return undefined;
+  const own = judge(state).filter(({ slot }) => slot.group === group);
+  if (isConfirmed(state, own)) return undefined;
+  return refuse(
+    'disk-conflict',
+    `Skep must first read the members from the disks of ${group}. Try again when one of its nodes reports.`,
+  );
+}
+
+export interface Removal extends Pick<Counting, 'maxUnavailable'> {
+  readonly name: string;
+  /** Skips the limit and the commands of `members`. */
+  readonly isForced: boolean;
+}
+
+/** An operator's request to remove a node. A member first leaves its group. */
 export function decideRemoveOnRequest(
   state: ClusterState,
-  { name, isForced }: { name: string; isForced: boolean },
-  reports: RingReports,
-  drainMs: number,
+  { name, isForced, maxUnavailable }: Removal,
+  { reports, drainMs }: Pick<StepInput, 'reports' | 'drainMs'>,
   now: number,
 ): Decision<SlotRow> {
-  const slot = state.slots.get(name);
-  const removal = decideRemoveNode(state, name, reports, drainMs, now);
-  if ('refusal' in removal || !mustLeave(state, slot!)) return removal;
-  if (isForced)
-    return { ...removal, changes: [...removal.changes!, ...skipCommands(state, slot!, false, now)] };
-  const departure = { kind: 'remove' } as const;
-  return { answer: { ...slot!, departure }, changes: requestDeparture(state, slot!, departure, now) };
+  const removal = decideRemoveNode(state, name, ringReportsIn(reports), drainMs, now);
+  if ('refusal' in removal) return removal;
+  const slot = state.slots.get(name)!;
+  const isForLeave = mustLeave(state, slot);
+  if (isForced && isForLeave)
+    return { ...removal, changes: [...removal.changes!, ...skipCommands(state, slot, false, now)] };
+  // The scheduler asks again before `leave`, so that request can wait for the end of other work.
+  const waits = isForLeave && (hasOpenStep(state, slot.group) || isUpdating(state.update));
+  const isChecked = runsProgram(name) && !isForced && !waits;
+  const outage =
+    isChecked &&
+    outageRefusal(state, judgeNodes(state, reports, now), [name], { maxUnavailable, isForLeave });
+  if (outage) return outage;
+  if (!isForLeave) return removal;
+  const leave = { kind: 'remove', maxUnavailable } as const;
+  return { answer: withDeparture(slot, leave), changes: requestDeparture(state, slot, leave, now) };
 }

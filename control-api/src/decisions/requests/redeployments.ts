@@ -1,10 +1,12 @@
 /** Decisions for operator requests: cancel a redeployment, or replace a slot's machine. */
+
 import type { Approved, Disk } from '@skep/contract';
-import { defined } from '@skep/contract/unknown-values';
+import { isUpdating } from '@skep/contract';
 import { forceStops } from '../healing/machine-life.ts';
-import { type RedeploymentInput, replace } from '../healing/redeployment.ts';
+import type { Observed } from '../healing/redeployment.ts';
+import { replaceOnRequest } from '../healing/redeployment.ts';
 import { cancelled, isFinished } from '../healing/redeployment-progress.ts';
-import { mustLeave, skipCommands } from '../nodes/departures.ts';
+import { mustLeave, skipCommands, withDeparture } from '../nodes/departures.ts';
 import { withCurrentSpec } from '../nodes/differences.ts';
 import { diskDeletion } from '../nodes/disks.ts';
 import {
@@ -17,6 +19,7 @@ import {
   refuse,
   remove,
 } from '../state/decision.ts';
+import { isLeaving, restoreOf, wantsMachine } from '../state/intent.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from '../state/rows.ts';
 import { recordOf, withRecords } from '../state/update-records.ts';
 
@@ -64,7 +67,8 @@ function holdEmpty(state: ClusterState, slot: SlotRow, machine: MachineRow, now:
   ];
 }
 
-export type RedeployNodeInput = Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'> & {
+export type RedeployNodeInput = Observed & {
+  readonly slot: string;
   /** Set to give the node an empty disk. It lists the disk to delete after the machine has ended, unless that is lost. */
   readonly oldDisks?: readonly Approved<Pick<Disk, 'id'>>[] | undefined;
 };
@@ -80,22 +84,22 @@ export function decideRedeployNode(
   input: RedeployNodeInput,
   now: number,
 ): Decision<RedeploymentRow> {
-  const { about, lease } = state;
+  const { about } = state;
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be redeployed`);
   }
   const slot = state.slots.get(input.slot);
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${input.slot}`);
-  if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
+  if (isLeaving(slot)) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
   const machine = currentMachine(state, slot);
   if (input.oldDisks && !state.disks.has(slot.slot))
     return refuse(
       'bad-request',
       `${slot.slot} has no disk that Skep could empty. Only programs of lasting clusters have one.`,
     );
-  if (input.oldDisks && state.disks.get(slot.slot)!.restore)
+  if (input.oldDisks && restoreOf(state, slot.slot))
     return refuse('disk-conflict', `A restore is giving ${slot.slot} another disk. Wait for its end.`);
-  if (machine.tokenSha256 === undefined && !slot.held && !input.oldDisks) {
+  if (machine.tokenSha256 === undefined && wantsMachine(slot) && !input.oldDisks) {
     const inProgress = state.redeployments.get(machineKey(slot.slot, slot.generation));
     if (inProgress !== undefined) return { answer: inProgress, changes: forceStops(state, slot.slot) };
     return refuse(
@@ -103,17 +107,16 @@ export function decideRedeployNode(
       `${slot.slot}@${slot.generation} is still being launched. Failed launches are retried automatically.`,
     );
   }
-  const by = {
-    by: { kind: 'operator' },
-    cause: 'operator',
-    reason: 'requested by an operator',
-    term: lease.term,
-    // `skep up` asks for dead machines too, and must not force anything.
-    ...(machine.state !== 'dead' && { isForced: true as const }),
-  } as const;
-  const { departure, ...staying } = slotForRedeployment(state, slot);
-  const next = input.oldDisks ? staying : { ...staying, ...defined({ departure }) };
-  const replaced = replace(state, next, machine, { ...input, ...by }, now);
+  // `skep up` asks for dead machines too, and must not force anything.
+  const isForced = machine.state === 'dead' ? undefined : true;
+  const next = slotForRedeployment(state, slot);
+  const request = { ...input, reason: 'requested by an operator', isForced } as const;
+  const replaced = replaceOnRequest(
+    state,
+    input.oldDisks ? withDeparture(next, undefined) : next,
+    request,
+    now,
+  );
   const changes = [...replaced.changes];
   if (input.oldDisks)
     changes.push(
@@ -126,4 +129,11 @@ export function decideRedeployNode(
   if (machine.state !== 'dead' && record?.isServer)
     changes.push(put.update(withRecords(state.update!, [{ ...record, isServer: undefined }])));
   return { ...replaced, changes };
+}
+
+/** Lets a running update know that an operator is about to kill the slot's machine. */
+export function decideKill(state: ClusterState, name: string): Decision<undefined> {
+  const slot = state.slots.get(name);
+  if (slot === undefined || !isUpdating(state.update)) return { answer: undefined };
+  return { answer: undefined, changes: [put.machine({ ...currentMachine(state, slot), wasKilled: true })] };
 }

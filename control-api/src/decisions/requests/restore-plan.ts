@@ -1,4 +1,5 @@
 /** Checks a restore before anything changes, and says what the operator should know. */
+
 import {
   currentDisks,
   type Disk,
@@ -10,13 +11,17 @@ import {
 } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { shortList } from '@skep/contract/words';
-import { slotChanges } from '../nodes/differences.ts';
+import { outageRefusal } from '../nodes/availability.ts';
+import { slotChanges, slotsOf } from '../nodes/differences.ts';
+import type { JudgedNode } from '../nodes/health.ts';
 import { type ClusterState, type Refused, refuse } from '../state/decision.ts';
 import { targetGroups } from '../state/groups.ts';
+import { isLeaving, restoreOf } from '../state/intent.ts';
 import { programSlot } from './stops.ts';
 
 export interface RestoreSituation {
   readonly request: NewRestore;
+  readonly judged: readonly JudgedNode[];
   readonly sources: readonly RestoreSource[];
   /** All disks of the deployment, as `Disks.list` returns them. */
   readonly disks: readonly Disk[];
@@ -42,6 +47,8 @@ export function planRestore(state: ClusterState, situation: RestoreSituation): R
     if ('refusal' in node) return node;
     nodes.push(node);
   }
+  const outage = request.force ? undefined : outageRefusal(state, situation.judged, slotsOf(nodes), request);
+  if (outage !== undefined) return outage;
   const warnings = [
     ...nodes.flatMap((node) => nodeWarnings(state, node, situation)),
     ...groupWarnings(state, nodes, situation),
@@ -97,7 +104,7 @@ function planNode(
   if (wantedZone !== undefined && wantedZone !== (source?.zone ?? wantedZone))
     return conflict(`${from} is in ${source!.zone}, and a volume cannot move. Use a snapshot of it.`);
   // An open move has already changed the address, and the operator may repeat it with `force`.
-  const oldZone = state.disks.get(name)!.restore?.leavesZone ?? zoneOf(slot.addresses.listen.host);
+  const oldZone = restoreOf(state, name)?.leavesZone ?? zoneOf(slot.addresses.listen.host);
   const zone = wantedZone ?? source?.zone ?? oldZone;
   const ofGroup = targetGroups(state.about).get(slot.group)?.template.launch.zones;
   const allowed = zones?.filter((each) => ofGroup?.includes(each) ?? true) ?? [];
@@ -141,7 +148,7 @@ function groupWarnings(
 ): string[] {
   const warnings = [];
   const planned = new Map(nodes.map((node) => [node.slot, node]));
-  const staying = [...state.slots.values()].filter(({ leaving }) => !leaving);
+  const staying = [...state.slots.values()].filter((slot) => !isLeaving(slot));
   for (const [group, members] of Map.groupBy(staying, ({ group }) => group)) {
     const restored = members.filter(({ slot }) => planned.has(slot));
     if (restored.length === 0) continue;

@@ -5,28 +5,28 @@
  * 3. When all those machines have ended, the runner marks the new disks and the old ones.
  * 4. One commit lets all the slots launch. Their programs stay stopped, unless the request says otherwise.
  */
+
 import type { DiskAssignment } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { forceStops } from '../healing/machine-life.ts';
-import { type RedeploymentInput, replace } from '../healing/redeployment.ts';
+import type { Observed } from '../healing/redeployment.ts';
+import { replaceOnRequest } from '../healing/redeployment.ts';
 import { rejoinEmpty } from '../nodes/departures.ts';
-import { withCurrentSpec } from '../nodes/differences.ts';
+import { slotsOf, withCurrentSpec } from '../nodes/differences.ts';
 import { followRestore } from '../nodes/founding.ts';
 import {
   type ClusterState,
   currentMachine,
   type Decided,
   type Decision,
+  hasPendingStop,
   put,
   remove,
 } from '../state/decision.ts';
-import type { DiskRow, PendingRestore } from '../state/rows.ts';
-import { programSlot, withRequest } from './stops.ts';
-
-type Restoring = DiskRow & { readonly restore: PendingRestore };
-
-const restoring = ({ disks }: ClusterState): Restoring[] =>
-  [...disks.values()].filter((disk): disk is Restoring => disk.restore !== undefined);
+import type { OpenRestore } from '../state/intent.ts';
+import { openRestores, restoreOf, withRequestOf } from '../state/intent.ts';
+import type { PendingRestore } from '../state/rows.ts';
+import { programSlot } from './stops.ts';
 
 /** Step 1. A request may repeat or correct an open one, and the other slots of that one still wait for these. */
 export function decideRestore(
@@ -37,44 +37,39 @@ export function decideRestore(
     const slot = programSlot(state, name);
     if ('refusal' in slot) return slot;
   }
-  const open = restoring(state);
+  const open = openRestores(state);
   const batch =
-    open.find(({ slot }) => bySlot.has(slot))?.restore.batch ??
-    Math.max(0, ...open.map(({ restore }) => restore.batch)) + 1;
-  const changes = [...bySlot].map(([slot, restore]) =>
-    put.disk({ ...state.disks.get(slot), slot, restore: { ...restore, batch } }),
+    open.find(({ slot }) => bySlot.has(slot))?.batch ?? Math.max(0, ...open.map((each) => each.batch)) + 1;
+  const changes = [...bySlot].map(([slot, wanted]) =>
+    put.disk({ ...state.disks.get(slot), slot, restore: { ...wanted, batch } }),
   );
   return { answer: undefined, changes, guards: ['about'] };
 }
 
 /** The slots that await step 2. One that is leaving stops anyway. */
 export function slotsToStop(state: ClusterState): string[] {
-  return restoring(state)
-    .filter(({ slot, restore }) => !restore.hasBegun && !('refusal' in programSlot(state, slot)))
+  return openRestores(state)
+    .filter(({ slot, hasBegun }) => !hasBegun && !('refusal' in programSlot(state, slot)))
     .map(({ slot }) => slot);
 }
 
 /** Step 2. */
 export function decideStopForRestore(
   state: ClusterState,
-  input: Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'>,
+  input: Observed & { readonly slot: string },
   now: number,
 ): Decided<undefined> {
   if (!slotsToStop(state).includes(input.slot)) return { answer: undefined };
-  const disk = state.disks.get(input.slot) as Restoring;
-  const slot = state.slots.get(input.slot)!;
-  const { addresses, isForced, isStopped = slot.desired?.isStopped ?? false } = disk.restore;
+  const pending = restoreOf(state, input.slot)!;
+  const { addresses, isForced } = pending;
   // The new disk may record an old stop or start. This later request wins over that.
-  const next = withRequest({ ...withCurrentSpec(state, slot), addresses }, isStopped, now);
-  const request = {
-    ...input,
-    by: { kind: 'operator' },
-    cause: 'operator',
-    reason: 'restored by an operator',
-    term: state.lease.term,
-    ...(isForced && { isForced }),
-  } as const;
-  const replaced = replace(state, next, currentMachine(state, slot), request, now);
+  const next = withRequestOf(
+    pending,
+    { ...withCurrentSpec(state, state.slots.get(input.slot)!), addresses },
+    now,
+  );
+  const request = { ...input, reason: 'restored by an operator', ...(isForced && { isForced }) };
+  const replaced = replaceOnRequest(state, next, request, now);
   // The old disk stays, even if an earlier request for an empty disk still waits to delete it.
   const deletions = [...state.effects].filter(
     ([, { kind, slot }]) => kind === 'delete-disk' && slot === input.slot,
@@ -86,24 +81,25 @@ export function decideStopForRestore(
       ...(isForced ? forceStops(state, input.slot).filter(({ table }) => table === 'effects') : []),
       ...replaced.changes,
       ...deletions.map(([key]) => remove('effects', key)),
-      put.disk({ ...disk, restore: { ...disk.restore, hasBegun: true } }),
+      put.disk({ ...state.disks.get(input.slot)!, restore: { ...pending, hasBegun: true } }),
     ],
   };
 }
 
-/** For step 3: the rows of a restore whose old machines have all ended. Empty if there is no such restore. */
-export function stoppedRestore(state: ClusterState): readonly Restoring[] {
-  const hasStopped = ({ slot: name, restore }: Restoring) => {
+/** For step 3: the slots of a restore whose old machines have all ended. Empty if there is no such restore. */
+export function stoppedRestore(state: ClusterState): readonly OpenRestore[] {
+  const hasStopped = ({ slot: name, hasBegun }: OpenRestore) => {
     const slot = state.slots.get(name);
-    const isStopping = state.effects.values().some(({ kind, slot }) => kind === 'stop' && slot === name);
-    return !isStopping && (restore.hasBegun || slot === undefined || currentMachine(state, slot).gone);
+    return (
+      !hasPendingStop(state, name) && (hasBegun || slot === undefined || currentMachine(state, slot).gone)
+    );
   };
-  const batches = Map.groupBy(restoring(state), ({ restore }) => restore.batch);
+  const batches = Map.groupBy(openRestores(state), ({ batch }) => batch);
   return batches.values().find((rows) => rows.every(hasStopped)) ?? [];
 }
 
-export function assignmentOf({ about }: ClusterState, { slot, restore }: Restoring): DiskAssignment {
-  const { id, isEmpty, replaces, addresses } = restore;
+export function assignmentOf({ about }: ClusterState, open: OpenRestore): DiskAssignment {
+  const { slot, id, isEmpty, replaces, addresses } = open;
   const { host } = addresses.listen;
   return defined({ clusterUid: about.uid, cluster: about.name, slot, host, id, isEmpty, replaces });
 }
@@ -111,27 +107,24 @@ export function assignmentOf({ about }: ClusterState, { slot, restore }: Restori
 /** Step 4. If a later request has changed one of the rows meanwhile, all of them wait for that. */
 export function decideRestored(
   state: ClusterState,
-  assigned: readonly Restoring[],
+  assigned: readonly OpenRestore[],
   now: number,
 ): Decided<undefined> {
-  const isUnchanged = ({ slot, restore }: Restoring) =>
-    JSON.stringify(state.disks.get(slot)?.restore) === JSON.stringify(restore);
+  const isUnchanged = ({ slot, ...before }: OpenRestore) =>
+    JSON.stringify(restoreOf(state, slot)) === JSON.stringify(before);
   if (!assigned.every(isUnchanged)) return { answer: undefined };
   return {
     answer: undefined,
     changes: [
-      ...assigned.map(({ slot, restore }) =>
-        put.disk({ slot, restoredId: restore.id, ...(!restore.isEmpty && { usedSince: 0 }) }),
+      ...assigned.map(({ slot, id, isEmpty }) =>
+        put.disk({ slot, restoredId: id, ...(!isEmpty && { usedSince: 0 }) }),
       ),
-      ...assigned.flatMap(({ slot, restore }) => (restore.isEmpty ? rejoinEmpty(state, slot, now) : [])),
-      ...followRestore(
-        state,
-        assigned.map(({ slot }) => slot),
-      ),
+      ...assigned.flatMap(({ slot, isEmpty }) => (isEmpty ? rejoinEmpty(state, slot) : [])),
+      ...followRestore(state, slotsOf(assigned), now),
     ],
-    events: assigned.map(({ slot, restore }) => {
+    events: assigned.map(({ slot, id }) => {
       const { generation = 1 } = state.slots.get(slot) ?? {};
-      return { kind: 'disk-replaced', slot, generation, data: { disk: restore.id } };
+      return { kind: 'disk-replaced', slot, generation, data: { disk: id } };
     }),
   };
 }

@@ -1,6 +1,8 @@
 /** Decisions about an operator's stop of a program. It lasts until the operator starts the program again. */
+
 import { remedyFor, rulesOf, runsProgram } from '@skep/contract';
-import { type RedeploymentInput, replace } from '../healing/redeployment.ts';
+import type { Observed } from '../healing/redeployment.ts';
+import { replaceOnRequest } from '../healing/redeployment.ts';
 import { slotChanges, staysEmpty, withCurrentSpec } from '../nodes/differences.ts';
 import {
   type ClusterState,
@@ -10,6 +12,7 @@ import {
   type Refused,
   refuse,
 } from '../state/decision.ts';
+import { isLeaving, isStop, withRequest } from '../state/intent.ts';
 import type { SlotRow } from '../state/rows.ts';
 
 /** The slot of a program in a lasting cluster, or the refusal of a request about it. */
@@ -17,7 +20,7 @@ export function programSlot({ about, slots }: ClusterState, name: string): SlotR
   const slot = slots.get(name);
   if (about.state === 'deleting') return refuse('cluster-deleting', `${about.name} is being deleted.`);
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${name}`);
-  if (slot.leaving) return refuse('held', `${name} is being removed.`);
+  if (isLeaving(slot)) return refuse('held', `${name} is being removed.`);
   if (!runsProgram(name))
     return refuse('bad-request', `${name} runs no program of yours. Skep's own nodes can only be removed.`);
   if (!rulesOf(about).protectsNodes)
@@ -25,17 +28,12 @@ export function programSlot({ about, slots }: ClusterState, name: string): SlotR
   return slot;
 }
 
-/** The time rises even if the clock has gone back, because only a later request wins over the one on the disk. */
-export function withRequest(slot: SlotRow, isStopped: boolean, now: number): SlotRow {
-  return { ...slot, desired: { isStopped, atMs: Math.max(now, (slot.desired?.atMs ?? 0) + 1) } };
-}
-
 export function decideStopNode(state: ClusterState, name: string, now: number): Decision<undefined> {
   const slot = programSlot(state, name);
   if ('refusal' in slot) return slot;
   return {
     answer: undefined,
-    changes: [put.slot(withRequest(slot, true, now))],
+    changes: [put.slot(withRequest(slot, 'stop', now))],
     events: [{ kind: 'stop-requested', slot: name, generation: slot.generation, data: {} }],
   };
 }
@@ -47,11 +45,12 @@ export function decideStopNode(state: ClusterState, name: string, now: number): 
 export function remedyAtStart(state: ClusterState, slot: SlotRow): 'restart' | 'replace' | undefined {
   const machine = currentMachine(state, slot);
   if (staysEmpty(state, slot, machine)) return 'replace';
-  if (!slot.desired?.isStopped || (state.update?.state ?? 'complete') !== 'complete') return undefined;
+  if (!isStop(slot.desired) || (state.update?.state ?? 'complete') !== 'complete') return undefined;
   return remedyFor(slotChanges(state, slot));
 }
 
-export interface StartInput extends Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'> {
+export interface StartInput extends Observed {
+  readonly slot: string;
   /** Set if a fault waits for the current machine, which must therefore stay. */
   readonly keepsVersion?: boolean;
 }
@@ -61,16 +60,9 @@ export function decideStartNode(state: ClusterState, input: StartInput, now: num
   const slot = programSlot(state, input.slot);
   if ('refusal' in slot) return slot;
   const remedy = input.keepsVersion ? undefined : remedyAtStart(state, slot);
-  const started = withRequest(remedy ? withCurrentSpec(state, slot) : slot, false, now);
+  const started = withRequest(remedy ? withCurrentSpec(state, slot) : slot, 'start', now);
   const event = { kind: 'start-requested', slot: slot.slot, generation: slot.generation, data: {} } as const;
   if (remedy !== 'replace') return { answer: undefined, changes: [put.slot(started)], events: [event] };
-  const request = {
-    ...input,
-    by: { kind: 'operator' },
-    cause: 'operator',
-    reason: 'started by an operator',
-    term: state.lease.term,
-  } as const;
-  const replaced = replace(state, started, currentMachine(state, slot), request, now);
+  const replaced = replaceOnRequest(state, started, { ...input, reason: 'started by an operator' }, now);
   return { ...replaced, answer: undefined, events: [event, ...replaced.events] };
 }

@@ -1,4 +1,5 @@
 /** Decisions that add, change and remove a cluster's torrents. */
+
 import { clusterKindOf, isTorrentPeer } from '@skep/contract';
 import { hasAllParts, lengthOfMetainfo, putParts, removeParts } from '../nodes/metainfo-parts.ts';
 import { type ClusterState, type Decision, put, type Refused, refuse, remove } from '../state/decision.ts';

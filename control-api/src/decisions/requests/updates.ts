@@ -4,6 +4,7 @@ import {
   dataLossRefusal,
   isUpdating,
   MAX_STARTING,
+  type NewRestart,
   type NewUpdate,
   planOutdated,
   prefixOf,
@@ -24,16 +25,18 @@ import {
   type Refused,
   refuse,
 } from '../state/decision.ts';
+import { heldSlots, isLeaving, isStop, wantsMachine } from '../state/intent.ts';
 import type { NodeFacts, NodeRecord, SlotRow, UpdateRow } from '../state/rows.ts';
 import {
   enter,
-  heldSlots,
   inPhase,
+  onlyRestarts,
   pack,
   type RecordIn,
   recordsOf,
   watched,
 } from '../state/update-records.ts';
+import { programSlot } from './stops.ts';
 
 /** Replaces the outdated machines. If an update does that already, answers with that one. */
 export function decideUpdateOutdated(
@@ -68,7 +71,7 @@ export function decideUpdateSelected(
   for (const slot of slots) {
     const row = state.slots.get(slot);
     if (row === undefined) return refuse('node-not-found', `${state.about.name} has no slot ${slot}`);
-    if (row.leaving) return refuse('held', `${slot} is being removed and cannot be redeployed`);
+    if (isLeaving(row)) return refuse('held', `${slot} is being removed and cannot be redeployed`);
     if (request.emptyDisk && !(state.disks.has(slot) && mustLeave(state, row)))
       return refuse(
         'update-not-possible',
@@ -83,12 +86,27 @@ export function decideUpdateSelected(
       `At least one member of ${prefixOf(lost)} must keep its disk. Name fewer nodes.`,
     );
   const [first] = slots;
-  if (first !== undefined && slots.every((slot) => state.slots.get(slot)!.desired?.isStopped))
+  if (first !== undefined && slots.every((slot) => isStop(state.slots.get(slot)!.desired)))
     return refuse(
       'update-not-possible',
       `${first} is stopped, so an update could not tell whether a new machine works. Start it, or redeploy it with --force.`,
     );
   return beginOnRequest(state, slots, slots, { request, ...defined({ oldDisks }) }, now);
+}
+
+/** Restarts the programs of `slots` on their machines. Each keeps its version. */
+export function decideRestart(
+  state: ClusterState,
+  request: NewRestart,
+  slots: readonly string[],
+  now: number,
+): Decision<UpdateRow> {
+  const conflict = conflictOf(state, request, true);
+  const refusal = slots.map((name) => programSlot(state, name)).find((slot) => 'refusal' in slot);
+  if (conflict ?? refusal) return (conflict ?? refusal)!;
+  if (slots.every((slot) => isStop(state.slots.get(slot)!.desired)))
+    return refuse('update-not-possible', `${slots[0]} is stopped. Start it with \`skep nodes start\`.`);
+  return beginOnRequest(state, slots, [], { request, takesOutdated: true, only: [] }, now);
 }
 
 /** Leaves the stopped ones among `slots` alone, and says so. `replaced` are those that get new machines. */
@@ -114,12 +132,17 @@ function beginOnRequest(
 }
 
 /** Refuses a second update. A request for the work of the running one gets that, so a client can repeat its request. */
-function conflictOf({ about, update }: ClusterState, request: NewUpdate): Decision<UpdateRow> | undefined {
+function conflictOf(
+  { about, update }: ClusterState,
+  request: NewUpdate,
+  isRestart = false,
+): Decision<UpdateRow> | undefined {
   if (about.state === 'deleting') return refuseDeleting(about.name);
   if (update === undefined || !isUpdating(update)) return undefined;
   const runningRequest = update.request ?? (update.takesOutdated ? {} : undefined);
-  if (update.state === 'running' && JSON.stringify(runningRequest) === JSON.stringify(request))
-    return { answer: update };
+  const isSame =
+    JSON.stringify(runningRequest) === JSON.stringify(request) && onlyRestarts(update) === isRestart;
+  if (update.state === 'running' && isSame) return { answer: update };
   return refuse(
     'update-running',
     `Update ${update.id} of ${about.name} has not ended. Wait for it, or cancel it with \`skep update cancel --cluster ${about.name}\`.`,
@@ -218,7 +241,7 @@ function unprovenMachines(
   ];
   return entries.flatMap(({ slot: name, isRestart, wasDown, minReadyMs }) => {
     const slot = state.slots.get(name);
-    if (slot === undefined || slot.held || slot.leaving || planned.has(slot.slot)) return [];
+    if (slot === undefined || !wantsMachine(slot) || planned.has(slot.slot)) return [];
     return { ...watched(currentMachine(state, slot), now), ...defined({ isRestart, wasDown, minReadyMs }) };
   });
 }

@@ -1,6 +1,6 @@
 /**
  * Changes the members of a group, one at a time. Each phase is stored before anything acts on it, so a control API that restarts
- * simply goes on. Updates and operators only add a slot or set its `departure`, and this file does the rest.
+ * simply goes on. Updates and operators only add a slot or give it a departure, and members.ts chooses the next change.
  *
  *     a slot that is no member ──▶ join ──▶ start ──▶ a ready member
  *                                   │ fails   │ fails
@@ -10,97 +10,39 @@
  *                                       ▼
  *                      still a member if it is ready, and otherwise stalled
  */
-import { approveDataLoss, formatTime, isUpdating } from '@skep/contract';
+
+import { approveDataLoss, formatTime } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { shortList } from '@skep/contract/words';
-import { replace } from '../healing/redeployment.ts';
 import { decideRemoveNode } from '../healing/ring-change.ts';
+import { withDeparture } from '../nodes/departures.ts';
 import { withCurrentSpec } from '../nodes/differences.ts';
 import { diskDeletion, withNewDisk } from '../nodes/disks.ts';
-import { followFounding } from '../nodes/founding.ts';
-import { describeNode, isUp, isWell, isWellSince, type JudgedNode, judgeNodes } from '../nodes/health.ts';
-import {
-  absentMembers,
-  commandsOf,
-  describeWork,
-  revised,
-  sortedNames,
-  without,
-} from '../nodes/membership.ts';
-import {
-  type Change,
-  type ClusterState,
-  type Decided,
-  type DecidedEvent,
-  put,
-  remove,
-} from '../state/decision.ts';
+import { describeNode, isWell, isWellSince, type JudgedNode } from '../nodes/health.ts';
+import { revised, sortedNames, without } from '../nodes/membership.ts';
+import { isLate } from '../nodes/timing.ts';
+import { type Decided, type DecidedEvent, hasPendingStop, put } from '../state/decision.ts';
 import { policyOf } from '../state/groups.ts';
-import type { Departure, MemberStep, MembershipRow } from '../state/membership-row.ts';
-import { recordOf } from '../state/update-records.ts';
-import { recover, returnAbsent } from './member-recovery.ts';
-import type { MemberDecision, MemberInput, MemberSituation, Return } from './member-situation.ts';
+import type { MemberStep, MembershipRow } from '../state/membership-row.ts';
 import { tryCommand } from './member-tries.ts';
-import { isLate, MAX_FAILURES, timingOf } from './progress.ts';
+import { MAX_FAILURES } from './progress.ts';
+import type { Step, WithMembers } from './situation.ts';
+import { replaceNode } from './situation.ts';
 
-/** Whether `decideMemberStep` may have anything to do. */
-export function hasMemberWork(state: ClusterState, now: number): boolean {
-  return state.memberships
-    .values()
-    .some((row) => describeWork(state, row.group) !== undefined || tidy(state, row, now).length > 0);
-}
-
-/** Ends a founding, or deletes a row that says nothing any more. */
-function tidy(state: ClusterState, row: MembershipRow, now: number): Change[] {
-  const isUseless = !row.members && !row.recovery && row.founders === undefined;
-  return isUseless ? [remove('memberships', row.group)] : followFounding(state, row.group, now);
-}
-
-export function decideMemberStep(
-  state: ClusterState,
-  input: MemberInput,
-  now: number,
-): Decided<'again' | 'list-disks' | Return | undefined> {
-  if (state.about.state === 'deleting') return { answer: undefined };
-  const byGroup = Map.groupBy(judgeNodes(state, input.reports, now), ({ slot }) => slot.group);
-  for (const row of state.memberships.values()) {
-    const changes = tidy(state, row, now);
-    if (changes.length > 0) return { answer: 'again', changes };
-    const situation = {
-      state,
-      row,
-      nodes: byGroup.get(row.group) ?? [],
-      input,
-      timing: timingOf(state, input, now),
-      now,
-    };
-    const decision = row.recovery ? recover(situation) : nextOf(situation);
-    if (decision !== undefined) return decision;
-  }
-  return { answer: undefined };
-}
-
-function nextOf(situation: MemberSituation): MemberDecision {
-  const { state, row, nodes } = situation;
-  if (row.members === undefined || commandsOf(state, row.group) === undefined || nodes.length === 0)
-    return undefined;
-  return returnAbsent(situation) ?? (row.step ? advance(situation, row.step) : begin(situation));
-}
-
-const isMember = ({ row }: MemberSituation, { slot }: JudgedNode) => row.members!.includes(slot.slot);
-const nodeOf = ({ nodes }: MemberSituation, { member }: MemberStep) =>
+export const isMember = ({ row }: WithMembers, { slot }: JudgedNode) => row.members!.includes(slot.slot);
+const nodeOf = ({ nodes }: WithMembers, { member }: MemberStep) =>
   nodes.find(({ slot }) => slot.slot === member);
-const eventOf = ({ state }: MemberSituation, slot: string) => ({
+const eventOf = ({ state }: WithMembers, slot: string) => ({
   slot,
   generation: (state.slots.get(slot) ?? state.removedSlots.get(slot))?.generation ?? 1,
 });
 
 /** Commits a new version of the row, together with other work. */
 function commit(
-  { row, now }: MemberSituation,
+  { row, now }: WithMembers,
   changed: Partial<MembershipRow>,
   { changes = [], events = [] }: Partial<Decided<unknown>> = {},
-): MemberDecision {
+): Step {
   return { answer: 'again', changes: [...changes, put.membership(revised(row, changed, now))], events };
 }
 
@@ -112,79 +54,36 @@ function inPhase(
   return defined({ member, begunAtMs, wereReady, undoes, phase, sinceMs: now, tries: 0 });
 }
 
-// ---- The next change
-
-/** Departures come first, because a quorum may refuse a new member while it lists one that is down. */
-function begin(situation: MemberSituation): MemberDecision {
-  const { state, row, nodes, now } = situation;
-  if (absentMembers(state, row).length > 0 || isRestarting(situation)) return undefined;
-  const members = nodes.filter((node) => isMember(situation, node));
-  const open = ({ slot }: JudgedNode, phase: MemberStep['phase']) => {
-    const wereReady = without(
-      members.filter(isWell).map((node) => node.slot.slot),
-      slot.slot,
-    );
-    const step = { member: slot.slot, phase, begunAtMs: now, sinceMs: now, wereReady, tries: 0 };
-    return commit(situation, { step, founders: undefined, failure: undefined });
-  };
-  const areAllReady = members.every((node) => isWell(node) || node.slot.departure?.isEmpty);
-  const departing = nodes
-    .filter(({ slot }) => slot.departure && (areAllReady || !slot.departure.isSurplus))
-    .toReversed()
-    .sort((one, other) => Number(isWell(one)) - Number(isWell(other)))[0];
-  if (departing !== undefined) {
-    if (!isMember(situation, departing)) return dismiss(situation, departing);
-    // A step ends the founding. If the group had no quorum by then, it could never get one.
-    const isFounded =
-      row.founders === undefined || members.some((node) => node !== departing && isWell(node));
-    return isFounded ? open(departing, 'leave') : undefined;
-  }
-  if (row.founders !== undefined || nodes.some(({ slot }) => slot.departure)) return undefined;
-  const candidate = nodes.find(
-    (node) => !isMember(situation, node) && isUp(node.machine) && node.report?.program?.membership,
-  );
-  if (candidate === undefined) return undefined;
-  // A node never joins with the data of an earlier membership.
-  return candidate.report!.program!.membership!.record
-    ? dismiss(situation, candidate)
-    : open(candidate, 'join');
-}
-
-/** Whether an update has taken a member down, or still watches it. */
-function isRestarting(situation: MemberSituation): boolean {
-  const { update } = situation.state;
-  const isWatched = (node: JudgedNode) =>
-    recordOf(update!, node.slot.slot).phase === 'starting' && !node.slot.departure;
-  return isUpdating(update) && situation.nodes.some((node) => isMember(situation, node) && isWatched(node));
+export function openStep(situation: WithMembers, { slot }: JudgedNode, phase: 'join' | 'leave'): Step {
+  const { nodes, now } = situation;
+  const ready = nodes
+    .filter((node) => isMember(situation, node) && isWell(node))
+    .map((node) => node.slot.slot);
+  const wereReady = without(ready, slot.slot);
+  const step = { member: slot.slot, phase, begunAtMs: now, sinceMs: now, wereReady, tries: 0 };
+  return commit(situation, { step, founders: undefined, failure: undefined });
 }
 
 /** Ends the machine of a node that is no member. */
-function dismiss(situation: MemberSituation, node: JudgedNode): MemberDecision {
+export function dismiss(situation: WithMembers, node: JudgedNode): Step {
   return { ...endMachine(situation, node), answer: 'again' };
 }
 
-function endMachine({ state, input, now }: MemberSituation, node: JudgedNode): Decided<unknown> {
-  const { departure = { kind: 'renew' } as Departure, ...slot } = node.slot;
-  if (departure.kind === 'remove') {
+function endMachine(situation: WithMembers, node: JudgedNode): Decided<unknown> {
+  const { state, input, now } = situation;
+  const { leave } = node.intent;
+  const slot = withDeparture(node.slot, undefined);
+  if (leave?.kind === 'remove') {
     const removal = decideRemoveNode(state, slot.slot, () => undefined, input.drainMs, now);
     return 'refusal' in removal ? { answer: undefined } : removal;
   }
-  const request = {
-    by: { kind: 'operator' },
-    cause: 'operator',
-    reason: 'it joins again with an empty disk',
-    term: state.lease.term,
-    heard: node.silentMs === undefined,
-    drainMs: input.drainMs,
-    reportedTerm: input.reportedTerm,
-  } as const;
   const { desired: _, ...running } = withCurrentSpec(state, slot);
-  const replaced = replace(state, running, node.machine, request, now);
+  const replaced = replaceNode(situation, node, running, 'it joins again with an empty disk');
   // The request for the departure has approved these.
   const oldDisks =
-    departure.oldDisks &&
+    leave?.oldDisks &&
     approveDataLoss(
-      departure.oldDisks.map((id) => ({ id, slot: slot.slot })),
+      leave.oldDisks.map((id) => ({ id, slot: slot.slot })),
       { isRequested: true },
     );
   const ofDisk = oldDisks
@@ -193,13 +92,18 @@ function endMachine({ state, input, now }: MemberSituation, node: JudgedNode): D
   return { ...replaced, changes: [...replaced.changes, ...ofDisk] };
 }
 
-// ---- The phases
-
-function advance(situation: MemberSituation, step: MemberStep): MemberDecision {
+export function advanceStep(situation: WithMembers, step: MemberStep): Step {
   if (step.stalledAtMs !== undefined) return endStall(situation, step);
   if (step.phase === 'start') return awaitStart(situation, step);
   if (step.phase === 'stop') return awaitStop(situation, step);
   if (step.phase === 'settle') return awaitOthers(situation, step);
+  const node = nodeOf(situation, step);
+  // After a cancellation, a member that passes its check has not left. Any other must finish, and then joins again.
+  const isCancelled = step.phase === 'leave' && !step.run && node && !node.intent.leave;
+  if (isCancelled && isMember(situation, node) && isWell(node))
+    return isWellSince(node, step.last?.atMs ?? step.sinceMs)
+      ? commit(situation, { step: undefined })
+      : undefined;
   if (step.phase === 'leave' && step.tries === 0 && isUnaware(situation, step)) return undefined;
   const progress = tryCommand(situation, step);
   if (progress === undefined) return undefined;
@@ -211,22 +115,17 @@ function advance(situation: MemberSituation, step: MemberStep): MemberDecision {
 }
 
 /** Whether the member's agent has not heard yet that its program may exit. */
-function isUnaware(situation: MemberSituation, step: MemberStep): boolean {
+function isUnaware(situation: WithMembers, step: MemberStep): boolean {
   const { report, silentMs } = nodeOf(situation, step) ?? {};
   const { starts = 0, membership } = report?.program ?? {};
   const isLong = isLate(step.sinceMs, { ...situation.timing, deadlineMs: situation.timing.minReadyMs });
   return silentMs === undefined && starts > 0 && !isLong && membership?.record?.step?.phase !== 'leave';
 }
 
-function afterJoin(
-  situation: MemberSituation,
-  step: MemberStep,
-  problem: string | undefined,
-): MemberDecision {
+function afterJoin(situation: WithMembers, step: MemberStep, problem: string | undefined): Step {
   const { row, now } = situation;
   const node = nodeOf(situation, step);
-  if (problem !== undefined || node === undefined || node.slot.departure)
-    return undo(situation, step, problem);
+  if (problem !== undefined || node === undefined || node.intent.leave) return undo(situation, step, problem);
   return commit(situation, {
     members: sortedNames([...row.members!, step.member]),
     step: inPhase(step, 'start', now),
@@ -234,9 +133,9 @@ function afterJoin(
 }
 
 /** Takes a new node out again. Without a `reason`, someone has asked for that. Even a `join` that has failed may have had its effect. */
-function undo(situation: MemberSituation, step: MemberStep, reason: string | undefined): MemberDecision {
-  const { slot } = nodeOf(situation, step) ?? {};
-  const changes = slot ? [put.slot({ ...slot, departure: slot.departure ?? { kind: 'remove' } })] : [];
+function undo(situation: WithMembers, step: MemberStep, reason: string | undefined): Step {
+  const node = nodeOf(situation, step);
+  const changes = node ? [put.slot(withDeparture(node.slot, node.intent.leave ?? { kind: 'remove' }))] : [];
   return commit(
     situation,
     { step: inPhase({ ...step, undoes: reason }, 'leave', situation.now) },
@@ -244,10 +143,10 @@ function undo(situation: MemberSituation, step: MemberStep, reason: string | und
   );
 }
 
-function awaitStart(situation: MemberSituation, step: MemberStep): MemberDecision {
+function awaitStart(situation: WithMembers, step: MemberStep): Step {
   const { state, row, timing } = situation;
   const node = nodeOf(situation, step);
-  if (node === undefined || node.slot.departure) return undo(situation, step, undefined);
+  if (node === undefined || node.intent.leave) return undo(situation, step, undefined);
   if (isWell(node)) {
     const event = {
       kind: 'member-joined',
@@ -266,11 +165,7 @@ function awaitStart(situation: MemberSituation, step: MemberStep): MemberDecisio
   return undo(situation, step, `${step.member} did not become ready after \`join\`: ${describeNode(node)}`);
 }
 
-function afterLeave(
-  situation: MemberSituation,
-  step: MemberStep,
-  problem: string | undefined,
-): MemberDecision {
+function afterLeave(situation: WithMembers, step: MemberStep, problem: string | undefined): Step {
   const { row, now } = situation;
   const node = nodeOf(situation, step);
   if (problem === undefined)
@@ -283,34 +178,29 @@ function afterLeave(
     // Even the last try may have removed the member, so only a later check shows that it has not.
     if (!isWellSince(node, step.last?.atMs ?? step.sinceMs)) return undefined;
     return fail(situation, step, `${problem} ${step.member} keeps running, and is still a member.`, {
-      changes: [stays(node)],
+      changes: [keep(node)],
     });
   }
   const advice = `Skep cannot tell whether ${step.member} is still a member, and changes no other. Correct the cause, and repeat your command. For a group without a quorum, add --force.`;
   return fail(situation, step, `${problem} ${advice}`, {}, { ...step, stalledAtMs: now });
 }
 
-const stays = ({ slot }: JudgedNode) => put.slot(defined({ ...slot, departure: undefined }));
+const keep = ({ slot }: JudgedNode) => put.slot(withDeparture(slot, undefined));
 
 /** A member that is ready again has not left. */
-function endStall(situation: MemberSituation, step: MemberStep): MemberDecision {
+function endStall(situation: WithMembers, step: MemberStep): Step {
   const node = nodeOf(situation, step);
   if (node === undefined || !isMember(situation, node) || !isWellSince(node, step.stalledAtMs!))
     return undefined;
-  return commit(situation, { step: undefined }, { changes: [stays(node)] });
+  return commit(situation, { step: undefined }, { changes: [keep(node)] });
 }
 
-function awaitStop(situation: MemberSituation, step: MemberStep): MemberDecision {
-  const { effects } = situation.state;
-  const isStopping = effects.values().some(({ kind, slot }) => kind === 'stop' && slot === step.member);
-  return isStopping ? undefined : commit(situation, { step: inPhase(step, 'forget', situation.now) });
+function awaitStop(situation: WithMembers, step: MemberStep): Step {
+  if (hasPendingStop(situation.state, step.member)) return undefined;
+  return commit(situation, { step: inPhase(step, 'forget', situation.now) });
 }
 
-function afterForget(
-  situation: MemberSituation,
-  step: MemberStep,
-  problem: string | undefined,
-): MemberDecision {
+function afterForget(situation: WithMembers, step: MemberStep, problem: string | undefined): Step {
   if (problem === undefined) return commit(situation, { step: inPhase(step, 'settle', situation.now) });
   return fail(
     situation,
@@ -319,12 +209,14 @@ function afterForget(
   );
 }
 
-function awaitOthers(situation: MemberSituation, step: MemberStep): MemberDecision {
+function awaitOthers(situation: WithMembers, step: MemberStep): Step {
   const { state, row, nodes, timing } = situation;
   const { member, wereReady, sinceMs, undoes } = step;
   const troubled = nodes.filter(
     (node) =>
-      wereReady.includes(node.slot.slot) && !node.slot.desired?.isStopped && !isWellSince(node, sinceMs),
+      wereReady.includes(node.slot.slot) &&
+      node.intent.stoppedBy !== 'operator' &&
+      !isWellSince(node, sinceMs),
   );
   if (troubled.length === 0 && undoes !== undefined)
     return fail(situation, step, `Skep has taken ${member} out again.`);
@@ -347,12 +239,12 @@ function awaitOthers(situation: MemberSituation, step: MemberStep): MemberDecisi
 
 /** Ends a step as failed. With `stalled`, it stays open. */
 function fail(
-  situation: MemberSituation,
+  situation: WithMembers,
   { member, begunAtMs, undoes }: MemberStep,
   problem: string,
   work: Partial<Decided<unknown>> = {},
   stalled?: MemberStep,
-): MemberDecision {
+): Step {
   const message = undoes === undefined ? problem : `${undoes} ${problem}`;
   const data = { message, members: situation.row.members!.join(' ') };
   const events: DecidedEvent[] = [{ kind: 'member-change-failed', ...eventOf(situation, member), data }];

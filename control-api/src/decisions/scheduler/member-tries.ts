@@ -1,12 +1,13 @@
 /** Repeats the command of a step on one member after another, until it succeeds or its time is over. Only one try runs at a time. */
+
 import { formatTime, hasProcesses, MemberCommand } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { isUp, type JudgedNode } from '../nodes/health.ts';
 import { commandsOf, tryLimitMs, withinMsOf } from '../nodes/membership.ts';
+import { isLate } from '../nodes/timing.ts';
 import { policyOf } from '../state/groups.ts';
 import type { MemberStep } from '../state/membership-row.ts';
-import type { MemberSituation } from './member-situation.ts';
-import { isLate } from './progress.ts';
+import type { WithMembers } from './situation.ts';
 
 const PAUSE_MS = 1_000;
 /** The time for a try to reach its node. That node ends the try by itself, so a silent one cannot act after this. */
@@ -15,7 +16,7 @@ const DELIVERY_MS = 5_000;
 /** `next` is the step with its next try. Undefined while there is nothing to do. */
 export type Progress = 'succeeded' | { readonly problem: string } | { readonly next: MemberStep } | undefined;
 
-export function tryCommand(situation: MemberSituation, step: MemberStep): Progress {
+export function tryCommand(situation: WithMembers, step: MemberStep): Progress {
   const { state, row, nodes, timing, now } = situation;
   const name = MemberCommand.parse(step.phase);
   if (step.run !== undefined) return followTry(situation, step);
@@ -39,7 +40,7 @@ export function tryCommand(situation: MemberSituation, step: MemberStep): Progre
   return { next: { ...step, run, tries: step.tries + 1 } };
 }
 
-function canRun({ row }: MemberSituation, { member, phase }: MemberStep, node: JudgedNode): boolean {
+function canRun({ row }: WithMembers, { member, phase }: MemberStep, node: JudgedNode): boolean {
   const { slot, report, silentMs, health } = node;
   const program = report?.program;
   if (
@@ -53,7 +54,7 @@ function canRun({ row }: MemberSituation, { member, phase }: MemberStep, node: J
   return phase === 'forget' || health === 'ready';
 }
 
-function followTry({ nodes, now }: MemberSituation, step: MemberStep): Progress {
+function followTry({ nodes, now }: WithMembers, step: MemberStep): Progress {
   const { id, machine, untilMs } = step.run!;
   const node = nodes.find(({ name }) => name === machine);
   const { result } = node?.report?.program?.membership ?? {};

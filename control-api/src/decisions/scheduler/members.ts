@@ -1,67 +1,98 @@
-/** The part of a rolling update that concerns groups with `members` or a `leader`. ../members/steps.ts performs each change. */
-import { numberOf } from '@skep/contract';
+/** The scheduler's rules for the members of a group. They choose the next change, and member-steps.ts performs it. */
+
+import { shortList } from '@skep/contract/words';
+import { availabilityOf, obstacleTo } from '../nodes/availability.ts';
 import { resume } from '../nodes/departures.ts';
-import { isWell, type JudgedNode } from '../nodes/health.ts';
-import { describeWork } from '../nodes/membership.ts';
-import { type ClusterState, currentMachine } from '../state/decision.ts';
-import { currentGroups, policyOf } from '../state/groups.ts';
-import type { UpdateFailure, UpdateRow } from '../state/rows.ts';
-import { recordOf } from '../state/update-records.ts';
-import { firstStep, type Situation, type Step } from './situation.ts';
+import { followFounding } from '../nodes/founding.ts';
+import type { JudgedNode } from '../nodes/health.ts';
+import { isUp, isWell } from '../nodes/health.ts';
+import { awaitsRecords, isConfirmed } from '../nodes/later-records.ts';
+import {
+  absentMembers,
+  commandsOf,
+  describeReading,
+  describeWork,
+  hasRunningMembers,
+} from '../nodes/membership.ts';
+import type { Change, ClusterState } from '../state/decision.ts';
+import { remove } from '../state/decision.ts';
+import type { MembershipRow } from '../state/membership-row.ts';
+import { recover, returnAbsent } from './member-recovery.ts';
+import { advanceStep, dismiss, isMember, openStep } from './member-steps.ts';
+import { obstacleToLeave } from './safety.ts';
+import type { InUpdate, Step, WithMembers } from './situation.ts';
+import { firstStep, unlistedIn } from './situation.ts';
 
-/** Waits for the work on a group's members. A stalled step that has begun before this update gets another try. */
-export function awaitMembers({ state, update, now }: Situation, group: string): Step {
-  const { step } = state.memberships.get(group) ?? {};
-  if (step?.stalledAtMs !== undefined && step.begunAtMs < update.startedAtMs)
-    return { answer: 'again', changes: resume(state, group, now) };
-  return describeWork(state, group);
+/** Ends a founding, or deletes a row that says nothing any more. */
+export function tidyMembers(state: ClusterState, row: MembershipRow, now: number): Change[] {
+  const isUseless = !row.members && !row.recovery && row.founders === undefined;
+  return isUseless ? [remove('memberships', row.group)] : followFounding(state, row.group, now);
 }
 
-/** Resumes a stalled step once the other nodes of its group are up to date, because the rest of the update may wait for it. */
-export function resumeStalled(situation: Situation): Step {
-  const { state, update, staying } = situation;
-  const isOpen = ({ slot }: JudgedNode) =>
-    ['pending', 'starting'].includes(recordOf(update, slot.slot).phase);
-  const busyGroups = new Set(staying.filter(isOpen).map(({ slot }) => slot.group));
-  const step = firstStep(state.memberships.keys(), (group) =>
-    busyGroups.has(group) ? undefined : awaitMembers(situation, group),
+/** The next change, or else the reason why the members are not as they should be. */
+export function changeMembers(group: WithMembers): Step {
+  const { state, row, name, nodes, now } = group;
+  const isRunning = hasRunningMembers(state, name) && commandsOf(state, name) !== undefined;
+  if (isRunning && awaitsRecords(state, nodes)) return describeReading(name);
+  const changes = tidyMembers(state, row, now);
+  if (changes.length > 0) return { answer: 'again', changes };
+  if (!isRunning) return (row.recovery && recover(group)) ?? describeWork(state, name);
+  const step =
+    returnAbsent(group) ?? takeBack(group) ?? (row.step ? advanceStep(group, row.step) : beginStep(group));
+  return step ?? describeWork(state, name);
+}
+
+/** Gives a step that has stalled before this update another try. */
+export function resumeEarlierStep({ state, update, name, now }: InUpdate): Step {
+  const { step } = state.memberships.get(name) ?? {};
+  const isDue = step?.stalledAtMs !== undefined && step.begunAtMs < update.startedAtMs;
+  return isDue ? { answer: 'again', changes: resume(state, name, now) } : undefined;
+}
+
+/** Ends the machines that the store has lost, one at a time. Their slots then get new ones, with the same disks. */
+function takeBack(group: WithMembers): Step {
+  const { state, name, nodes, input } = group;
+  const unlisted = unlistedIn(group);
+  if (unlisted.length === 0) return undefined;
+  if ((state.about.appliedAtMs ?? 0) < input.reports.sinceMs)
+    return `The store does not list the machines of ${shortList(unlisted)}. Apply the spec to take them back.`;
+  // Only a disk can say whether a node without a slot is a member.
+  const slot = unlisted.find((each) => state.slots.has(each) || isConfirmed(state, nodes));
+  if (slot === undefined) return describeReading(name);
+  const obstacle = obstacleTo(availabilityOf(state, nodes, { unlisted }), [slot]);
+  return obstacle?.describe() ?? { answer: { takeBack: slot } };
+}
+
+/** Departures come first, because a quorum may refuse a new member while it lists one that is down. */
+function beginStep(group: WithMembers): Step {
+  const { state, row, nodes } = group;
+  const members = nodes.filter((node) => isMember(group, node));
+  const isRestarting = members.some(({ record, intent }) => record.phase === 'starting' && !intent.leave);
+  if (absentMembers(state, row).length > 0 || isRestarting) return undefined;
+  const areAllReady = members.every((node) => isWell(node) || node.intent.leave?.isEmpty);
+  const departing = nodes
+    .filter(({ intent }) => intent.leave && (areAllReady || !intent.leave.isSurplus))
+    .toReversed()
+    .sort((one, other) => Number(isWell(one)) - Number(isWell(other)));
+  if (departing.length > 0) return firstStep(departing, (node) => beginLeave(group, node));
+  if (row.founders !== undefined || nodes.some(({ intent }) => intent.leave)) return undefined;
+  const candidate = nodes.find(
+    (node) => !isMember(group, node) && isUp(node.machine) && node.report?.program?.membership,
   );
-  return typeof step === 'object' ? step : undefined;
+  if (candidate === undefined) return undefined;
+  // A node never joins with the data of an earlier membership.
+  return candidate.report!.program!.membership!.record
+    ? dismiss(group, candidate)
+    : openStep(group, candidate, 'join');
 }
 
-/** Says why no member may restart now. A stalled step is no reason, because the new version may have the command that ends it. */
-export function openStepIn(state: ClusterState, group: string): string | undefined {
-  const { step } = state.memberships.get(group) ?? {};
-  return step !== undefined && step.stalledAtMs === undefined ? describeWork(state, group) : undefined;
+function beginLeave(group: WithMembers, node: JudgedNode): Step {
+  const { state, row, nodes } = group;
+  if (!isMember(group, node)) return dismiss(group, node);
+  // A step ends the founding. If the group had no quorum by then, it could never get one.
+  const isFounded =
+    row.founders === undefined ||
+    nodes.some((other) => other !== node && isMember(group, other) && isWell(other));
+  if (!isFounded) return undefined;
+  return obstacleToLeave(state, nodes, node)?.describe() ?? openStep(group, node, 'leave');
 }
-
-/** A change that an earlier update has begun counts only if it keeps a node that this spec does not want. */
-export function memberFailure(state: ClusterState, { startedAtMs }: UpdateRow): UpdateFailure | undefined {
-  for (const { group, failure, step } of state.memberships.values()) {
-    if (failure === undefined || failure.atMs < startedAtMs) continue;
-    const slot = state.slots.get(failure.member);
-    const isThere = slot !== undefined && !slot.leaving;
-    const isWanted = numberOf(failure.member) <= (currentGroups(state.about).get(group)?.count ?? 0);
-    if (failure.begunAtMs < startedAtMs && (step !== undefined || isWanted || !isThere)) continue;
-    const generation = slot
-      ? currentMachine(state, slot).generation
-      : (state.removedSlots.get(failure.member)?.generation ?? 1);
-    return { cause: 'program', message: failure.message, machine: `${failure.member}@${generation}` };
-  }
-  return undefined;
-}
-
-/** The candidates that do not lead, by answers from after the update's last change. Returns the reason to wait for those answers. */
-export function followersAmong(
-  { state, update }: Situation,
-  candidates: readonly JudgedNode[],
-): readonly JudgedNode[] | string {
-  if (candidates.length < 2 || policyOf(state, candidates[0]!.slot).leader === undefined) return candidates;
-  const unasked = candidates.find(
-    (node) => isWell(node) && node.report?.program?.state === 'ready' && node.askedAtMs <= update.changedAtMs,
-  );
-  if (unasked !== undefined) return `Skep asks which node of ${unasked.slot.group} leads.`;
-  return candidates.filter((node) => !leads(node));
-}
-
-export const leads = ({ report }: JudgedNode): boolean => report?.program?.leader?.isLeader === true;

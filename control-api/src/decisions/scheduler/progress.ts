@@ -11,18 +11,18 @@
  *              removed*
  *   to-remove ---------> removed
  *
- * The steps in step.ts and resize.ts make the moves with a star. This file follows the changes that the update has
+ * The scheduler makes the moves with a star. This file follows the changes that the update has
  * not made itself. A newer revision also sends a starting or done node back to pending. A node that an operator
  * removes or stops becomes idle.
  */
 
 import {
   describeFailedPreStop,
-  faultDurationMs,
   formatMachineId,
   formatTime,
   isUpdating,
   MAX_STARTING,
+  type MachineId,
   MIN_READY_MS,
   prefixOf,
   runsProgram,
@@ -30,14 +30,27 @@ import {
 import { defined } from '@skep/contract/unknown-values';
 import { firstLineOf } from '@skep/contract/words';
 import { remedyOf, slotChanges, staysEmpty } from '../nodes/differences.ts';
-import { isFailing, isUp, isWellSince, type JudgedNode, type Reports } from '../nodes/health.ts';
+import {
+  isFailing,
+  isOverdue,
+  isUp,
+  isWell,
+  isWellSince,
+  type JudgedNode,
+  keepsData,
+} from '../nodes/health.ts';
 import { isInTransit } from '../nodes/membership.ts';
+import type { Timing } from '../nodes/timing.ts';
+import { isLate } from '../nodes/timing.ts';
 import { type Change, type ClusterState, type DecidedEvent, put } from '../state/decision.ts';
 import { policyOf, startTimeOf, stopGraceOf } from '../state/groups.ts';
+import { isStop, wantsMachine } from '../state/intent.ts';
 import type { MachineRow, NodeRecord, UpdateFailure, UpdateRow } from '../state/rows.ts';
+import { machineKey } from '../state/rows.ts';
 import {
   enter,
   inPhase,
+  onlyRestarts,
   pack,
   type RecordIn,
   recordOf,
@@ -46,28 +59,6 @@ import {
   withRecords,
 } from '../state/update-records.ts';
 import { stopped } from './update-row.ts';
-
-export interface Timing {
-  /** How long a new machine must be ready to count as healthy. */
-  readonly minReadyMs: number;
-  /** How long a new machine, or a waiting update, may make no progress. */
-  readonly deadlineMs: number;
-  /** When this control API started, or when the latest fault ended. The time before that does not count towards a deadline. */
-  readonly sinceMs: number;
-  readonly now: number;
-}
-
-/** An injected fault may keep a good version from becoming healthy. A clock that stays wrong does not count as one. */
-export function timingOf(
-  { faults }: ClusterState,
-  input: Omit<Timing, 'sinceMs' | 'now'> & { reports: Reports },
-  now: number,
-): Timing {
-  const faultEndsMs = [...faults.values()].map(({ fault, injectedAtMs, untilMs }) =>
-    faultDurationMs(fault) > 0 ? Math.min(untilMs, now) : injectedAtMs,
-  );
-  return { ...input, sinceMs: Math.max(input.reports.sinceMs, ...faultEndsMs), now };
-}
 
 /** One instance in hundreds fails to boot, even with a good image. So a new machine gets a second attempt. */
 const MAX_FAILED_STARTS = 2;
@@ -96,8 +87,8 @@ export function withProgress(
   // Otherwise the removal or the stop of a node with a bad version would let that version reach the next one.
   for (const entry of inPhase(recordsOf(update), 'starting').filter((each) => isSuspect(each, timing))) {
     const node = bySlot.get(entry.slot);
-    const { isStopped, atMs = 0 } = node?.slot.desired ?? {};
-    if (node !== undefined && !(isStopped && atMs > entry.sinceMs)) continue;
+    const { desired } = node?.slot ?? {};
+    if (node !== undefined && !(isStop(desired) && desired!.atMs > entry.sinceMs)) continue;
     if (node === undefined && state.memberships.get(prefixOf(entry.slot))?.step?.member === entry.slot)
       continue;
     const message = `${formatMachineId(entry)} was ${node ? 'stopped' : 'removed'} while it was not ready, so its version may be bad.`;
@@ -117,7 +108,8 @@ export function withProgress(
     )
       return fail({ cause: 'download', message: describeDownload(before.slot, problem) });
     const node = afterRestart(before, bySlot.get(before.slot)!);
-    const next = judgeStarting(state, withSignsOfLife(before, node, timing), node, timing);
+    const entry = withSignsOfLife(before, node, timing);
+    const next = judgeStarting(state, withTimeForOthers(state, entry, node, nodes, timing), node, timing);
     if ('cause' in next) return fail(next);
     judged.push(next);
     const warning = diskWarning(state, node);
@@ -144,16 +136,16 @@ interface Observation {
 
 function nextRecord(seen: Observation): NodeRecord {
   const { state, update, node } = seen;
-  const record = recordOf(update, node.slot.slot);
+  const { record } = node;
   if (record.phase === 'to-remove') return record;
   // The membership has its own limits, so the time of a new machine begins when that is done with it.
   if (isInTransit(state, node.slot))
     return record.phase === 'starting' ? { ...record, sinceMs: seen.now } : record;
   // The node could not leave.
   if (record.phase === 'removed') return enter(record, { slot: record.slot, phase: 'to-remove' });
-  if (record.phase === 'starting' && record.generation > node.slot.generation) return pending(record, node);
-  if (node.slot.desired?.isStopped) return record.phase === 'done' ? record : idle(record);
-  if (remedyOf(state, update, node.machine) !== undefined) return pending(record, node);
+  if (record.phase === 'starting' && record.generation > node.slot.generation) return pending(seen);
+  if (node.intent.stoppedBy === 'operator') return record.phase === 'done' ? record : idle(record);
+  if (remedyOf(state, update, node.machine) !== undefined) return pending(seen);
   if (record.phase === 'pending') return nextOfPending(record, seen);
   if (record.phase === 'starting') return nextOfStarting(record, seen);
   if (record.phase === 'done') return nextOfDone(record, seen);
@@ -161,20 +153,28 @@ function nextRecord(seen: Observation): NodeRecord {
 }
 
 /** The machine is not outdated, but an operator may have selected it, or its slot may be empty. */
-function nextOfPending(record: RecordIn<'pending'>, { state, update, node, now }: Observation): NodeRecord {
+function nextOfPending(record: RecordIn<'pending'>, seen: Observation): NodeRecord {
+  const { state, update, node, now } = seen;
   const { slot, machine } = node;
   const isHealed = machine.generation !== record.generation;
   // Healing keeps a slot's settings, so a healed machine may still need its replacement.
-  const isDue = !isHealed || slotChanges(state, slot).length > 0;
-  if (isDue && (!update.takesOutdated || staysEmpty(state, slot, machine))) return pending(record, node);
+  const isDue = !isHealed || (!onlyRestarts(update) && slotChanges(state, slot).length > 0);
+  const isSelected = !update.takesOutdated || onlyRestarts(update);
+  if (isDue && (isSelected || staysEmpty(state, slot, machine))) return pending(seen);
   return isHealed || machine.state !== 'serving' ? enter(record, watched(machine, now)) : idle(record);
 }
 
-/** The failure of an older revision says nothing about the current one. Neither does an eviction. */
+/** Whether the platform, an operator or Skep itself has ended the machine. Its end then says nothing about its version. */
+function wasTakenAway({ machines, redeployments }: ClusterState, { slot, generation }: MachineId): boolean {
+  const { wasEvicted, wasKilled } = machines.get(machineKey(slot, generation)) ?? {};
+  return wasEvicted ?? wasKilled ?? redeployments.get(machineKey(slot, generation + 1))?.cause === 'operator';
+}
+
+/** The failure of an older revision says nothing about the current one. */
 function nextOfStarting(record: Starting, { state, update, node, now }: Observation): NodeRecord {
   const machine = state.machines.get(formatMachineId(record));
   const isOfOldRevision = machine !== undefined && remedyOf(state, update, machine) !== undefined;
-  const hasMoved = machine?.wasEvicted && node.machine.generation !== record.generation;
+  const hasMoved = node.machine.generation !== record.generation && wasTakenAway(state, record);
   return isOfOldRevision || hasMoved ? enter(record, watched(node.machine, now)) : record;
 }
 
@@ -183,7 +183,7 @@ function nextOfDone(record: RecordIn<'done'>, { state, node, now }: Observation)
   if (isAlive && !(runsProgram(record.slot) && isFailing(node))) return record;
   const next = enter(record, watched(node.machine, now));
   if (isAlive) return { ...next, wasHealthy: true };
-  if (state.machines.get(formatMachineId(record))?.wasEvicted) return next;
+  if (wasTakenAway(state, record)) return next;
   // One death may be an accident, so the next machine must only prove itself. After a second one, watching the dead
   // machine fails the update.
   return record.diedOnce ? { ...next, generation: record.generation } : { ...next, diedOnce: true };
@@ -195,8 +195,34 @@ function nextOfAbsent(record: NodeRecord): NodeRecord {
 }
 
 const idle = (record: NodeRecord): NodeRecord => enter(record, { slot: record.slot, phase: 'idle' });
-const pending = (record: NodeRecord, { machine: { slot, generation } }: JudgedNode) =>
-  enter(record, { slot, phase: 'pending', generation });
+
+function pending({ state, update, node: { slot, record, machine } }: Observation): NodeRecord {
+  const isRestart = onlyRestarts(update) || remedyOf(state, update, machine) === 'restart';
+  const keepsMachine = (isRestart && machine.state !== 'dead' && wantsMachine(slot)) || undefined;
+  return enter(record, { slot: slot.slot, phase: 'pending', generation: machine.generation, keepsMachine });
+}
+
+/**
+ * In a group without a ready node, a program may lack its quorum until more of the others have their update. So its time begins
+ * again while one of those has yet to get its own. That happens early, so that time is left when the quorum returns.
+ */
+function withTimeForOthers(
+  state: ClusterState,
+  entry: Starting,
+  node: JudgedNode,
+  all: readonly JudgedNode[],
+  timing: Timing,
+): Starting {
+  const withinMs = policyOf(state, node.slot).readyWithinMs;
+  if (!isOverdue(state, node) || timing.now - entry.sinceMs < withinMs / 2) return entry;
+  const others = all.filter((other) => other !== node && other.slot.group === node.slot.group);
+  const isStuck = isLate(state.update!.changedAtMs, { ...timing, deadlineMs: timing.deadlineMs + withinMs });
+  const isAwaited = (other: JudgedNode) =>
+    other.record.phase === 'pending'
+      ? other.record.notReady && keepsData(state, other) && !isStuck
+      : other.record.phase === 'starting' && !isOverdue(state, other);
+  return others.some(isAwaited) && !others.some(isWell) ? { ...entry, sinceMs: timing.now } : entry;
+}
 
 function judgeStarting(
   state: ClusterState,
@@ -278,7 +304,8 @@ function afterCrash(update: UpdateRow, machine: MachineRow, reason: string, now:
 
 /** Until a program has restarted, its health says nothing about its new settings. */
 function afterRestart({ isRestart }: Starting, node: JudgedNode): JudgedNode {
-  if (!isRestart || node.report?.program?.specVersion === node.slot.specVersion) return node;
+  const hasRestarted = !node.intent.stoppedBy && node.report?.program?.specVersion === node.slot.specVersion;
+  if (!isRestart || hasRestarted) return node;
   return { ...node, report: undefined, health: 'unknown', status: 'has not restarted its program' };
 }
 
@@ -310,11 +337,11 @@ function failureOf(
   const name = formatMachineId(entry);
   const subject = entry.isRestart || entry.wasHealthy ? name : `The new machine ${name}`;
   const ofMachine = (problem: string) => ({ cause: 'machine', message: `${subject} ${problem}` }) as const;
-  if (node.name !== name || (machine.state === 'dead' && !machine.wasEvicted)) {
+  if (node.name !== name || (machine.state === 'dead' && !wasTakenAway(state, machine))) {
     const reason = state.machines.get(name)?.reason ?? state.redeployments.get(node.name)?.reason;
     return ofMachine(`has ended (${reason}).`);
   }
-  if (slot.held) return ofMachine(`could not start (${machine.reason}).`);
+  if (node.intent.isVacant) return ofMachine(`could not start (${machine.reason}).`);
   const { count = 0, reason } = machine.failedStarts ?? {};
   if (count - entry.failedStarts >= MAX_FAILED_STARTS) return ofMachine(`could not start (${reason}).`);
   const ofProgram = programFailure(state, entry, node, timing);
@@ -346,9 +373,4 @@ function programFailure(
   // The program may have waited for something that only this update brings, so the time before it does not count.
   if (Math.min(program.waitedMs ?? 0, now - entry.sinceMs) <= withinMs) return undefined;
   return `${subject} did not become ready within ${formatTime(withinMs)}, and keeps running. It ${node.status}.`;
-}
-
-/** Whether the deadline has passed for a wait that began at `fromMs`. */
-export function isLate(fromMs: number, { deadlineMs, sinceMs, now }: Timing): boolean {
-  return now - Math.max(fromMs, sinceMs) > deadlineMs;
 }

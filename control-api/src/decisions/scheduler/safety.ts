@@ -1,14 +1,47 @@
-/** The two promises of a rolling update: the ring keeps its majority, and each torrent keeps a copy. */
-import { holdingOf, isAssigned, isComplete, isUp, type JudgedNode } from '../nodes/health.ts';
+/** Says whether the scheduler may take a node down: its group keeps `maxUnavailable`, the ring its majority, and each torrent a copy. */
+
+import { rulesOf } from '@skep/contract';
+import type { Obstacle } from '../nodes/availability.ts';
+import { availabilityOf, limitOf, obstacleTo } from '../nodes/availability.ts';
+import { isUp, type JudgedNode } from '../nodes/health.ts';
 import type { ClusterState } from '../state/decision.ts';
-import type { TorrentRow, UpdateRow } from '../state/rows.ts';
-import { recordOf } from '../state/update-records.ts';
+import { groupOf } from '../state/groups.ts';
+import type { InUpdate } from './situation.ts';
+import { riskToTorrents } from './torrent-copies.ts';
+import { openUpdateOf } from './update-row.ts';
+
+/** The group's `maxUnavailable` in this update. */
+export function batchLimitOf({ state, update, nodes }: InUpdate): number {
+  return limitOf(state, groupOf(state, nodes[0]!.slot), nodes.length, update.request?.maxUnavailable);
+}
+
+/** Returns a function that judges one node of the group. `others` have just gone. */
+export function obstaclesIn({ state, update, all, nodes, copies }: InUpdate) {
+  const isProgram = nodes[0]!.slot.role === 'program';
+  const availability = isProgram ? availabilityOf(state, nodes, update.request) : undefined;
+  return (node: JudgedNode, others: readonly string[] = []): Pick<Obstacle, 'describe'> | undefined => {
+    if (availability) return obstacleTo(availability, [...others, node.slot.slot]);
+    const risk = riskToRing(state, all, node) ?? riskToTorrents(copies, node);
+    return risk === undefined ? undefined : { describe: () => risk };
+  };
+}
+
+/** The obstacle to `leave` for a member. `nodes` are those of its group. A run may break its own cluster. */
+export function obstacleToLeave(
+  state: ClusterState,
+  nodes: readonly JudgedNode[],
+  { slot, intent }: JudgedNode,
+) {
+  if (!rulesOf(state.about).protectsNodes) return undefined;
+  const maxUnavailable = intent.leave?.maxUnavailable ?? openUpdateOf(state)?.request?.maxUnavailable;
+  return obstacleTo(availabilityOf(state, nodes, { maxUnavailable, isForLeave: true }), [slot.slot]);
+}
 
 /** A smaller ring has no majority without one of its voters, so no update could keep it. */
 const MIN_VOTERS = 3;
 
 /** Explains why the ring cannot do without this node now. */
-export function riskToRing(
+function riskToRing(
   { ring }: ClusterState,
   nodes: readonly JudgedNode[],
   node: JudgedNode,
@@ -20,72 +53,4 @@ export function riskToRing(
   );
   if (voters < MIN_VOTERS || others.length * 2 > voters) return undefined;
   return `The ring would have no majority without ${node.name}.`;
-}
-
-/** The nodes that have a torrent of which the control API has no copy. */
-export interface Copies {
-  readonly torrent: TorrentRow;
-  /** The nodes that should have it. */
-  readonly assigned: readonly JudgedNode[];
-  /** The nodes that have just reported a complete copy. */
-  readonly holders: ReadonlySet<JudgedNode>;
-  /** The number of the update's new machines that do not have it yet. */
-  readonly missing: number;
-}
-
-export function countCopies(
-  { torrents }: ClusterState,
-  nodes: readonly JudgedNode[],
-  update: UpdateRow,
-): Copies[] {
-  const isStarting = ({ slot }: JudgedNode) => recordOf(update, slot.slot).phase === 'starting';
-  return [...torrents.values()]
-    .filter(({ isKept }) => !isKept)
-    .map((torrent) => {
-      const assigned = nodes.filter(({ slot }) => isAssigned(torrent, slot.slot) && !slot.held);
-      const holders = new Set(
-        assigned.filter((node) => node.silentMs === undefined && isComplete(holdingOf(node, torrent))),
-      );
-      const missing = assigned.filter((node) => isStarting(node) && !holders.has(node)).length;
-      return { torrent, assigned, holders, missing };
-    });
-}
-
-/**
- * Explains why a torrent cannot do without this node's disk now. A batch takes at most half of the copies. Otherwise a
- * single crash during a large batch could take the last one.
- */
-export function riskToTorrents(copies: readonly Copies[], node: JudgedNode): string | undefined {
-  for (const { torrent, holders, missing } of copies) {
-    if (!mayHavePieces(node, torrent)) continue;
-    const others = holders.size - Number(holders.has(node));
-    if (others <= missing)
-      return `Too few other peers have a copy of ${torrent.name}, so ${node.name} must stay.`;
-  }
-  return undefined;
-}
-
-function mayHavePieces(node: JudgedNode, torrent: TorrentRow): boolean {
-  if (!isUp(node.machine) || !isAssigned(torrent, node.slot.slot)) return false;
-  if (node.silentMs !== undefined) return true;
-  const holding = holdingOf(node, torrent);
-  return holding !== undefined && (holding.haveBytes > 0 || holding.state === 'checking');
-}
-
-/** Explains why the update could only finish by deleting the last copy of a torrent. It then stops as early as possible. */
-export function lastCopyRefusal(copies: readonly Copies[], update: UpdateRow): string | undefined {
-  const isPending = ({ slot }: JudgedNode) => recordOf(update, slot.slot).phase === 'pending';
-  const isRemoved = ({ slot }: JudgedNode) => recordOf(update, slot.slot).phase === 'to-remove';
-  for (const { torrent, assigned, holders } of copies) {
-    const [holder] = holders;
-    const canSpread = !torrent.settings?.stopped && assigned.length > 1 && !assigned.every(isRemoved);
-    const mayKeepCopy = (node: JudgedNode) =>
-      mayHavePieces(node, torrent) && !isPending(node) && !isRemoved(node);
-    if (holder === undefined || canSpread || assigned.some(mayKeepCopy)) continue;
-    const addPeer =
-      torrent.leeches === 'all' ? 'Add a peer with `skep nodes add`' : 'Give the torrent another leech';
-    const advice = torrent.settings?.stopped ? 'Resume the torrent' : addPeer;
-    return `The update would delete the last copy of ${torrent.name}, on ${holder.slot.slot}. ${advice}, or remove the torrent.`;
-  }
-  return undefined;
 }

@@ -1,18 +1,13 @@
-import { formatMachineId, type UpdateView } from '@skep/contract';
+import { formatMachineId, isUpdating, type UpdateView } from '@skep/contract';
 import { defined } from '@skep/contract/unknown-values';
 import { slotsOf } from '../nodes/differences.ts';
 import { type ClusterState, type Decided, put } from '../state/decision.ts';
 import type { UpdateFailure, UpdateRow } from '../state/rows.ts';
 import { inPhase, recordsOf } from '../state/update-records.ts';
 
-/** The group of a slot that exists. */
-export const groupNameOf = ({ slots }: ClusterState, { slot }: { slot: string }): string =>
-  slots.get(slot)!.group;
-
-/** Whether the update has added this slot. */
-export function isAdded({ slots }: ClusterState, { batch }: UpdateRow, { slot }: { slot: string }): boolean {
-  return slots.get(slot)!.batch === batch;
-}
+/** The update, unless it has ended or failed. */
+export const openUpdateOf = ({ update }: ClusterState): UpdateRow | undefined =>
+  isUpdating(update) && !update!.failure ? update : undefined;
 
 /** The update after a failure. It ends once the control API has read the log of the failed machine. */
 export function stopped(update: UpdateRow, failure: UpdateFailure, now: number): UpdateRow {

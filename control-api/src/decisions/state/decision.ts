@@ -2,6 +2,7 @@
  * A decision is a pure function from (state, request, now) to row changes, events and an answer.
  * `Clusters.transact` commits the result by compare-and-set, and repeats the decision after a conflict.
  */
+
 import {
   type ClusterWideSpec,
   groupNames,
@@ -39,6 +40,7 @@ import {
   type TestRow,
   type TorrentRow,
   type TroubleRow,
+  tableSchemas,
   testResultKey,
   type UpdateRow,
 } from './rows.ts';
@@ -163,6 +165,22 @@ export function remove(table: TableName, id: string): Change {
   return { table, id, value: undefined };
 }
 
+/** The state that a commit of these changes would give. */
+export function withChanges(state: ClusterState, changes: readonly Change[]): ClusterState {
+  const { commandEpoch, publishedTags } = state;
+  const tables: Record<string, unknown> = Object.fromEntries(
+    Object.keys(tableSchemas).map((table) => [table, state[table as TableName]]),
+  );
+  for (const { table, id, value } of changes) {
+    const before = tables[table];
+    const rows = before instanceof Map ? new Map(before) : undefined;
+    if (value === undefined) rows?.delete(id);
+    else rows?.set(id, value);
+    tables[table] = rows ?? value;
+  }
+  return { commandEpoch, publishedTags, ...tables } as ClusterState;
+}
+
 export function currentMachine(state: ClusterState, slot: SlotRow): MachineRow {
   const machine = state.machines.get(machineKey(slot.slot, slot.generation));
   if (machine === undefined)
@@ -184,6 +202,10 @@ export function pendingLaunches(state: ClusterState, machine: MachineRow): reado
     )
     .map(([key]) => key);
 }
+
+/** Whether the runner has yet to confirm the end of a machine of this slot. */
+export const hasPendingStop = ({ effects }: ClusterState, slot: string): boolean =>
+  effects.values().some((effect) => effect.kind === 'stop' && effect.slot === slot);
 
 /** Sorts slots by role and number. Programs come last, in the order of their groups. */
 export function inSlotOrder(state: ClusterState): (one: { slot: string }, other: { slot: string }) => number {

@@ -1,5 +1,6 @@
 /** The stored membership of a group. A group without `members` has this row only until it has been founded. */
-import { MemberPhase } from '@skep/contract';
+
+import { MaxUnavailable, MemberPhase } from '@skep/contract';
 import * as z from 'zod';
 
 const names = z.array(z.string()).readonly();
@@ -13,10 +14,12 @@ export const Departure = z.object({
   isEmpty: z.literal(true).optional(),
   /** Skep has started this member only for its quorum. It leaves when all others are ready. */
   isSurplus: z.literal(true).optional(),
+  /** Replaces the group's limit for this request. */
+  maxUnavailable: MaxUnavailable.optional(),
 });
 export type Departure = Readonly<z.infer<typeof Departure>>;
 
-/** The change of one member. steps.ts has the diagram of its phases. */
+/** The change of one member. scheduler/member-steps.ts has the diagram of its phases. */
 const MemberStep = z.object({
   member: z.string(),
   phase: MemberPhase,

@@ -69,6 +69,10 @@ export const AboutRow = ClusterView.pick({
   deployment: z
     .object({ declaredAtMs: z.number(), update: z.number().optional(), fromVersion: z.number().optional() })
     .optional(),
+  /** When a request has last applied a spec, also an unchanged one. */
+  appliedAtMs: z.number().optional(),
+  /** Set if a disk has had a later record of its group than the store. `recordAtMs` is the time of that record. */
+  laterRecord: z.object({ slot: z.string(), recordAtMs: z.number(), foundAtMs: z.number() }).optional(),
   /** The latest earlier version of the spec whose update had succeeded. */
   provenVersion: z.number().optional(),
   /** For each stored version of the spec. */
@@ -157,7 +161,7 @@ export const RemovedSlotRow = SlotRow.pick({ slot: true, generation: true, desir
 });
 export type RemovedSlotRow = Readonly<z.infer<typeof RemovedSlotRow>>;
 
-/** The part of one slot in a restore. restore.ts has the steps. */
+/** The part of one slot in a restore. requests/restore.ts has the steps. */
 export const PendingRestore = DiskAssignment.pick({ id: true, isEmpty: true, replaces: true }).extend({
   /** The slots with the same number all stop before any starts. */
   batch: z.number(),
@@ -211,6 +215,8 @@ export const MachineRow = z.object({
   kubernetesNode: z.string().optional(),
   /** The platform has taken this machine away, so its end says nothing about its program or its version. */
   wasEvicted: z.literal(true).optional(),
+  /** An operator has killed this machine during an update, so its end says nothing about its version either. */
+  wasKilled: z.literal(true).optional(),
   /** When the current attempt was created, launched or joined, whichever happened last. */
   sinceMs: z.number(),
   /** Sequence number of the last event accepted from this machine. */
@@ -253,13 +259,13 @@ export type RedeploymentRow = Readonly<z.infer<typeof RedeploymentRow>>;
 
 /** The facts about a node that last through the phases of a rolling update. */
 export const NodeFacts = z.object({
-  /** Its program has not been ready since the update began. Such programs get the new version together. */
+  /** Its program has not been ready since the update began. */
   notReady: z.literal(true).optional(),
   /** Its old program was running, so the new one must not exit, even with 0. */
   isServer: z.literal(true).optional(),
   /** Its new machine has died after it had become healthy. */
   diedOnce: z.literal(true).optional(),
-  /** Its program must stay down, because its group stops together. See updates/together.ts. */
+  /** Its program must stay down until the update releases it. See scheduler/take-down.ts. */
   isHeld: z.literal(true).optional(),
   /** An operator has added the node, and the spec now counts it. */
   toAdopt: z.literal(true).optional(),
@@ -299,12 +305,12 @@ const StartingMachine = z.object({
 });
 export type StartingMachine = Readonly<z.infer<typeof StartingMachine>>;
 
-/** The phase of a node in a rolling update. updates/progress.ts has the diagram. */
+/** The phase of a node in a rolling update. scheduler/progress.ts has the diagram. */
 const NodePhase = z.discriminatedUnion('phase', [
   z.object({ phase: z.enum(['idle', 'to-remove']) }),
   z.object({ phase: z.literal('to-add'), group: z.string() }),
   z.object({ phase: z.literal('removed'), group: z.string() }),
-  z.object({ phase: z.literal('pending'), generation: z.number() }),
+  z.object({ phase: z.literal('pending'), generation: z.number(), keepsMachine: z.literal(true).optional() }),
   StartingMachine,
   z.object({ phase: z.literal('done'), generation: z.number() }),
 ]);
@@ -344,7 +350,7 @@ export const UpdateRow = UpdateView.pick({
   /** Missing if a spec has started the update. */
   request: NewUpdate.optional(),
   /**
-   * One `NodeRecord` for each node. Use updates/records.ts to read and change them. Each slot has an index into
+   * One `NodeRecord` for each node. Use update-records.ts to read and change them. Each slot has an index into
    * `records`, and equal records are stored once, so that 10,000 nodes fit into this row.
    */
   nodes: z.object({

@@ -1,6 +1,8 @@
 /** Reads and changes the records that a rolling update keeps for its nodes. */
+
 import { isUpdating } from '@skep/contract';
-import type { MachineRow, NodeFacts, NodeRecord, UpdateRow } from './rows.ts';
+import type { ClusterState } from './decision.ts';
+import { type MachineRow, NodeFacts, type NodeRecord, type SlotRow, type UpdateRow } from './rows.ts';
 
 type Phase = NodeRecord['phase'];
 export type RecordIn<P extends Phase> = NodeRecord & { readonly phase: P };
@@ -26,17 +28,27 @@ export function isAddingTo({ nodes }: UpdateRow, group: string): boolean {
   return nodes.records.some((record) => record.phase === 'to-add' && record.group === group);
 }
 
-/** The slots whose programs the update keeps down now. */
-export function heldSlots(update: UpdateRow | undefined): string[] {
-  if (!isUpdating(update) || !update!.nodes.records.some(({ isHeld }) => isHeld)) return [];
-  return recordsOf(update).flatMap(({ slot, isHeld }) => (isHeld ? slot : []));
+/** The record of a slot in the update that has not ended. Without such an update, the slot is idle. */
+export function openRecordOf({ update }: ClusterState, slot: string): NodeRecord {
+  return isUpdating(update) ? recordOf(update!, slot) : { slot, ...idlePhase };
 }
+
+/**
+ * Whether the update restarts the selected programs, and changes nothing else. Such a row says that it takes the outdated
+ * nodes, but allows none of them. So the previous release ends it, and does not replace the selected machines instead.
+ */
+export const onlyRestarts = ({ takesOutdated, request }: UpdateRow): boolean =>
+  takesOutdated && request?.nodes !== undefined;
+
+/** Whether the update has added this slot. */
+export const isAddedBy = (update: UpdateRow | undefined, slot: SlotRow): boolean =>
+  slot.batch === update?.batch;
+
+const factNames = NodeFacts.keyof().options;
 
 /** Moves a node to the phase of `next`. It keeps its facts, and loses the fields of its old phase. */
 export function enter<Next extends NodeRecord>(before: NodeFacts | undefined, next: Next): Next & NodeFacts {
-  const { notReady, isServer, isHeld, diedOnce, toAdopt, inRemovalBatch, killed } = before ?? {};
-  const facts = { notReady, isServer, isHeld, diedOnce, toAdopt, inRemovalBatch, killed };
-  return { ...next, ...(facts satisfies Record<keyof NodeFacts, unknown>) };
+  return { ...next, ...Object.fromEntries(factNames.map((name) => [name, before?.[name]])) };
 }
 
 /** The record of a machine that must become healthy from now on. */
