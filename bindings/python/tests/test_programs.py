@@ -71,4 +71,7 @@ def test_a_program_stops_until_it_is_started_and_restarts() -> None:
         started = cluster.start_node("app-2")
         assert (started["health"], started.get("stop")) == ("healthy", None)
         cluster.restart_nodes("app-2")
-        assert [(node["generation"], node["program"]["starts"]) for node in cluster.nodes()] == [(1, 1), (1, 3)]
+        assert [(node["generation"], node["program"]["starts"]) for node in cluster.nodes()] == [
+            (1, 1),
+            (1, 3),
+        ]
