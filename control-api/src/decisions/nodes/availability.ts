@@ -86,7 +86,10 @@ function lackOf(state: ClusterState, node: JudgedNode): 'down' | 'unready' | und
   return programState === 'starting' && isExpected ? 'down' : 'unready';
 }
 
-/** Its check needs some time to notice that. A run must not spare its programs because it knows its own faults. */
+/**
+ * Whether a fault cuts the node off. Its check needs some time to notice that. This is always false in a run, because a
+ * real update would not know of such a fault.
+ */
 function isCutOff({ about, faults }: ClusterState, { slot }: SlotRow): boolean {
   const cuts = ({ state, fault }: FaultRow) =>
     state === 'active' && stateDuring(fault) === 'cut off' && fault.nodes.includes(slot);

@@ -138,7 +138,7 @@ export function hasNothingToLose({ health, machine }: JudgedNode): boolean {
 export const isRunningProgram = ({ report }: JudgedNode): boolean =>
   ['ready', 'unready', 'paused'].includes(report?.program?.state ?? '');
 
-/** Whether the node's program may have processes. It may then do its job, whatever its check says. */
+/** Whether the node's program may have processes. Such a program may do its job, even if its check fails. */
 export function mayRun({ machine, report, silentMs }: JudgedNode): boolean {
   const program = report?.program;
   if (!isUp(machine) || silentMs !== undefined) return isUp(machine);

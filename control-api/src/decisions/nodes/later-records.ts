@@ -76,7 +76,7 @@ export function olderStoreOf(about: AboutRow): ClusterView['olderStore'] {
 }
 
 export const AWAITS_SPEC =
-  'The stored spec may be old too, so Skep changes no node until you apply your current one.';
+  'The stored spec may be old too, so updates and members wait until you apply your current one.';
 
 export function describeLaterRecord(slot: string): string {
   return (

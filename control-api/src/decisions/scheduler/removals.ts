@@ -53,7 +53,7 @@ export function removeNext(group: InUpdate, memberWork: string | undefined): Ste
   return troubleOfSurvivors(group) ?? firstStep(inOrder, (node) => removeNode(shrinking, node, batch));
 }
 
-/** `batch` is set if the node joins the latest removals, which are still down for all that Skep knows. */
+/** With `batch`, the node becomes part of the latest removals. Those count as down until the group has stayed ready. */
 function removeNode(group: InUpdate, node: JudgedNode, batch?: readonly string[]): Step {
   const { state, nodes, input, now } = group;
   const { slot } = node.slot;

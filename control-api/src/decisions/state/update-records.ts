@@ -34,8 +34,8 @@ export function openRecordOf({ update }: ClusterState, slot: string): NodeRecord
 }
 
 /**
- * Whether the update restarts the selected programs, and changes nothing else. Such a row says that it takes the outdated
- * nodes, but allows none of them. So the previous release ends it, and does not replace the selected machines instead.
+ * Whether the update only restarts the selected programs. The previous release knows no restarts, and would replace
+ * their machines. So such a row has `takesOutdated` and an empty `only`, which gives that release nothing to do.
  */
 export const onlyRestarts = ({ takesOutdated, request }: UpdateRow): boolean =>
   takesOutdated && request?.nodes !== undefined;
