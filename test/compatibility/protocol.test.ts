@@ -2,12 +2,19 @@
 import { join } from 'node:path';
 import * as current from '@skep/contract';
 import { agentEndpoints } from '@skep/contract/api/agent-endpoints';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import * as z from 'zod';
 import { checkoutOf, PREVIOUS } from './releases.ts';
 import { changesBetween, partsOf, pathOf } from './schema-parts.ts';
 
-const importOld = (path: string) => import(join(checkoutOf(PREVIOUS), 'contract/src', path));
+/** All copies of zod share one registry. The old schemas would take the ids there, and later tests could build no OpenAPI document. */
+async function importOld(path: string) {
+  const add = z.globalRegistry.add.bind(z.globalRegistry);
+  const spy = vi
+    .spyOn(z.globalRegistry, 'add')
+    .mockImplementation((schema, { id: _, ...meta } = {}) => add(schema, meta));
+  return import(join(checkoutOf(PREVIOUS), 'contract/src', path)).finally(() => spy.mockRestore());
+}
 
 function messageParts(endpoints: Record<string, current.Endpoint>, side: 'body' | 'response'): Set<string> {
   const parts = Object.entries(endpoints).flatMap(([name, { [side]: schema }]) =>

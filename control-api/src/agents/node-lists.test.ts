@@ -67,7 +67,7 @@ it('sends an uninvolved node little for a partition, a crash, a join, a tag or a
   expect(await follower.update()).toBeLessThan(MAX_BYTES);
   await tag('new');
   expect(await follower.update()).toBeLessThan(MAX_BYTES);
-  await admin.removeNode({ params: { ...params, slot: 'app-5' } });
+  await admin.removeNode({ params: { ...params, slot: 'app-5' }, query: { maxUnavailable: '100%' } });
   expect(await follower.update()).toBeLessThan(MAX_BYTES);
 
   expect(follower.nodes).toHaveLength(MANY);
