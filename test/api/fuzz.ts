@@ -10,6 +10,7 @@ import { createNodeHost } from '@skep/host/node';
 import { ADMIN_TOKEN } from './fixture.ts';
 import { finishedStudies, Target } from './target.ts';
 
+const DOCUMENT = 'openapi.json';
 const environment = join(import.meta.dirname, '.schemathesis-venv');
 
 const hooks = { PYTHONPATH: import.meta.dirname, SCHEMATHESIS_HOOKS: 'hooks', PYTHONDONTWRITEBYTECODE: '1' };
@@ -47,9 +48,12 @@ export async function fuzz(passes: readonly Pass[]): Promise<FuzzResult> {
   const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, (request) => target.handle(request));
   try {
     await studies;
+    const url = `http://127.0.0.1:${server.local.port}`;
+    // Schemathesis would wait only ten seconds for the document, and a busy computer can need longer.
+    await writeFile(join(directory, DOCUMENT), await (await fetch(`${url}/${DOCUMENT}`)).text());
     for (const pass of passes) {
       target.isolatesOperations = !pass.sharesState;
-      const failure = await run(pass, `http://127.0.0.1:${server.local.port}/openapi.json`, directory);
+      const failure = await run(pass, url, directory);
       if (failure !== undefined) findings.add(failure);
     }
   } finally {
@@ -70,7 +74,7 @@ async function run(pass: Pass, url: string, directory: string): Promise<string |
   return new Promise((resolve) =>
     execFile(
       join(environment, 'bin/schemathesis'),
-      ['run', url, '--no-color', '--header', `Authorization: Bearer ${token}`, ...args],
+      ['run', DOCUMENT, '--url', url, '--no-color', '--header', `Authorization: Bearer ${token}`, ...args],
       { cwd: directory, env, maxBuffer: 2 ** 26 },
       (error, output) => resolve(error ? `${output}\n${error.message}` : undefined),
     ),
