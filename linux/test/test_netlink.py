@@ -1,4 +1,4 @@
-"""Tests the netlink parser. ../src/network/netlink.test.ts runs this file.
+"""Tests the netlink parser. ../src/network/helper-modules.test.ts runs this file.
 
 The bytes are written by hand from the kernel's headers, for a little-endian processor.
 """

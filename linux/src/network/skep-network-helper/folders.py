@@ -82,6 +82,10 @@ def build_mirror(folder: str, mirror: str, mounts: dict[str, str]) -> None:
     count = 0
     while waiting:
         parent, originals = waiting.popleft()
+        if count >= MAX_MIRROR_ENTRIES and os.path.dirname(parent) != folder:
+            os.rmdir(mirror + parent[len(folder) :])
+            os.symlink(originals.removeprefix("../"), mirror + parent[len(folder) :])
+            continue
         # Skep may not read every folder, and other programs remove theirs at any time.
         entries = []
         with contextlib.suppress(OSError):
