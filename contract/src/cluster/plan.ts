@@ -277,18 +277,20 @@ export function planChange(
     .filter(({ slot, machine, isDeclared }) => machine === 'none' && (isDeclared || adopt.includes(slot)))
     .filter(({ slot }) => !running.stopped.includes(slot));
   const add = Object.values(additions).flat();
+  const join = add.filter(
+    (slot) => membersOnceApplied(running, spec, prefixOf(slot))?.includes(slot) === false,
+  );
+  // A node that joins has an empty disk, so its earlier stop does not return with it.
+  const returning = add.filter((slot) => !join.includes(slot));
   const updated = [...work.restart, ...work.replace].map(({ slot }) => slot);
   const replaced = work.replace.map(({ slot }) => slot);
   const unsafe =
-    stoppedRefusal(running, spec, { updated, add, remove }) ??
+    stoppedRefusal(running, spec, { updated, add: returning, remove }) ??
     dataLossRefusal(staying, spec, replaced) ??
     (rulesOf(declaration).opensPorts ? leftBehindRefusal(running, spec, work.stayOutdated) : undefined);
   // CloudFormation cannot follow the advice, and a rollback must at least repair the nodes that are down.
   if (unsafe !== undefined && !isRollback) return { refusal: unsafe };
   const moves = movesOf(running, spec, pins);
-  const join = add.filter(
-    (slot) => membersOnceApplied(running, spec, prefixOf(slot))?.includes(slot) === false,
-  );
   const plan = {
     ...work,
     changed: [...new Set([...specChanges(running.spec, spec).map(({ path }) => path), ...moves.paths])],

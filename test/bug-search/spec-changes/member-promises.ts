@@ -17,11 +17,15 @@ export class Promises {
   #mustServe = true;
   #running = new Set<string>();
   readonly #launched = new Set<string>();
-  /** By slot: the last second in which its program ran, and the last one in which Skep has stopped it. */
+  /** By slot: the last and the first second in which its program ran, and the last one in which Skep has stopped it. */
   readonly #ranAt = new Map<string, number>();
+  readonly #firstRanAt = new Map<string, number>();
   readonly #stoppedAt = new Map<string, number>();
   /** By slot: the disk that the latest plan has named, and the machine that the slot had at that time. */
-  readonly #disks = new Map<string, { disk: ModelDisk | 'empty'; before: Machine | undefined }>();
+  readonly #disks = new Map<
+    string,
+    { disk: ModelDisk | 'empty'; before: Machine | undefined; leaving?: ModelDisk }
+  >();
 
   constructor(lab: Lab) {
     this.#lab = lab;
@@ -44,15 +48,18 @@ export class Promises {
       if (join.includes(slot) && earlier.includes(slot))
         etcd.violations.push(`the plan names two disks for ${slot}`);
       const disk = join.includes(slot) ? 'empty' : earlier.includes(slot) && etcd.diskOf(slot);
-      if (disk) this.#disks.set(slot, { disk, before: this.#lab.living().get(slot) });
+      const isLeaving = notes.some((note) => note.startsWith(`${slot} is still leaving`));
+      const leaving = isLeaving ? this.#lab.disks.get(this.#lab.diskOf(slot)!.id) : undefined;
+      if (disk) this.#disks.set(slot, { disk, before: this.#lab.living().get(slot), leaving });
     }
   }
 
   noteLaunch(machine: Machine): void {
     const { etcd } = this.#lab;
-    const { disk, before } = this.#disks.get(machine.slot) ?? {};
+    const { disk, before, leaving } = this.#disks.get(machine.slot) ?? {};
     this.#launched.add(machine.slot);
-    if (disk === undefined || before === machine) return;
+    // The plan says that a member keeps its disk until `leave` has succeeded. Healing may start it again before that.
+    if (disk === undefined || before === machine || machine.disk === leaving) return;
     this.#disks.delete(machine.slot);
     if (disk === 'empty' ? etcd.hasData(machine.disk!) : disk !== machine.disk)
       etcd.violations.push(`${machine.slot} has another disk than the plan has named`);
@@ -71,6 +78,7 @@ export class Promises {
       if (hasEnded && !this.#excused.delete(slot)) this.#checkStop(slot, members);
     }
     for (const slot of running) this.#ranAt.set(slot, seconds);
+    for (const slot of running) if (!this.#firstRanAt.has(slot)) this.#firstRanAt.set(slot, seconds);
     this.#running = running;
     this.#launched.clear();
   }
@@ -81,7 +89,9 @@ export class Promises {
       (this.#ranAt.get(other) ?? seconds) < seconds - NEWS_SECONDS ||
       (this.#stoppedAt.get(other) ?? -2) >= seconds - 1;
     const other = members.find((each) => each !== slot && isDown(each));
-    if (other !== undefined && this.#mustServe)
+    // A program counts as not running until the control API has heard of its first start.
+    const isKnown = this.#firstRanAt.get(slot)! < seconds - 1;
+    if (other !== undefined && this.#mustServe && isKnown)
       etcd.violations.push(`${slot} goes down while ${other} is down`);
     this.#stoppedAt.set(slot, seconds);
   }

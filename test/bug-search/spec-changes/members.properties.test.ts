@@ -324,6 +324,9 @@ class Model {
   }
 }
 
+/** After an older store, a launch waits until the machine that the store has lost has given up the disk. */
+const waitsForUnlisted = /the store does not list|still has the disk of/;
+
 const firstCount = fc.constantFrom(3, 1, 5);
 const lastCount = fc.constantFrom(3, 1, 5, 2);
 const keepsOneQuorum = (bug?: Bug) =>
@@ -339,7 +342,7 @@ const keepsOneQuorum = (bug?: Bug) =>
       }
       await model.pass(5);
       await model.converge({ count: last, version: 1 });
-      expect(lab.world.errors.filter((error) => !error.includes('the store does not list'))).toEqual([]);
+      expect(lab.world.errors.filter((error) => !waitsForUnlisted.test(error))).toEqual([]);
     } finally {
       await lab.close();
     }
@@ -347,6 +350,15 @@ const keepsOneQuorum = (bug?: Bug) =>
 
 it('a group keeps one quorum through any changes of its members', () =>
   fc.assert(keepsOneQuorum(), { numRuns: sized(15, 50) }));
+
+it('stops no member without `leave` while the only node that stays waits for an empty disk', () => {
+  const steps = [
+    [1, { kind: 'break the checks' }],
+    [30, { kind: 'empty disk', slot: 'db-1' }],
+    [16, { kind: 'roll back' }],
+  ] as const;
+  return fc.assert(keepsOneQuorum(), { numRuns: 1, examples: [[3, [...steps], 1]], endOnFailure: true });
+});
 
 const ignoreLimit: Bug = ({ update }) => {
   if (update && !update.request) Object.assign(update, { request: { maxUnavailable: '100%' } });

@@ -90,6 +90,42 @@ it('lets a surplus member that is down leave before it restarts another', async 
   expect(await apply({ count: 2, ...correctedCheck })).toMatchObject({ state: 'complete' });
 });
 
+it('gives a node that has just restarted its time, also if another update takes over', async () => {
+  const { lab, put, launched, gaps } = await start({ minReady: '10s' });
+  await put(correctedCheck);
+  while (launched().length === 0) await lab.pass(1);
+  await lab.pass(2);
+  await put({ ...correctedCheck, count: 2 });
+  expect(await lab.finish()).toMatchObject({ state: 'complete' });
+  expect(gaps()[0]).toBeGreaterThanOrEqual(10);
+});
+
+it('forgets the stop of a member that has left', async () => {
+  const { lab, api, apply, stop } = await start({ count: 5 });
+  await stop('db-3');
+  await api.removeNode(node('db-3'));
+  await lab.pass(20);
+  expect(await apply({ count: 4 })).toMatchObject({ state: 'complete' });
+});
+
+it('tries a stalled `leave` again if its member keeps the others from their update', async () => {
+  const { etcd, apply } = await start();
+  etcd.troubleOf = ({ name }) => (name === 'leave' ? 'acts and fails' : undefined);
+  for (const count of [2, 3]) expect(await apply({ count })).toMatchObject({ state: 'failed' });
+  etcd.troubleOf = () => undefined;
+  expect(await apply({ ...correctedCheck, count: 1 })).toMatchObject({ state: 'complete' });
+  expect(etcd.names).toEqual(['db-1']);
+});
+
+it('keeps the members that a spec counts again while it reads their disks', async () => {
+  const { lab, etcd, put, apply } = await start();
+  await apply({ count: 0 });
+  await put({ count: 1 });
+  await lab.pass(3);
+  expect(await apply({})).toMatchObject({ state: 'complete' });
+  expect(etcd.changes).toEqual([]);
+});
+
 describe('while db-2 is stopped', () => {
   const refusal = /With db-3, 2 of 3 nodes of db are down.*db-2 is stopped.*--max-unavailable 2/;
 

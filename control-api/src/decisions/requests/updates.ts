@@ -190,6 +190,9 @@ export function begin(
     notReady,
     // Otherwise these programs would start while the rest of their group is still stopping.
     isHeld: heldSlots(state.update),
+    wasStarting: isUpdating(state.update)
+      ? slotsOf(inPhase(last, 'starting')).filter((slot) => planned.has(slot) && runsProgram(slot))
+      : [],
     isServer: slotsOf(last.filter(({ isServer }) => isServer)),
   });
   const pending = slots.map(

@@ -8,6 +8,7 @@ import { addFirst, growNext } from './additions.ts';
 import { changeMembers, resumeEarlierStep } from './members.ts';
 import { repairNext, updateNext } from './next-node.ts';
 import { removeNext, removeUseless, undoRemovals } from './removals.ts';
+import { obstaclesIn } from './safety.ts';
 import type { GroupSituation, InUpdate, Step } from './situation.ts';
 import { firstStep, unlistedIn } from './situation.ts';
 import { releaseHeld } from './take-down.ts';
@@ -41,10 +42,15 @@ const rules: readonly Rule[] = [
   removeNext,
 ];
 
-/** The new version may have the command that ends a stalled step, so that step waits until the group is up to date. */
+/**
+ * The new version may have the command that ends a stalled step, so that step waits until the group is up to date. It cannot wait
+ * for a node that may not go down, because the step's own member may be the reason for that.
+ */
 function resumeStalled(group: InUpdate): Step {
+  if (group.state.memberships.get(group.name)?.step?.stalledAtMs === undefined) return undefined;
   const isBusy = group.staying.some(
-    ({ record }) => record.phase === 'pending' || record.phase === 'starting',
+    (node) =>
+      node.record.phase === 'starting' || (node.record.phase === 'pending' && !obstaclesIn(group)(node)),
   );
   return isBusy ? undefined : resumeEarlierStep(group);
 }

@@ -4,7 +4,7 @@
  * they get machines too, because one of them may have a later record still.
  */
 
-import { isUpdating, type MembershipRecord, numberOf, prefixOf } from '@skep/contract';
+import { isUpdating, type MembershipRecord, prefixOf } from '@skep/contract';
 import { withDeparture } from '../nodes/departures.ts';
 import { staysEmpty } from '../nodes/differences.ts';
 import { foundedBy } from '../nodes/founding.ts';
@@ -12,7 +12,7 @@ import type { JudgedNode } from '../nodes/health.ts';
 import { recordedStep } from '../nodes/later-records.ts';
 import { absentMembers, commandsOf, revised } from '../nodes/membership.ts';
 import { type Change, put, remove } from '../state/decision.ts';
-import { currentGroups } from '../state/groups.ts';
+import { isCounted } from '../state/groups.ts';
 import type { Departure } from '../state/membership-row.ts';
 import { isAddingTo, recordOf } from '../state/update-records.ts';
 import type { Step, WithMembers } from './situation.ts';
@@ -40,6 +40,10 @@ const hasLeft = (slot: string, { step }: MembershipRecord): boolean =>
 export function recover(situation: WithMembers): Step {
   const { state, row, nodes, input, now } = situation;
   const { group } = row;
+  // This node has returned only to leave, and a later spec wants it. Its update would wait for it to go, and the reading for that update.
+  const wanted = nodes.find(({ slot, intent }) => intent.leave?.isSurplus && isCounted(state, slot.slot));
+  if (wanted !== undefined)
+    return { answer: 'again', changes: [put.slot(withDeparture(wanted.slot, undefined))] };
   if (nodes.length === 0 || (isUpdating(state.update) && isAddingTo(state.update!, group))) return undefined;
   const found = new Map(nodes.map((node) => [node.slot.slot, recordOn(situation, node)]));
   if (found.values().some((record) => record === undefined)) return undefined;
@@ -108,9 +112,9 @@ export function returnAbsent(situation: WithMembers): Step {
 
 function returnOf({ state, row: { group, founders }, input }: WithMembers, slot: string): Step {
   if (input.slotsWithDisks === undefined) return { answer: 'list-disks' };
-  const isCounted = numberOf(slot) <= (currentGroups(state.about).get(group)?.count ?? 0);
+  const isWanted = isCounted(state, slot);
   const isEmpty = founders === undefined && !input.slotsWithDisks.includes(slot);
-  const ofEmpty: Departure = { kind: isCounted ? 'renew' : 'remove', isEmpty: true, oldDisks: [] };
-  const withData: Departure | undefined = isCounted ? undefined : { kind: 'remove', isSurplus: true };
+  const ofEmpty: Departure = { kind: isWanted ? 'renew' : 'remove', isEmpty: true, oldDisks: [] };
+  const withData: Departure | undefined = isWanted ? undefined : { kind: 'remove', isSurplus: true };
   return { answer: { slot, group, asMember: { leave: isEmpty ? ofEmpty : withData } } };
 }

@@ -9,7 +9,7 @@ import type { JudgedNode } from '../nodes/health.ts';
 import { describeNode, hasNothingToLose, isFailing, isWell, isWellSince, leads } from '../nodes/health.ts';
 import { commandsOf, describeWork, hasOpenStep, isInTransit } from '../nodes/membership.ts';
 import { isLate } from '../nodes/timing.ts';
-import { policyOf } from '../state/groups.ts';
+import { isCounted, policyOf } from '../state/groups.ts';
 import { intentOf, isLeaving } from '../state/intent.ts';
 import type { UpdateRow } from '../state/rows.ts';
 import { enter, inPhase, withRecords } from '../state/update-records.ts';
@@ -22,7 +22,8 @@ import { save, stopped } from './update-row.ts';
 
 /** Whether the node must pass `leave`. If all nodes of a group go, it only pauses, and keeps its members. */
 export function leavesGroup({ state, nodes }: GroupSituation, { slot }: JudgedNode): boolean {
-  const remains = (other: JudgedNode) => other.intent.kind !== 'remove' && !isInTransit(state, other.slot);
+  const remains = (other: JudgedNode) =>
+    other.intent.kind !== 'remove' && (!isInTransit(state, other.slot) || isCounted(state, other.slot.slot));
   return mustLeave(state, slot) && nodes.some(remains);
 }
 

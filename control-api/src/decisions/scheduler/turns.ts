@@ -16,7 +16,7 @@ import type { JudgedNode } from '../nodes/health.ts';
 import { describeNode, isFailing, isUp, isWell, isWellSince } from '../nodes/health.ts';
 import { describeWork, wouldJoin } from '../nodes/membership.ts';
 import { formatActor } from '../state/actor.ts';
-import { groupOf } from '../state/groups.ts';
+import { groupOf, policyOf } from '../state/groups.ts';
 import { isLeaving } from '../state/intent.ts';
 import { inPhase, isAddedBy } from '../state/update-records.ts';
 import type { GroupSituation, InUpdate, Situation } from './situation.ts';
@@ -112,7 +112,13 @@ export function downloadsOf({ state, all }: Situation) {
 
 /** Explains why the healthy machines of a group must wait. They do not wait for one of Skep's slots that is empty on purpose. */
 export function troubleOf(group: InUpdate): string | undefined {
-  const { state, update, all, name, now } = group;
+  const { state, update, all, name, nodes, timing, now } = group;
+  const isUnproven = (node: JudgedNode) => {
+    const { minReadyMs = timing.minReadyMs } = policyOf(state, node.slot);
+    return !isFailing(node) && !isWellSince(node, update.startedAtMs + minReadyMs);
+  };
+  const unproven = nodes.find((node) => node.record.wasStarting && isUnproven(node));
+  if (unproven !== undefined) return `${unproven.name} must serve for a while.`;
   const removed = state.slots.values().find((slot) => isLeaving(slot) && slot.group === name);
   if (removed !== undefined) return `${removed.slot} is leaving.`;
   const troubled = all.find((node) => {

@@ -11,7 +11,9 @@ import {
   type GroupPolicy,
   type ImagePins,
   type NodeTemplate,
+  numberOf,
   PROGRAM_STOP_MS,
+  prefixOf,
   programGroups,
   programTimesOf,
   resolveGroups,
@@ -100,3 +102,7 @@ export function startTimeOf(state: Specs, slot: Versioned): number {
   if (after.length === 0) return readyWithinMs;
   return programGroups(state.about.spec).length * programTimesOf(declaredSpec(state.about.spec)).readyMs;
 }
+
+/** Whether the `count` of a group of programs includes this slot. */
+export const isCounted = ({ about }: ClusterState, slot: string): boolean =>
+  numberOf(slot) <= (currentGroups(about).get(prefixOf(slot))?.count ?? 0);

@@ -263,6 +263,8 @@ export const NodeFacts = z.object({
   notReady: z.literal(true).optional(),
   /** Its old program was running, so the new one must not exit, even with 0. */
   isServer: z.literal(true).optional(),
+  /** The update has taken over from one that had just restarted this node, and will change it again. */
+  wasStarting: z.literal(true).optional(),
   /** Its new machine has died after it had become healthy. */
   diedOnce: z.literal(true).optional(),
   /** Its program must stay down until the update releases it. See scheduler/take-down.ts. */
