@@ -8,6 +8,8 @@ such as dash would fail when it exits and returns the terminal to that group.
 
 from __future__ import annotations
 
+import contextlib
+import ctypes
 import os
 import signal
 import sys
@@ -53,6 +55,12 @@ def wait_on_terminal(child: int) -> int:
         os.killpg(child, signal.SIGCONT)
 
 
+def pass_signal(child: int, number: int) -> None:
+    # A signal to the whole process group may have ended the child already.
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(child, number)
+
+
 def main() -> None:
     is_interactive = has_terminal(os.getpgrp())
     signal.signal(signal.SIGTTOU, signal.SIG_IGN)
@@ -60,7 +68,7 @@ def main() -> None:
     if child == 0:
         become(sys.argv[1:], is_interactive)
     for each in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
-        signal.signal(each, lambda number, _: os.kill(child, number))
+        signal.signal(each, lambda number, _: pass_signal(child, number))
     status = wait_on_terminal(child) if is_interactive else os.waitpid(child, 0)[1]
     if os.WIFSIGNALED(status):
         sys.exit(SIGNAL_EXIT_CODE + os.WTERMSIG(status))

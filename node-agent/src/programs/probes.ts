@@ -13,6 +13,7 @@ import type { MachineContext } from '../ports/service.ts';
 import { sumOfSeries } from './output.ts';
 
 const HTTP_TIMEOUT_MS = 2_000;
+const QUOTED_LENGTH = 200;
 const COMMAND_TIMEOUT_MS = 10_000;
 
 export interface ProbeTarget {
@@ -88,7 +89,9 @@ async function problemOf(target: ProbeTarget, command: RunProgram['command']): P
   const { code } = await probe.stop();
   if (code === 0) return undefined;
   const ending = code === null ? 'did not end in time' : `ended with exit code ${code}`;
-  return `its ready command ${ending}. ${probe.output().slice(-200)}`.trim();
+  const output = probe.output();
+  const end = output.length > QUOTED_LENGTH ? output.slice(-QUOTED_LENGTH).replace(/^\S*\s|^/, '… ') : output;
+  return `its ready command ${ending}. ${end}`.trim();
 }
 
 function accepts({ context, address }: ProbeTarget, port: number): Promise<boolean> {

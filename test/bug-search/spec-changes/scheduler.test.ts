@@ -285,6 +285,18 @@ describe('a restart', () => {
     );
   });
 
+  it('is refused while another node is unready from a failed update', async () => {
+    const { lab, api, etcd, apply, launched } = await start();
+    etcd.brokenChecks = ['check more'];
+    expect(await apply(correctedCheck)).toMatchObject({ state: 'failed' });
+    const restart = (nodes: string) => api.restartNodes({ params, body: { nodes } });
+    await expect(restart('db-1')).rejects.toThrow('has failed at db-3, which is still not ready');
+    etcd.brokenChecks = [];
+    await lab.pass(10);
+    await restart('db-1');
+    expect([(await lab.finish()).state, launched()]).toEqual(['complete', ['db-3', 'db-1']]);
+  });
+
   it('starts a program that a fault has ended, and refuses one that is stopped', async () => {
     const { lab, api, launched, stop } = await start();
     await api.injectFault({ params, body: { kind: 'crash', nodes: 'db-1' } });

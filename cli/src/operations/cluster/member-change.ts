@@ -48,8 +48,11 @@ export async function awaitMemberChange(
     if (members?.isStalled || members?.failure?.member === slot)
       requireMembersWell(members, before.members![group]);
     if (members?.change === undefined) return true;
-    if (members.change !== shown) output.note(printable(members.change));
-    shown = members.change;
+    // Only the operation says why it waits.
+    const operations = await api.listOperations({ params: { cluster } }).catch(() => []);
+    const change = operations.find((each) => each.slot === slot)?.message ?? members.change;
+    if (change !== shown) output.note(printable(change));
+    shown = change;
     return undefined;
   };
   await until(

@@ -1,7 +1,8 @@
 /** The work of `skep nodes remove`. */
+import { SlotName } from '@skep/contract';
 import type { Context } from '../../basics/context.ts';
 import { exitCodes } from '../../basics/exit-codes.ts';
-import { CliError } from '../../basics/failure.ts';
+import { CliError, usageError } from '../../basics/failure.ts';
 import { type ClusterFlags, connectToCluster } from '../daemon/connect.ts';
 import { advisedCommand } from './advised-command.ts';
 import { awaitMemberChange } from './member-change.ts';
@@ -16,6 +17,8 @@ export interface RemoveNodeFlags extends ClusterFlags {
 /** Waits until the node's program has stopped, and until a member has left its group. */
 export async function removeNode(context: Context, slot: string, flags: RemoveNodeFlags): Promise<void> {
   const { output } = context;
+  if (!SlotName.safeParse(slot).success)
+    throw usageError(`${slot} is not the name of a node, such as db-2. To remove a group, change the spec.`);
   const { api, cluster } = await connectToCluster(context, flags);
   const before = await api.getCluster({ params: { cluster } });
   if (flags.force) await warnOfOutage(context, { api, cluster }, [slot]);

@@ -15,6 +15,7 @@ import { defined } from '@skep/contract/unknown-values';
 import { shortList } from '@skep/contract/words';
 import { mustLeave } from '../nodes/departures.ts';
 import { runningCluster, slotsOf } from '../nodes/differences.ts';
+import { isFailing, type JudgedNode } from '../nodes/health.ts';
 import { slotsIn } from '../nodes/membership.ts';
 import {
   type ClusterState,
@@ -99,6 +100,7 @@ export function decideRestart(
   state: ClusterState,
   request: NewRestart,
   slots: readonly string[],
+  nodes: readonly JudgedNode[],
   now: number,
 ): Decision<UpdateRow> {
   const conflict = conflictOf(state, request, true);
@@ -106,6 +108,14 @@ export function decideRestart(
   if (conflict ?? refusal) return (conflict ?? refusal)!;
   if (slots.every((slot) => isStop(state.slots.get(slot)!.desired)))
     return refuse('update-not-possible', `${slots[0]} is stopped. Start it with \`skep nodes start\`.`);
+  // The restart would take another look at that node, and fail before it has restarted anything.
+  const failedAt = state.update?.state === 'failed' ? state.update.failure?.machine : undefined;
+  const broken = nodes.find((node) => node.name === failedAt && isFailing(node));
+  if (broken !== undefined && !slots.includes(broken.slot.slot))
+    return refuse(
+      'update-not-possible',
+      `Update ${state.update!.id} has failed at ${broken.slot.slot}, which is still not ready. Restart that node, or apply a spec that works.`,
+    );
   return beginOnRequest(state, slots, [], { request, takesOutdated: true, only: [] }, now);
 }
 

@@ -62,7 +62,9 @@ function followTry({ nodes, now }: WithMembers, step: MemberStep): Progress {
     next: defined({ ...step, run: undefined, last: { problem, atMs: now } }),
   });
   if (result?.id === id)
-    return result.problem === undefined ? 'succeeded' : failed(`On ${node!.slot.slot}, it ${result.problem}`);
+    return result.problem === undefined
+      ? 'succeeded'
+      : failed(`On ${node!.slot.slot}, it ${result.problem.replaceAll('\n', ' ')}`);
   if (node === undefined || !isUp(node.machine)) return failed(`It ran on ${machine}, which has ended.`);
   return now > untilMs ? failed(`It ran on ${machine}, which has not answered.`) : undefined;
 }

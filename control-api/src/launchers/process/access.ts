@@ -1,12 +1,17 @@
 /** Reaches the program of a running machine by the machine's process ID, for `skep exec`, `skep port-forward` and `--keep-data`. */
-import { readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { type AgentConfig, EXEC_SCRIPT, needsRoot } from '@skep/contract';
+import { HostError } from '@skep/host';
 import { commandIn, inNetworkOf, pathIn } from '@skep/linux/namespaces';
 
 /** A machine works in its own directory. See directories.ts. */
-const configOf = (pid: string): AgentConfig =>
-  JSON.parse(readFileSync(`/proc/${pid}/cwd/agent.json`, 'utf8'));
+function configOf(pid: string): AgentConfig {
+  const path = `/proc/${pid}/cwd/agent.json`;
+  if (!existsSync(path))
+    throw new HostError('not-found', "The node's machine has just ended. See `skep nodes`.");
+  return JSON.parse(readFileSync(path, 'utf8'));
+}
 
 /** Returns the start of a command line that runs a command beside the machine's program. */
 export function execInProcess(pid: string): string[] {
