@@ -85,7 +85,7 @@ it.concurrent('saves each observation, and answers a new question without a new 
   for (const [args, reason] of Object.entries(refusals))
     expect(await ask(...args.split(' '))).toMatchObject({ code: 2, stderr: expect.stringContaining(reason) });
   writeFileSync(table, [header, ...lines.slice(1), ''].join('\n'));
-  expect((await ask('app.okShare.p25')).stderr).toContain('lacks some of its rows');
+  expect((await ask('app.okShare.p25')).stderr).toContain('observations.csv is damaged');
 }, 120_000);
 
 it.concurrent('judges windows, and notices a node that observes nothing in one', async () => {

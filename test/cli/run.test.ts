@@ -40,6 +40,7 @@ const linesOf = (path: string) => readFileSync(path, 'utf8').trimEnd().split('\n
 
 function expectWholeBundle(bundle: string, text: string): void {
   expect(readdirSync(bundle).sort()).toEqual([
+    'checksums.json',
     'events.ndjson',
     'report.html',
     'run.json',

@@ -1,5 +1,5 @@
 /** The results of a study belong to one build of Skep. */
-import { globSync, readdirSync, writeFileSync } from 'node:fs';
+import { globSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { studyBench } from '../../cli/src/testing/study-bench.ts';
 
@@ -11,6 +11,7 @@ it('neither continues nor merges the study of another build, but reads and compa
   const { skep: build } = JSON.parse(read('runs/tiny-study-sim/study.json')).versions;
   for (const path of globSync('runs/**/{study,run}.json', { cwd: root }))
     writeFileSync(at(path), read(path).replace(build, '0.2.0+other'));
+  for (const path of globSync('runs/**/checksums.json', { cwd: root })) rmSync(at(path));
 
   const refusals = [await skep('run', old), await skep('run', old, '--shard', '2/2')];
   expect((await shard('2/2')).stderr).toContain(next);

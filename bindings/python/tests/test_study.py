@@ -1,4 +1,6 @@
 import math
+import re
+import shutil
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -27,6 +29,34 @@ def test_a_missed_expectation_is_a_result(study: Study) -> None:
     assert study.verdict == "failed"
     assert [run.verdict for run in Study(study.path)] == ["passed", "failed"]
     assert study.report.is_file()
+
+
+@pytest.mark.parametrize("has_checksums", [True, False])
+def test_a_cut_file_is_an_error(study: Study, tmp_path: Path, has_checksums: bool) -> None:
+    bundle = Path(shutil.copytree(study[0].path, tmp_path / "copy"))
+    if not has_checksums:
+        (bundle / "checksums.json").unlink()
+    samples = bundle / "samples.ndjson"
+    samples.write_bytes(samples.read_bytes()[:-1])
+    assert list(Run(bundle).events()) == list(study[0].events())
+    with pytest.raises(SkepError, match=r"samples\.ndjson is damaged"):
+        Run(bundle).samples()
+
+
+@pytest.mark.parametrize(
+    ("name", "pattern"),
+    [
+        ("runs.csv", r"[^\n]*\n\Z"),
+        ("runs.csv", r"(?<=\.\d)\d+"),
+        ("runs.ndjson", r"[^\n]*\n\Z"),
+        ("summary.json", r"."),
+    ],
+)
+def test_a_changed_table_is_an_error(study: Study, tmp_path: Path, name: str, pattern: str) -> None:
+    folder = Path(shutil.copytree(study.path, tmp_path / "copy"))
+    (folder / name).write_text(re.sub(pattern, "", (folder / name).read_text()))
+    with pytest.raises(SkepError, match=f"{name} is damaged"):
+        Study(folder).runs()
 
 
 def test_pandas_and_polars_have_the_same_runs(study: Study) -> None:

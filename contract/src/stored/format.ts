@@ -72,6 +72,6 @@ export function knownVersion(found: unknown, latest: number, place: string): num
   );
 }
 
-function damaged(place: string, reason: string, remedy: string): UnreadableData {
+export function damaged(place: string, reason: string, remedy: string): UnreadableData {
   return new UnreadableData('damaged', `${place} is damaged (${reason}). Skep has not changed it. ${remedy}`);
 }

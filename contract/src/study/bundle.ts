@@ -37,6 +37,9 @@ export const bundleFiles = {
   samples: 'samples.ndjson',
 } as const;
 
+/** The length and the SHA-256 of each file that Skep reads again, by its path. The bundles of 0.2.0 and before lack it. */
+export const BUNDLE_CHECKSUMS = 'checksums.json';
+
 /** The CSV files that a bundle has if its programs print messages or observations. */
 export const BundleTable = z.enum(['messages.csv', 'deliveries.csv', 'observations.csv']);
 export type BundleTable = z.infer<typeof BundleTable>;

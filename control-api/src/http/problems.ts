@@ -1,5 +1,5 @@
 /** Turns refusals into RFC 9457 problem documents. */
-import { DataLossRefused, type Problem, StudyRefusal } from '@skep/contract';
+import { DataLossRefused, type Problem, StudyRefusal, UnreadableData } from '@skep/contract';
 import { problemType } from '@skep/contract/api/problem-types';
 import type { Refusal } from '../decisions/state/decision.ts';
 import { ProblemError } from '../decisions/state/problem-error.ts';
@@ -25,6 +25,7 @@ export function refusalOf(error: Error): Refusal {
   if (error instanceof ProblemError) return error.refusal;
   if (error instanceof DataLossRefused) return { code: 'disk-protected', detail: error.message };
   if (error instanceof StudyRefusal) return error.problem;
+  if (error instanceof UnreadableData) return { code: 'internal', detail: error.message };
   if (error instanceof StoreError)
     return {
       code: 'store-unavailable',

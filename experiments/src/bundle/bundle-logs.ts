@@ -13,7 +13,8 @@ import {
 import { bundleLinesOf, factsOf, formatLogLine, withoutColours } from '@skep/contract/cluster/log-lines';
 import { failuresOf } from '@skep/contract/events/node-rows';
 import { firstLineOf } from '@skep/contract/words';
-import { LineFile, readData } from './files.ts';
+import { readData } from './bundle-reader.ts';
+import { LineFile } from './files.ts';
 
 const MAX_NODE_BYTES = 24 * 2 ** 20;
 /** The nodes share this. */

@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } fr
 import { join } from 'node:path';
 import {
   BUNDLE_LOGS,
-  type BundleTable,
+  BundleTable,
   bundleFiles,
   bundleLog,
   type RunEvent,
@@ -16,7 +16,9 @@ import { messageOf } from '@skep/contract/unknown-values';
 import { renderReport } from '../report/page.ts';
 import { resultsOfRun } from '../statistics/results.ts';
 import { finishLogs } from './bundle-logs.ts';
-import { draftOf, jsonText, LineFile, moveIfFree, numbered, readData, remove } from './files.ts';
+import { readData } from './bundle-reader.ts';
+import { saveChecksums } from './checksums.ts';
+import { draftOf, jsonText, LineFile, moveIfFree, numbered, remove } from './files.ts';
 
 export interface SavedRun {
   /** Inconclusive if any result could not be written. */
@@ -102,6 +104,13 @@ export class BundleWriter {
       const results = resultsOfRun(this.#scenario, record, () => readData(this.draft));
       this.#write(studyFiles.report, renderReport(results));
       this.#write(bundleFiles.run, jsonText(record));
+      const logs = (record.logs ?? []).map(bundleLog);
+      saveChecksums(this.draft, [
+        ...Object.values(bundleFiles),
+        HISTORY_FILE,
+        ...BundleTable.options,
+        ...logs,
+      ]);
       return this.#destination.place(this.draft);
     });
     this.discard();

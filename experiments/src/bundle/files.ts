@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import {
   appendFileSync,
   closeSync,
-  existsSync,
+  fstatSync,
   openSync,
   readFileSync,
   readSync,
@@ -13,11 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { bundleFiles, type Format, parseStored } from '@skep/contract';
-import { HISTORY_FILE } from '@skep/contract/study/history';
-import { parse } from 'csv-parse/sync';
-import { textOfCell } from '../basics/csv.ts';
-import type { RunData, TableReader } from '../statistics/results.ts';
+import { type Format, parseStored } from '@skep/contract';
 
 /** Results are missing, or belong to another study. */
 export class ResultsError extends Error {
@@ -87,40 +83,16 @@ export function readJson<T>(path: string, format: Format<T>): T | undefined {
   }
 }
 
-export const readData = (bundle: string): RunData & { table: TableReader } => ({
-  samples: () => readJsonLines(join(bundle, bundleFiles.samples)),
-  events: () => readJsonLines(join(bundle, bundleFiles.events)),
-  history: () => readJsonLines(join(bundle, HISTORY_FILE)),
-  table: (name, count) => readTable(join(bundle, name), count),
-});
-
-function readTable(path: string, count: number): Record<string, string>[] {
-  const text = existsSync(path) ? readFileSync(path) : '';
-  // A row that was cut off is left out, and is then missed below.
-  const [columns = [], ...rows] = parse(text, { skip_records_with_error: true });
-  // A figure from a part of the rows could look better than the truth.
-  if (rows.length < count)
-    throw new ResultsError('no-data', `${path} is missing, or lacks some of its rows.`);
-  return rows.map((cells) => Object.fromEntries(columns.map((name, at) => [name, textOfCell(cells[at]!)])));
-}
-
-/** Reads in parts, because a long run has more samples than fit in memory. Skips damaged lines. */
-function* readJsonLines<T>(path: string): Generator<T> {
-  if (!existsSync(path)) return;
+/** Yields a file from the byte `from` on, in parts. Each part is valid only until the next one. */
+export function* readChunks(path: string, from = 0): Generator<Buffer> {
   const file = openSync(path, 'r');
   try {
-    const buffer = Buffer.alloc(2 ** 20);
-    let rest = '';
-    for (let length = readSync(file, buffer); length > 0; length = readSync(file, buffer)) {
-      const lines = (rest + buffer.toString('latin1', 0, length)).split('\n');
-      rest = lines.pop()!;
-      for (const line of lines) {
-        try {
-          yield JSON.parse(Buffer.from(line, 'latin1').toString());
-        } catch {
-          // The other lines still make a plot.
-        }
-      }
+    const buffer = Buffer.allocUnsafe(Math.min(2 ** 20, fstatSync(file).size + 1));
+    for (let at = from; ; ) {
+      const length = readSync(file, buffer, 0, buffer.length, at);
+      if (length === 0) return;
+      at += length;
+      yield buffer.subarray(0, length);
     }
   } finally {
     closeSync(file);

@@ -8,7 +8,8 @@ import {
   type RunRecord,
   recordedName,
 } from '@skep/contract';
-import { ResultsError, readData } from '../bundle/files.ts';
+import { readData } from '../bundle/bundle-reader.ts';
+import { ResultsError } from '../bundle/files.ts';
 import { whyNoValue, withFigures } from '../figures/recorded.ts';
 import { ignoresMissing } from '../plan/named-metrics.ts';
 import type { StudyResults } from '../statistics/results.ts';

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { Verdict } from '@skep/contract';
 import { afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
+import { replaceInBundle } from '../bundle/checksums.ts';
 import { planStudy, type StudyOptions } from '../plan/plan.ts';
 import { renderReport } from '../report/page.ts';
 import { analyse } from '../statistics/analyse.ts';
@@ -107,10 +108,8 @@ it.each([
 it('counts a run whose record has a field of a later release', () => {
   const folder = open();
   const { path, record } = save(folder, 0, 'passed');
-  writeFileSync(
-    join(path!, 'run.json'),
-    JSON.stringify({ ...record, versions: { ...record.versions, node: '26' }, later: 1 }),
-  );
+  const later = { ...record, versions: { ...record.versions, node: '26' }, later: 1 };
+  replaceInBundle(path!, 'run.json', JSON.stringify(later));
   expect(verdicts(folder)).toEqual(['passed']);
 });
 

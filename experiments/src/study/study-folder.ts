@@ -4,16 +4,11 @@
  */
 import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import {
-  bundleFiles,
-  type RunRecord,
-  runRecordFormat,
-  StudyManifest,
-  studyFiles,
-  studyManifestFormat,
-} from '@skep/contract';
+import { bundleFiles, type RunRecord, StudyManifest, studyFiles, studyManifestFormat } from '@skep/contract';
 import { toCsv } from '../basics/csv.ts';
+import { readData, readRecord } from '../bundle/bundle-reader.ts';
 import { BundleWriter, isSameBundle, placeBundle } from '../bundle/bundle-writer.ts';
+import { intactFile, replaceInBundle, requireLengths } from '../bundle/checksums.ts';
 import {
   draftOf,
   finalName,
@@ -21,7 +16,6 @@ import {
   moveIfFree,
   numbered,
   ResultsError,
-  readData,
   readJson,
   remove,
   replaceFile,
@@ -96,8 +90,9 @@ export class StudyFolder {
   savedRecordOf(run: PlannedRun): RunRecord | undefined {
     const bundle = this.bundleOf(run);
     if (!Object.values(bundleFiles).every((file) => existsSync(join(bundle, file)))) return undefined;
-    const record = readJson(join(bundle, bundleFiles.run), runRecordFormat);
+    const record = readRecord(bundle);
     if (record?.seed !== run.seed) return undefined;
+    requireLengths(bundle);
     // An earlier release has saved its records with these values.
     return secretsOfPlan(run.variant.plan, run.variant.name).hideIn(record);
   }
@@ -236,21 +231,23 @@ export function readResults(
       finished.map(({ run, record }) => ({ run, record: extend(record, folder.bundleOf(run)) })),
     );
   }
-  const { scenario, record } = readBundle(path);
+  const { record } = readBundle(path);
+  requireLengths(path);
+  const scenario = readFileSync(intactFile(path, bundleFiles.scenario), 'utf8');
   return resultsOfRun(scenario, extend(record, path), () => readData(path));
 }
 
 /** Throws `ResultsError` if the folder is not a bundle. */
-export function readBundle(path: string): { scenario: string; record: RunRecord } {
-  const record = readJson(join(path, bundleFiles.run), runRecordFormat);
+export function readBundle(path: string): { record: RunRecord } {
+  const record = readRecord(path);
   if (record === undefined) throw missing(path, bundleFiles.run);
   if (!existsSync(join(path, bundleFiles.scenario))) throw missing(path, bundleFiles.scenario);
-  return { scenario: readFileSync(join(path, bundleFiles.scenario), 'utf8'), record };
+  return { record };
 }
 
 /** Saves the sentence of a hunt's finding in a bundle, so that this and every later report lead with it. */
 export function recordFinding(path: string, finding: string): void {
-  replaceFile(join(path, bundleFiles.run), jsonText({ ...readBundle(path).record, finding }));
+  replaceInBundle(path, bundleFiles.run, jsonText({ ...readBundle(path).record, finding }));
   replaceFile(join(path, studyFiles.report), renderReport(readResults(path)));
 }
 

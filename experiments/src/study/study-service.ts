@@ -1,7 +1,7 @@
 /** Implements the control API's `Studies` port, which documents the methods. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
   type ApiClient,
@@ -34,6 +34,7 @@ import {
 } from '@skep/contract';
 import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
+import { intactFile } from '../bundle/checksums.ts';
 import { planStudy, type StudyPlan, studyWarnings } from '../plan/plan.ts';
 import { describeMistake, ScenarioError } from '../plan/scenario-source.ts';
 import { optionsForCluster, whyBusy, whyUnfit } from '../plan/target.ts';
@@ -177,12 +178,13 @@ export class StudyService {
   }
 
   async runReport(id: string): Promise<string> {
-    return readFile(await this.#bundleFile(id, studyFiles.report), 'utf8');
+    return readFile(join(await this.#bundleWith(id, studyFiles.report), studyFiles.report), 'utf8');
   }
 
   async log(id: string, slot: string): Promise<string> {
-    const path = join(dirname(await this.#bundleFile(id, bundleFiles.run)), bundleLog(slot));
-    if (existsSync(path)) return readFile(path, 'utf8');
+    const bundle = await this.#bundleWith(id, bundleFiles.run);
+    if (existsSync(join(bundle, bundleLog(slot))))
+      return readFile(intactFile(bundle, bundleLog(slot)), 'utf8');
     throw new StudyRefusal(
       'not-found',
       `Run ${id} has no log of ${slot}. Its record lists the logs that it has.`,
@@ -190,12 +192,12 @@ export class StudyService {
   }
 
   async data(id: string, file: string): Promise<string> {
-    const path = join(dirname(await this.#bundleFile(id, bundleFiles.run)), file);
+    const path = intactFile(await this.#bundleWith(id, bundleFiles.run), file);
     return existsSync(path) ? readFile(path, 'utf8') : '';
   }
 
   async events(id: string, page: PageQuery): Promise<Page<RunEvent>> {
-    return readPage(await this.#bundleFile(id, bundleFiles.events), page);
+    return readPage(await this.#bundleWith(id, bundleFiles.events), bundleFiles.events, page);
   }
 
   liveEvents(id: string, { cursor, limit }: PageQuery): Page<RunEvent> {
@@ -205,7 +207,7 @@ export class StudyService {
   }
 
   async samples(id: string, page: PageQuery): Promise<Page<RunSample>> {
-    return readPage(await this.#bundleFile(id, bundleFiles.samples), page);
+    return readPage(await this.#bundleWith(id, bundleFiles.samples), bundleFiles.samples, page);
   }
 
   #viewOf(job: Job): StudyView {
@@ -345,11 +347,11 @@ export class StudyService {
     return run;
   }
 
-  async #bundleFile(id: string, file: string): Promise<string> {
+  async #bundleWith(id: string, file: string): Promise<string> {
     const { study, number, state, problem = 'Only finished runs have them.' } = this.#run(id);
     const folder = await this.#store.folder(study);
-    const path = join(folder.bundleOf(folder.study.runs[number - 1]!), file);
-    if (existsSync(path)) return path;
+    const bundle = folder.bundleOf(folder.study.runs[number - 1]!);
+    if (existsSync(join(bundle, file))) return bundle;
     throw new StudyRefusal('no-results', `Run ${id} is ${state} and has no results. ${problem}`);
   }
 }

@@ -16,6 +16,7 @@ import {
   unknownFieldsOf,
 } from '@skep/contract';
 import * as z from 'zod';
+import { intactFile } from '../bundle/checksums.ts';
 import { finalName, jsonText, remove, replaceFile } from '../bundle/files.ts';
 import type { StudyPlan } from '../plan/plan.ts';
 import { StudyFolder } from './study-folder.ts';
@@ -125,7 +126,13 @@ const fileOf = ({ id }: Job) => join('jobs', `${id}.json`);
 const MAX_PAGE_BYTES = 2_000_000;
 
 /** Reads a page of newline-delimited JSON. The page begins with the first line at or after byte `cursor`. */
-export async function readPage<T>(path: string, { cursor, limit }: PageQuery): Promise<Page<T>> {
+export async function readPage<T>(
+  bundle: string,
+  file: string,
+  { cursor, limit }: PageQuery,
+): Promise<Page<T>> {
+  // The first page checks the whole file.
+  const path = cursor === 0 ? intactFile(bundle, file) : join(bundle, file);
   let offset = Math.max(0, cursor - 1);
   // Latin-1 has one character per byte, and Unicode line separators do not split its lines.
   const input = createReadStream(path, { start: offset, encoding: 'latin1' });

@@ -1,6 +1,5 @@
 from __future__ import annotations
 
-import csv
 import importlib
 import io
 import json
@@ -10,14 +9,15 @@ import tempfile
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, overload
 
 from . import models
+from ._checksums import intact_file
 from ._command import StrPath, options, run
 from ._errors import SkepError
 from ._json import to_json
+from ._study_files import read_rows, read_summary, read_table
 
 if TYPE_CHECKING:
     import pandas
@@ -44,7 +44,7 @@ class Run:
 
     def __init__(self, path: StrPath) -> None:
         self.path = _result_folder(path, "run.json", "a bundle")
-        self.record: models.RunRecord = json.loads((self.path / "run.json").read_bytes())
+        self.record: models.RunRecord = json.loads(intact_file(self.path, "run.json").read_bytes())
         self.verdict = self.record["verdict"]
         self.metrics = self.record["metrics"]
 
@@ -53,7 +53,7 @@ class Run:
 
     def events(self) -> Iterator[models.RunEvent]:
         """Yields the events. `atMs` counts from the moment when the cluster became ready."""
-        return _read_lines(self.path / "events.ndjson")
+        return _read_lines(intact_file(self.path, "events.ndjson"))
 
     @overload
     def samples(self, library: Literal["pandas"] = ...) -> pandas.DataFrame: ...
@@ -66,7 +66,7 @@ class Run:
         """
         module = _import(library)
         rows = []
-        for sample in _read_lines(self.path / "samples.ndjson"):
+        for sample in _read_lines(intact_file(self.path, "samples.ndjson")):
             sample |= {f"metrics.{name}": value for name, value in sample.pop("metrics", {}).items()}
             for torrent in sample.pop("torrents") or [{}]:
                 torrent.pop("detail", None)
@@ -92,7 +92,9 @@ class Run:
             where = f"on {gap['node']} from {gap['fromMs']} to {gap['untilMs']} ms"
             warnings.warn(f"{self.path.name} lacks observations of {gap['name']} {where}.", stacklevel=2)
         has_rows = summary is not None and summary["rows"] > 0
-        table = self.path / "observations.csv" if has_rows else io.BytesIO(b"atMs,node,name,value\n")
+        table = (
+            intact_file(self.path, "observations.csv") if has_rows else io.BytesIO(b"atMs,node,name,value\n")
+        )
         number, text = (module.Float64, module.String) if library == "polars" else (float, str)
         types = {"atMs": number, "node": text, "name": text, "value": number}
         if library == "polars":
@@ -105,11 +107,11 @@ class Study:
 
     def __init__(self, path: StrPath) -> None:
         self.path = _result_folder(path, "summary.json", "a finished study")
-        self.summary: dict[str, Any] = json.loads((self.path / "summary.json").read_bytes())
+        self.summary: dict[str, Any] = read_summary(self.path)
         self.verdict: Literal["passed", "failed", "inconclusive"] = self.summary["verdict"]
         self.report = self.path / "report.html"
-        with open(self.path / "runs.csv", newline="", encoding="utf-8") as table:
-            self._bundles = [row["bundle"] for row in csv.DictReader(table)]
+        self._rows = read_rows(self.path, self.summary)
+        self._bundles: list[str] = [row["bundle"] for row in self._rows]
 
     @classmethod
     def run(
@@ -176,8 +178,8 @@ class Study:
         `study[row]` opens the run in a row.
         """
         module = _import(library)
-        rows = list(_read_lines(self.path / "runs.ndjson"))
-        table = _with_original_texts(self.path / "runs.csv", rows)
+        rows = self._rows
+        table = read_table(self.path, rows)
         # Without this, a parameter such as "007" or "NA" would become a number.
         texts = {name for row in rows for name, cell in row.items() if isinstance(cell, str)} - {"seed"}
         if library == "pandas":
@@ -200,7 +202,7 @@ class Study:
         """
         module = _import(library)
         tables: list[Any] = []
-        for row, each in zip(_read_lines(self.path / "runs.ndjson"), self, strict=True):
+        for row, each in zip(self._rows, self, strict=True):
             columns = {name: row[name] for name in ("run", "variant", "verdict")}
             if library == "polars":
                 literals = {name: module.lit(value) for name, value in columns.items()}
@@ -223,19 +225,6 @@ def _result_folder(path: StrPath, marker: str, kind: str) -> Path:
 def _read_lines(path: Path) -> Iterator[Any]:
     with path.open("rb") as lines:
         yield from map(json.loads, lines)
-
-
-def _with_original_texts(table: Path, rows: list[dict[str, object]]) -> bytes:
-    """Removes the apostrophes that keep a spreadsheet from computing a text. `rows` has the original values."""
-    originals: list[list[object]] = [list(rows[0]) if rows else [], *(list(row.values()) for row in rows)]
-    result = io.StringIO()
-    writer = csv.writer(result)
-    with table.open(newline="", encoding="utf-8") as lines:
-        for cells, values in zip(csv.reader(lines), originals, strict=True):
-            writer.writerow(
-                value if cell == f"'{value}" else cell for cell, value in zip_longest(cells, values)
-            )
-    return result.getvalue().encode()
 
 
 def _import(library: Library) -> Any:

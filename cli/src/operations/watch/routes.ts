@@ -68,7 +68,7 @@ function savedRunRoutes(watch: Watch) {
     app.get(`/${name}`, async ({ get, req }) => {
       const page = PageQuery.safeParse(req.query());
       if (!page.success) return refusal(400, 'The cursor or the limit is invalid.');
-      return Response.json(await readPage(join(get('bundle'), bundleFiles[name]), page.data));
+      return Response.json(await readPage(get('bundle'), bundleFiles[name], page.data));
     });
   }
   app.get('/report', ({ get }) => textFile(get('bundle'), studyFiles.report));
