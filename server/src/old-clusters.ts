@@ -1,8 +1,9 @@
 /** Keeps a new installation of the Helm chart from starting the work that an earlier one left on the volume. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ApiClient, hasEnded } from '@skep/contract';
 import type { StudyService } from '@skep/experiments/study';
+import { writeAtomic } from './state-files.ts';
 
 export interface Installation {
   readonly id: string;
@@ -29,5 +30,5 @@ export async function settleOldClusters(
     for (const study of open) await studies!.cancelStudy(study.id);
     for (const { name } of clusters) await api.deleteCluster({ params: { cluster: name } });
   }
-  writeFileSync(file, id, { flush: true });
+  writeAtomic(file, id);
 }

@@ -12,10 +12,10 @@ import { formatAddress, type Host } from '@skep/host';
 import { version } from '@skep/host/version';
 import * as z from 'zod';
 import { builtFile } from './built-file.ts';
-import { secretFile } from './directory-home.ts';
 import { addressIn, type Environment, jsonIn, required, stateDirectoryIn } from './environment.ts';
 import { localSecretStore } from './local-secrets.ts';
 import type { Installation } from './old-clusters.ts';
+import { secretFile } from './state-files.ts';
 
 export interface Runner {
   readonly launcher: Launcher & { close(): void };
@@ -106,7 +106,13 @@ async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner>
   ]);
   const engine = new DockerEngine();
   const owner =
-    env.SKEP_DOCKER_OWNER ?? secretFile(host, join(stateDirectoryIn(env), 'docker-owner'), OWNER_BYTES);
+    env.SKEP_DOCKER_OWNER ??
+    secretFile(
+      host,
+      join(stateDirectoryIn(env), 'docker-owner'),
+      'Skep no longer finds its containers and disks. They have its value in the label skep.control-api',
+      OWNER_BYTES,
+    );
   const image = env.SKEP_IMAGE ?? `skep:${version}`;
   const launcher = new DockerLauncher(
     { host, engine },

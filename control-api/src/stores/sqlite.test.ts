@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -37,6 +37,14 @@ describe('SqliteStore on disk', () => {
     expect(await after.get('a')).toEqual({ key: 'a', version: 1, value: 1 });
     expect(await after.head('u')).toEqual({ sequence: 1, lamport: 8 });
     after.close();
+  });
+
+  it('names a file that has lost its content, and starts empty once that is gone', () => {
+    new SqliteStore(path).close();
+    truncateSync(path);
+    expect(() => new SqliteStore(path)).toThrow(`${path} is empty. Restore the file`);
+    rmSync(path);
+    new SqliteStore(path).close();
   });
 
   it('rejects a second connection to the same file', () => {

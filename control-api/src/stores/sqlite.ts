@@ -5,7 +5,7 @@
  * WAL mode with full sync, so an acknowledged commit survives kill -9 and power loss.
  */
 
-import { existsSync } from 'node:fs';
+import { existsSync, linkSync, rmSync, statSync } from 'node:fs';
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import { type ClusterEvent, knownVersion } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -27,6 +27,7 @@ const SCHEMA = `
 `;
 /** Old events are deleted once per this many appended events. */
 const TRIM_EVERY = 1_000;
+const RESTORE = 'Restore the file from a backup, or move it away to start with an empty store';
 
 export class SqliteStore implements Store, Journal {
   readonly #database: DatabaseSync;
@@ -39,6 +40,7 @@ export class SqliteStore implements Store, Journal {
    * cut.
    */
   constructor(path: string, { isTemporary = false } = {}) {
+    if (!existsSync(path)) attempt(`cannot create ${path}`, () => create(path, isTemporary));
     requireKnownFormat(path);
     this.#database = attempt(`cannot open ${path}`, () => new DatabaseSync(path, { timeout: 0 }));
     try {
@@ -142,9 +144,30 @@ const queries = {
   forget: 'DELETE FROM events WHERE cluster = ?',
 };
 
+/** The file appears with its tables, so an empty one has lost its content. */
+function create(path: string, isTemporary: boolean): void {
+  const draft = `${path}.${process.pid}.new`;
+  rmSync(draft, { force: true });
+  try {
+    const database = new DatabaseSync(draft);
+    database.exec(`PRAGMA synchronous = ${isTemporary ? 'OFF' : 'FULL'}; BEGIN`);
+    database.exec(`${SCHEMA} PRAGMA user_version = ${TABLES_FORMAT}; COMMIT`);
+    database.close();
+    // SQLite would apply the log of a store that was moved away to the new one.
+    if (!existsSync(path)) rmSync(`${path}-wal`, { force: true });
+    // A rename would replace the store of another control API that has just started.
+    linkSync(draft, path);
+  } catch (error) {
+    if (!existsSync(path)) throw error;
+  } finally {
+    rmSync(draft, { force: true });
+  }
+}
+
 /** Uses a connection that cannot write. Even closing a normal one would move the WAL into the file. */
 function requireKnownFormat(path: string): void {
-  if (!existsSync(path)) return;
+  // SQLite would take such a file for a new database, and delete its log.
+  if (statSync(path).size === 0) throw new StoreError(`${path} is empty. ${RESTORE}.`);
   const { format, tables } = attempt(`cannot use ${path}`, () => {
     const database = new DatabaseSync(path, { timeout: 0, readOnly: true });
     try {
@@ -155,7 +178,8 @@ function requireKnownFormat(path: string): void {
       database.close();
     }
   });
-  if (format === 0 && tables !== 0) throw new StoreError(`${path} is not a store of Skep. Move it away.`);
+  if (tables === 0) throw new StoreError(`${path} has lost its tables. ${RESTORE}.`);
+  if (format === 0) throw new StoreError(`${path} is not a store of Skep. Move it away.`);
   knownVersion(format, TABLES_FORMAT, path);
 }
 
@@ -169,10 +193,7 @@ function rowOf(row: Record<string, unknown>): Row {
 
 const hints: readonly [RegExp, string][] = [
   [/locked|busy/, ' (is another control API running on this state directory?)'],
-  [
-    /malformed|not a database/,
-    '. Restore the file from a backup, or move it away to start with an empty store',
-  ],
+  [/malformed|not a database/, `. ${RESTORE}`],
 ];
 
 function attempt<T>(what: string, action: () => T): T {

@@ -54,8 +54,8 @@ async function runMachine(node: HeldNode, copies: SharedCopies): Promise<void> {
     log.warn('the agent could not run', { error: stackOf(error) });
     void node.end(false);
   };
-  // These machines end with the computer, so their files need not survive a power cut.
-  const host = hostFor(config, fail, { syncsFiles: false });
+  // These machines end with the computer, so only the files on a disk must survive a power cut.
+  const host = hostFor(config, fail, { syncsFiles: config.diskDirectory !== undefined });
   try {
     if (!(await claim(host.files, configPath, node.process))) return;
     const end = await runAgent(node, config, { host, log, copies });

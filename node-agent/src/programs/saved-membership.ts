@@ -35,17 +35,23 @@ export class SavedMembership {
     const { host, config } = this.#context;
     const { files } = host;
     if (config.diskDirectory === undefined) return undefined;
-    const unlessMissing = (error: unknown) =>
-      error instanceof HostError && error.code === 'not-found' ? undefined : Promise.reject(error);
+    const isMissing = (error: unknown) => error instanceof HostError && error.code === 'not-found';
+    const unlessMissing = (error: unknown) => (isMissing(error) ? undefined : Promise.reject(error));
     try {
       const bytes = await files
         .read(`${config.diskDirectory}/membership.json`, MAX_BYTES)
         .catch(unlessMissing);
       if (bytes !== undefined) return MembershipRecord.parse(jsonOf(new TextDecoder().decode(bytes)));
       const hasHadProgram = (await files.stat(`${config.diskDirectory}/generation`)) !== undefined;
-      const data = (await files.list(dataFolder).catch(unlessMissing)) ?? [];
-      return hasHadProgram || data.length > 0 ? founded : undefined;
+      const hasData = await files.list(dataFolder).then(
+        ({ length }) => length > 0,
+        (error) => !isMissing(error),
+      );
+      return hasHadProgram || hasData ? founded : undefined;
     } catch {
+      this.#warn(
+        `The agent cannot read ${config.diskDirectory}/membership.json, so this node counts as a member of a founded group.`,
+      );
       return founded;
     }
   }
