@@ -8,7 +8,6 @@ import { SlotName } from './identity.ts';
 import { MaxUnavailable } from './programs.ts';
 import type { UpdateView } from './redeployment.ts';
 import { isPeerOrProgram } from './roles.ts';
-import { failureLinesOf } from './update-log.ts';
 
 export const NewUpdate = z
   .strictObject({
@@ -77,7 +76,7 @@ export function batchSize(
 export function describeStop({ id, state, message, log }: UpdateView): string {
   if (state === 'cancelled') return `Rolling update ${id} was cancelled.`;
   const stop = `Rolling update ${id} has stopped. ${message}`;
-  return log === undefined ? stop : `${stop} Its log ends with:\n${failureLinesOf(log).join('\n')}`;
+  return log === undefined ? stop : `${stop} Its log ends with:\n${log}`;
 }
 
 /** Follows the advice to go back to an earlier spec. */

@@ -9,7 +9,6 @@ import {
   outdatedParts,
   resolveGroups,
 } from '@skep/contract';
-import { agentLinesOf } from '@skep/contract/cluster/log-lines';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Host, Timer } from '@skep/host';
 import { KeyedQueue } from '@skep/host/timing';
@@ -19,7 +18,7 @@ import { allocateSlot } from '../clusters/allocate.ts';
 import type { ClusterRecord } from '../clusters/cluster-record.ts';
 import type { Clusters } from '../clusters/clusters.ts';
 import type { Disks } from '../clusters/disks.ts';
-import { readMachineLog } from '../clusters/machine-log.ts';
+import { readLatestStart } from '../clusters/machine-log.ts';
 import type { Secrets } from '../clusters/secrets.ts';
 import { slotsOf } from '../decisions/nodes/differences.ts';
 import { type Applied, type ApplyRequest, decideApply } from '../decisions/requests/apply.ts';
@@ -60,7 +59,6 @@ const REFRESH_MS = 30_000;
 const REFRESH_IN_UPDATE_MS = 5_000;
 /** As Nomad's `healthy_deadline`. A runner with slow machines has its own value. */
 const DEADLINE_MS = 300_000;
-const LOG_BYTES = 4_000;
 
 export class Updates {
   readonly #components: UpdatesComponents;
@@ -247,25 +245,11 @@ export class Updates {
   /** Ends a stopped update, once the last lines of the failed machine can be read. */
   async #fail(record: ClusterRecord, { id, failure, changedAtMs }: UpdateRow): Promise<void> {
     const { clusters, launcher } = this.#components;
-    const machine = record.machines.get(failure?.machine ?? '');
+    const machine = failure!.log === undefined ? record.machines.get(failure!.machine ?? '') : undefined;
     if (machine && clusters.now() - changedAtMs < (launcher.abilities?.logDelayMs ?? 0)) return;
-    const log =
-      machine &&
-      (await readMachineLog(this.#components, record.uid, machine, LOG_BYTES).then(
-        lastLines,
-        (error) => `The log could not be read: ${messageOf(error)}`,
-      ));
+    const log = machine ? await readLatestStart(this.#components, record.uid, machine) : failure!.log;
     await clusters.transact(record, (state, now) =>
       decideFailUpdate(state, { id, ...(log && { log }) }, now),
     );
   }
-}
-
-/** Turns the end of an agent's log into plain text. A program that restarts repeats its lines, so each appears only once. */
-function lastLines(log: string): string {
-  const lines = agentLinesOf(log, 0).map(({ text }) => text);
-  const isCut = new TextEncoder().encode(log).length >= LOG_BYTES && lines.length > 1;
-  return lines
-    .filter((line, index) => lines.lastIndexOf(line) === index && !(isCut && index === 0))
-    .join('\n');
 }

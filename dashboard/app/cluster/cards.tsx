@@ -3,7 +3,6 @@
 import { diskOnReturn } from '@skep/contract/cluster/disk-names';
 import { describeParts, describeProgress, progressOf } from '@skep/contract/cluster/revision-words';
 import { prefixOf } from '@skep/contract/cluster/slot-names';
-import { quoteFailure } from '@skep/contract/cluster/update-log';
 import { type Healing, machineOf, type Step, stepNames } from '@skep/contract/events/story';
 import { countWhile } from '@skep/contract/study/readings';
 import { countOf, shortList } from '@skep/contract/words';
@@ -12,7 +11,7 @@ import { formatClock, formatDuration } from '../model/format.ts';
 import { fateOf } from '../model/headline.ts';
 import { faultLabel } from '../model/lines.ts';
 import { isOpen } from '../model/moment.ts';
-import { Action, Problem } from '../shell/dialog.tsx';
+import { Action } from '../shell/dialog.tsx';
 import { Sign } from '../shell/sign.tsx';
 import { isPhone } from '../shell/theme.ts';
 import { endFault } from './faults.tsx';
@@ -121,7 +120,6 @@ export function UpdateCard({ player }: { player: Player }) {
       </h2>
       <progress aria-label="Updated nodes" value={finished} max={total} style={{ width: '100%' }} />
       <p>{describeProgress(update)}</p>
-      <Problem text={quoteFailure(update.log)} />
       {update.warnings.map((warning) => (
         <p key={warning}>{warning}</p>
       ))}

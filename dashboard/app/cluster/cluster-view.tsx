@@ -2,7 +2,6 @@
 
 import type { Role } from '@skep/contract/cluster/identity';
 import { isPeerOrProgram } from '@skep/contract/cluster/roles';
-import { quoteFailure } from '@skep/contract/cluster/update-log';
 import { verdictWords } from '@skep/contract/study/command-state';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { changeAt } from '../model/changes.ts';
@@ -48,9 +47,7 @@ function withChange({ recording, timeMs }: Player, words: Words): Words {
   const change = changeAt(recording.changes, timeMs.value);
   if (change === undefined) return words;
   const [headline, ...background] = words;
-  const { update } = recording;
-  const quote = change.problem && update?.id === change.update ? quoteFailure(update?.log) : undefined;
-  return [`${change.text} ${headline}`, change.problem, quote, ...background];
+  return [`${change.text} ${headline}`, change.problem, ...background];
 }
 
 /** The nodes of a failed run may look well, so a kept cluster leads with its verdict. */

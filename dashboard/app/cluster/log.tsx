@@ -1,7 +1,7 @@
 /** The log of a node, in a card or in a dialog that fills the window. */
 
+import { withoutQuotedLog } from '@skep/contract/cluster/failure-reason';
 import { agentLinesOf, bundleLinesOf, type LogLine, withoutColours } from '@skep/contract/cluster/log-lines';
-import { withoutQuotedLog } from '@skep/contract/cluster/update-log';
 import { countWhile } from '@skep/contract/study/readings';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { formatClock } from '../model/format.ts';

@@ -58,3 +58,11 @@ it.each(crashes)('names the reason for a crash in $language', ({ output, reason 
   for (const line of ['listening', ...output]) found.take(line, 0);
   expect(found.text).toBe(reason);
 });
+
+it('names the line before a usage text, unless the program has survived that', () => {
+  const found = new CrashReason();
+  for (const line of ['starting', 'no flag -x', '', 'Usage:', '  --help']) found.take(line, 0);
+  expect([found.ofFailure, found.signs(0)]).toEqual(['no flag -x', {}]);
+  found.take('listening', 5_000);
+  expect(found.ofFailure).toBeUndefined();
+});

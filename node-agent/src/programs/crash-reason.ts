@@ -31,7 +31,16 @@ export class CrashReason {
   text: string | undefined;
   #atMs = 0;
   #isInTraceback = false;
+  #previousLine = '';
+  #previousAtMs = -Infinity;
+  /** A program that rejects its arguments names the error just before its usage text, which can be long. */
+  #beforeUsage: string | undefined;
   #ofShell: { readonly words: string; readonly atMs: number } | undefined;
+
+  /** The line that explains a failure. */
+  get ofFailure(): string | undefined {
+    return this.text ?? this.#beforeUsage;
+  }
 
   /** The signs of a crash just now. A shell may exit with 0 all the same, as after `./server; echo done`. */
   signs(nowMs: number): { hiddenCrash?: string; crash?: string } {
@@ -44,6 +53,12 @@ export class CrashReason {
   take(wholeLine: string, nowMs: number): void {
     const line = wholeLine.slice(0, MAX_LENGTH).trimEnd();
     if (nowMs - this.#atMs > SURVIVED_MS) this.text = undefined;
+    if (nowMs - this.#previousAtMs > SURVIVED_MS) this.#beforeUsage = undefined;
+    else if (/^usage\b/i.test(line)) this.#beforeUsage ??= this.#previousLine || undefined;
+    if (line !== '' && this.#beforeUsage === undefined) {
+      this.#previousLine = line;
+      this.#previousAtMs = nowMs;
+    }
     const words = shellLine.exec(line)?.[1];
     if (words !== undefined) this.#ofShell = { words, atMs: nowMs };
     // Python names the exception after the indented stack. That can be any name, such as `queue.Empty`.

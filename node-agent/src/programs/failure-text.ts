@@ -1,5 +1,6 @@
 /** Explains to the user why a program has failed. */
 import type { AgentConfig, NodeEvent } from '@skep/contract';
+import { BEFORE_LOG } from '@skep/contract/cluster/failure-reason';
 import type { Failure } from './life-step.ts';
 import { startAdvice } from './start-advice.ts';
 
@@ -32,7 +33,7 @@ export function failureEvent({ problem, ...fields }: Failure, facts: FailureFact
   const mayBuffer = fields.cause === 'not-ready' && facts.awaitsLogLine;
   const nothing = `It printed nothing${facts.hasRestarted ? ' after its restart' : ''}.`;
   const silence = mayBuffer ? `${nothing} ${MAY_BUFFER}` : nothing;
-  const log = lastLines === '' ? silence : `Its log ends with:\n${lastLines}`;
+  const log = lastLines === '' ? silence : BEFORE_LOG + lastLines;
   const first = `The program of ${config.slot} ${problem.slice(0, 400).replace(/\.$/, '')}.`;
   const advice =
     ofMemory ?? startAdvice(`${problem}\n${lastLines}`, config) ?? (config.replacesUser && REPLACED_USER);

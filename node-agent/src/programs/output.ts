@@ -121,7 +121,7 @@ export class ProgramOutput {
   }
 
   get crashReason(): string | undefined {
-    return this.#crash.text;
+    return this.#crash.ofFailure;
   }
 
   /** The last lines of `printed`. If they lack the reason for a crash, that comes before them. */

@@ -7,7 +7,6 @@ import {
   type Operation,
   type UpdateView,
 } from '@skep/contract';
-import { failureLinesOf, quoteFailure } from '@skep/contract/cluster/update-log';
 import { countOf, shortList } from '@skep/contract/words';
 import { Command } from 'commander';
 import type { Context, Perform } from '../../basics/context.ts';
@@ -116,9 +115,9 @@ function describeUpdate(update: UpdateView): string[] {
     .filter(([, names]) => names.length > 0)
     .map(([label, names]) => `  ${label.padEnd(9)}  ${shortList(names)}`);
   const kills = killed.length > 0 ? [describeKills(killed)] : [];
-  const log = update.log === undefined ? undefined : failureLinesOf(update.log).map((line) => `  ${line}`);
+  const log = update.log?.split('\n').map((line) => `  ${line}`);
   return [
-    `Rolling update ${id} ${state === 'failed' ? 'has' : 'is'} ${state}. ${describeProgress(update)} ${quoteFailure(update.log) ?? ''}`.trim(),
+    `Rolling update ${id} ${state === 'failed' ? 'has' : 'is'} ${state}. ${describeProgress(update)}`,
     ...rows,
     ...kills,
     ...warnings,

@@ -8,7 +8,6 @@ import {
   progressOf,
   type UpdateView,
 } from '@skep/contract';
-import { failureLinesOf, quoteFailure } from '@skep/contract/cluster/update-log';
 import { countOf } from '@skep/contract/words';
 import { sleep } from '@skep/host/timing';
 import { refusalCheck } from '../../api/refusals.ts';
@@ -115,10 +114,9 @@ export async function failUpdate(
   const { log, ...withoutLog } = update;
   if (log !== undefined) {
     output.note('The log of the failed machine ends with:');
-    for (const line of failureLinesOf(log)) output.note(`  ${printable(line)}`);
+    for (const line of log.split('\n')) output.note(`  ${printable(line)}`);
   }
-  const stop = [describeStop(withoutLog), quoteFailure(log)].filter(Boolean).join(' ');
-  const message = `${printable(stop)} The update has left ${countOf(update.pending.length + update.toRemove.length, 'old machine')} alone.${advice}`;
+  const message = `${printable(describeStop(withoutLog))} The update has left ${countOf(update.pending.length + update.toRemove.length, 'old machine')} alone.${advice}`;
   throw new CliError('update-stopped', exitCodes.failed, message, { details: { update } });
 }
 

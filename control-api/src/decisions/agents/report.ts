@@ -3,7 +3,8 @@
  * need no write, because rates and progress are kept only in memory.
  */
 
-import { isLater, isNodeEvent, prefixOf, type Report } from '@skep/contract';
+import { isLater, isNodeEvent, isUpdating, prefixOf, type Report } from '@skep/contract';
+import { explainFailure } from '@skep/contract/cluster/failure-reason';
 import { defined } from '@skep/contract/unknown-values';
 import { commitLimits } from '../../ports/store.ts';
 import { reached } from '../healing/redeployment-progress.ts';
@@ -152,6 +153,9 @@ export function decideReport(
   const { events, eventAtMs } = journalEventsOf(state, machine, fresh, now);
   const last = fresh.at(-1);
   const { emptyData: _, ...known } = machine;
+  const failed = isUpdating(state.update)
+    ? events.findLast((event) => event.kind === 'program-failed')
+    : undefined;
   const changes: Change[] = [
     put.machine({
       ...known,
@@ -159,6 +163,7 @@ export function decideReport(
       state: becomes,
       ...(hasServed && { hasServed }),
       ...(events.some(({ kind }) => kind === 'program-started') && { hasStarted: true }),
+      ...(failed && { lastFailure: explainFailure(failed.data) }),
       eventsTaken,
       ...(last && { eventAtMs, eventLamport: Math.min(last.lamport, report.lamport) }),
       ...(takesTags && { eventLamport: report.lamport }),

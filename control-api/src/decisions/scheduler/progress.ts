@@ -27,8 +27,8 @@ import {
   prefixOf,
   runsProgram,
 } from '@skep/contract';
+import { explainFailure } from '@skep/contract/cluster/failure-reason';
 import { defined } from '@skep/contract/unknown-values';
-import { firstLineOf } from '@skep/contract/words';
 import { remedyOf, slotChanges, staysEmpty } from '../nodes/differences.ts';
 import {
   isFailing,
@@ -276,7 +276,7 @@ export function followProgram(
     if (kind === 'program-killed') next = afterKill(next, machine);
     if (kind === 'pre-stop-failed' && next.warnings.length < MAX_WARNINGS)
       next = { ...next, warnings: [...next.warnings, describeFailedPreStop(machine.slot, data.message)] };
-    if (kind === 'program-failed') next = afterCrash(next, machine, firstLineOf(data.message), now);
+    if (kind === 'program-failed') next = afterCrash(next, machine, explainFailure(data), now);
   }
   return next === update ? [] : [put.update(next)];
 }
@@ -288,18 +288,31 @@ function afterKill(update: UpdateRow, { slot, generation }: MachineRow): UpdateR
 }
 
 /** One crash of a healthy node may be an accident. The program must then run for longer than it has before that crash. */
-function afterCrash(update: UpdateRow, machine: MachineRow, reason: string, now: number): UpdateRow {
+function afterCrash(
+  update: UpdateRow,
+  machine: MachineRow,
+  failure: MachineRow['lastFailure'],
+  now: number,
+): UpdateRow {
   const record = recordOf(update, machine.slot);
   if (record.phase !== 'starting' && record.phase !== 'done') return update;
   if (record.generation !== machine.generation) return update;
   if (record.phase === 'starting' && record.minReadyMs !== undefined) {
     const name = formatMachineId(machine);
-    const message = `The new program on ${name} keeps failing. ${reason}`;
-    return stopped(update, { cause: 'program', message, machine: name }, now);
+    return stopped(
+      update,
+      { ...withReason(`The new program on ${name} keeps failing.`, failure), machine: name },
+      now,
+    );
   }
   if (record.phase === 'starting' && !record.wasHealthy) return update;
   const minReadyMs = Math.min(MAX_WATCH_MS, 2 * (now - update.startedAtMs));
   return withRecords(update, [enter(record, { ...watched(machine, now), minReadyMs })]);
+}
+
+function withReason(problem: string, failure: MachineRow['lastFailure']): UpdateFailure {
+  if (failure === undefined) return { cause: 'program', message: problem };
+  return { cause: 'program', message: `${problem} ${failure.reason}`, log: failure.log };
 }
 
 /** Until a program has restarted, its health says nothing about its new settings. */
@@ -345,7 +358,7 @@ function failureOf(
   const { count = 0, reason } = machine.failedStarts ?? {};
   if (count - entry.failedStarts >= MAX_FAILED_STARTS) return ofMachine(`could not start (${reason}).`);
   const ofProgram = programFailure(state, entry, node, timing);
-  if (ofProgram !== undefined) return { cause: 'program', message: ofProgram };
+  if (ofProgram !== undefined) return ofProgram;
   // The deadline is for the machine. The old program may also need time to stop, and the new one to become ready.
   const programMs = runsProgram(name)
     ? stopGraceOf(state, slot) + startTimeOf(state, slot) + watchTimeOf(state, entry, timing)
@@ -360,17 +373,26 @@ function programFailure(
   entry: Starting,
   node: JudgedNode,
   { now }: Timing,
-): string | undefined {
+): UpdateFailure | undefined {
   const program = node.report?.program;
   if (program === undefined) return undefined;
   const { restartsOnFailure, readyWithinMs: withinMs } = policyOf(state, node.slot);
   const subject = `The new program on ${formatMachineId(entry)}`;
+  const { lastFailure } = node.machine;
   if ((program.failures?.count ?? 0) - (entry.earlierFailures ?? Infinity) >= MAX_FAILURES)
-    return `${subject} keeps failing.`;
-  if (program.state === 'failed' && !restartsOnFailure) return `${subject} has failed: ${program.waitsFor}.`;
+    return withReason(`${subject} keeps failing.`, lastFailure);
+  if (program.state === 'failed' && !restartsOnFailure)
+    return withReason(
+      lastFailure ? `${subject} has failed.` : `${subject} has failed: ${program.waitsFor}.`,
+      lastFailure,
+    );
   if (program.state === 'exited' && node.health === 'unhealthy')
-    return `${subject} has exited with 0, but the old one kept running. If you want that, redeploy the group with --force.`;
+    return {
+      cause: 'program',
+      message: `${subject} has exited with 0, but the old one kept running. If you want that, redeploy the group with --force.`,
+    };
   // The program may have waited for something that only this update brings, so the time before it does not count.
   if (Math.min(program.waitedMs ?? 0, now - entry.sinceMs) <= withinMs) return undefined;
-  return `${subject} did not become ready within ${formatTime(withinMs)}, and keeps running. It ${node.status}.`;
+  const message = `${subject} did not become ready within ${formatTime(withinMs)}, and keeps running. It ${node.status}.`;
+  return { cause: 'program', message };
 }
