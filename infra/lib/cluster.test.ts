@@ -228,7 +228,7 @@ describe('options', () => {
   it('send the alarms and the budget’s warnings to an address', () => {
     template.resourceCountIs('AWS::CloudWatch::Dashboard', 1);
     template.resourceCountIs('AWS::Budgets::Budget', 0);
-    chosen.resourcePropertiesCountIs('AWS::CloudWatch::Alarm', { AlarmActions: [Match.objectLike({})] }, 5);
+    chosen.resourcePropertiesCountIs('AWS::CloudWatch::Alarm', { AlarmActions: [Match.objectLike({})] }, 6);
     chosen.hasResourceProperties('AWS::SNS::Subscription', { Endpoint: alerts.alertEmail });
     chosen.hasResourceProperties('AWS::Budgets::Budget', { Budget: { BudgetLimit: { Amount: 50 } } });
   });

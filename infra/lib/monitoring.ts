@@ -70,6 +70,12 @@ export class Monitoring extends Construct {
         'The disk of a program is at least 90 % full. See skep nodes.',
       ),
       alarm(
+        'ImagesMissing',
+        metric('MissingImages'),
+        1,
+        'A registry has deleted the image of a group, so a dead node could not return. Push that image again, or run skep aws up to follow its tag.',
+      ),
+      alarm(
         'ReapFails',
         reap.metricErrors(),
         2,

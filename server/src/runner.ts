@@ -215,10 +215,16 @@ async function awsRunner({ clock, http }: Host, { env, onError }: RunnerOptions)
       import('@skep/control-api/launchers/aws-image-builder'),
       import('@skep/control-api/launchers/aws-secret-store'),
     ]);
-  const { resolveInRegistry } = await import('@skep/control-api/launchers/aws-registries');
+  const { existsInRegistry, resolveInRegistry } = await import('@skep/control-api/launchers/aws-registries');
   const lambda = new LambdaClient();
   const launcher = new AwsLauncher(
-    { clock, lambda, sqs: new SQSClient(), resolveImage: (image) => resolveInRegistry(http, image) },
+    {
+      clock,
+      lambda,
+      sqs: new SQSClient(),
+      resolveImage: (image) => resolveInRegistry(http, image),
+      imageExists: (image) => existsInRegistry(http, image),
+    },
     {
       deployFunction: required(env, 'SKEP_DEPLOY_FUNCTION'),
       teardownFunction: required(env, 'SKEP_TEARDOWN_FUNCTION'),

@@ -25,6 +25,11 @@ export async function expectToPinItsTag(
   await moveTo('1');
   expect(await apply({ app })).toMatch(/exit 0$/);
   await moveTo('2');
+  // From Docker 29 on, the build itself deletes an image that has no other tag.
+  if (push === undefined) {
+    const tags = () => String(execFileSync('docker', ['images', '--format', '{{.Tag}}', 'skep-pinned']));
+    expect(tags()).toMatch(/^skep-\w+-\w+$/m);
+  }
   await run('kill', 'app-1');
   await expectHistory('11');
   expect(await apply({ app })).toMatch(/(replace|restart) +app-1 .* now stands for another image.*exit 0$/s);

@@ -157,8 +157,9 @@ it('a healed node says so if its image is gone', async () => {
     JSON.stringify({ groups: { app: { image, command: 'exec sleep 600' } } }),
   );
   expect(await deploy(join(folder, 'lab.yaml'))).toMatchObject({ code: 0 });
-  // Docker keeps an image while a container has it.
-  const remove = 'docker rm --force $(docker ps -q --filter ancestor=$0) && docker image rm $0';
+  // Docker keeps an image while it has a container, or the tag that Skep has given it.
+  const remove =
+    'docker rm --force $(docker ps -q --filter ancestor=$0) && docker rmi --force $(docker images -q $0)';
   execFileSync('sh', ['-c', remove, image]);
   await skep('kill', 'app-1');
   await expect

@@ -17,10 +17,10 @@ export async function run(program: string, args: readonly string[], input = ''):
   return (await running).stdout.trim();
 }
 
-/** Copies an image from Docker to both Kubernetes nodes, unless they have it. Returns its name. */
+/** Copies an image from Docker to both Kubernetes nodes as `kind load` does, unless they have it. Returns its name. */
 export async function loadImage(image: string): Promise<string> {
   const script = `on-node $1 ctr -n k8s.io images list -q | grep -q "/$0$" ||
-    docker save "$0" | on-node $1 ctr -n k8s.io images import -`;
+    docker save "$0" | on-node $1 ctr -n k8s.io images import --digests -`;
   await Promise.all(
     ['1', '2'].map((node) =>
       // The lock keeps two test files from importing the same image.

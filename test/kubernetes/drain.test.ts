@@ -54,6 +54,10 @@ it('drains the Kubernetes node of all members and of the control API while etcd 
   const nodes = (): Promise<NodeView[]> => json('nodes');
   const allowed = () => kubectl('get', 'pdb', '--output=jsonpath={..disruptionsAllowed}');
   await expect.poll(allowed, patiently).toBe('1');
+  const mustStay = '--output=jsonpath={..annotations.karpenter\\.sh/do-not-disrupt}';
+  await expect
+    .poll(() => kubectl('get', 'pods', '--selector=skep.group=db', mustStay), patiently)
+    .toBe('false false false');
   await run('kubectl', ['uncordon', 'node1']);
 
   const before = linesOf('acknowledged').length;

@@ -7,7 +7,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 {{ include "skep.metadata" . }}
 rules:
-  - { apiGroups: [""], resources: [pods], verbs: [create, get, list, watch, delete, deletecollection] }
+  - { apiGroups: [""], resources: [pods], verbs: [create, get, list, watch, patch, delete, deletecollection] }
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/exec], verbs: [create, get] }
   - { apiGroups: [""], resources: [secrets], verbs: [create, get, list, deletecollection] }

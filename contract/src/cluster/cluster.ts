@@ -374,6 +374,12 @@ export const ClusterView = z
       .describe(
         'Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.',
       ),
+    missingImages: z
+      .array(z.object({ image: z.string(), slots: z.array(SlotName) }))
+      .optional()
+      .describe(
+        'The images that their registry or Docker has deleted, each with the nodes that healing could not start.',
+      ),
     members: z.record(GroupName, MembersView).optional().describe('For each group with `members`.'),
     olderStore: z
       .object({

@@ -28,6 +28,14 @@ export const pinOf = (pins: ImagePins | undefined, image: string | undefined): I
 /** The name without its tag and its digest. */
 export const repositoryOf = (image: string): string => image.replace(/@.*/, '').replace(/:[^/:]*$/, '');
 
+/** Container runtimes write `redis` as `docker.io/library/redis`. */
+export const withoutDockerHub = (image: string): string => image.replace(/^docker\.io\/(library\/)?/, '');
+
+/** One image can have pins in several repositories. */
+export const isSameImage = (one: string, other: string): boolean => contentOf(one) === contentOf(other);
+
+const contentOf = (image: string) => image.replace(/^.*@/, '');
+
 type WithImages = {
   readonly groups?: Readonly<Record<string, { readonly image?: string | undefined }>> | undefined;
 };

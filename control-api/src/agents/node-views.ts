@@ -18,6 +18,7 @@ import { addressOf } from '../decisions/nodes/addresses.ts';
 import { missingSlots, slotChanges } from '../decisions/nodes/differences.ts';
 import type { JudgedNode, Reports } from '../decisions/nodes/health.ts';
 import { judgeNodes } from '../decisions/nodes/health.ts';
+import { missingImagesOf } from '../decisions/nodes/needed-images.ts';
 import { openHostOf } from '../decisions/nodes/public-addresses.ts';
 import { type ClusterState, currentMachine, inSlotOrder } from '../decisions/state/decision.ts';
 import { intentOf, isLeaving, isStop } from '../decisions/state/intent.ts';
@@ -162,7 +163,10 @@ export function nodeViews(state: ClusterState, liveness: Liveness, now: number):
 }
 
 /** The names are those of the metrics in CloudWatch. */
-export type HealthCounts = Record<'ServingNodes' | 'UnreadyPrograms' | 'NearlyFullDisks', number>;
+export type HealthCounts = Record<
+  'ServingNodes' | 'UnreadyPrograms' | 'NearlyFullDisks' | 'MissingImages',
+  number
+>;
 
 /** Runs break their programs on purpose, so only those of lasting clusters count as unready. */
 export function countHealth(
@@ -170,7 +174,7 @@ export function countHealth(
   liveness: Liveness,
   now: number,
 ): HealthCounts {
-  const counts = { ServingNodes: 0, UnreadyPrograms: 0, NearlyFullDisks: 0 };
+  const counts = { ServingNodes: 0, UnreadyPrograms: 0, NearlyFullDisks: 0, MissingImages: 0 };
   for (const cluster of clusters.filter(({ about }) => about.state === 'active')) {
     const nodes = nodeViews(cluster, liveness, now);
     counts.ServingNodes += nodes.filter(({ health }) => health === 'healthy').length;
@@ -178,6 +182,7 @@ export function countHealth(
     if (rulesOf(cluster.about).raisesAlarms)
       counts.UnreadyPrograms += nodes.filter((node) => runsProgram(node.slot) && isTroubled(node)).length;
     counts.UnreadyPrograms += missingSlots(cluster).length;
+    counts.MissingImages += missingImagesOf(cluster).length;
   }
   return counts;
 }

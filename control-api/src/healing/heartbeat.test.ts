@@ -11,7 +11,7 @@ it('writes a heartbeat every ten seconds and recovers from store failures', asyn
   let returns = 0;
   const options = {
     version: '1.2.3',
-    countHealth: () => ({ ServingNodes: 3, UnreadyPrograms: 1, NearlyFullDisks: 0 }),
+    countHealth: () => ({ ServingNodes: 3, UnreadyPrograms: 1, NearlyFullDisks: 0, MissingImages: 0 }),
     onError: (message: string) => errors.push(message),
     onReturn: async () => {
       returns += 1;

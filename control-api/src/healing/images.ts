@@ -19,8 +19,11 @@ interface ImagesComponents {
 /** Never rejects. */
 export async function resolveImages(launcher: Launcher, spec: ClusterSpec): Promise<Resolutions> {
   if (launcher.resolveImage === undefined) return new Map();
+  const accountFor = (name: string) =>
+    Object.values(spec.groups ?? {}).find(({ image, serviceAccount }) => image === name && serviceAccount)
+      ?.serviceAccount;
   const resolve = (name: string) =>
-    launcher.resolveImage!(name).then(
+    launcher.resolveImage!(name, accountFor(name)).then(
       (image) => [name, { image }] as const,
       (error) => [name, { problem: messageOf(error) }] as const,
     );

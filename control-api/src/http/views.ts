@@ -23,6 +23,7 @@ import { isHeld } from '../decisions/healing/lease.ts';
 import { missingSlots } from '../decisions/nodes/differences.ts';
 import { olderStoreOf } from '../decisions/nodes/later-records.ts';
 import { membersViews } from '../decisions/nodes/membership.ts';
+import { missingImagesOf } from '../decisions/nodes/needed-images.ts';
 import { updateView } from '../decisions/scheduler/update-row.ts';
 import { formatActor } from '../decisions/state/actor.ts';
 import type { ClusterState } from '../decisions/state/decision.ts';
@@ -92,6 +93,7 @@ export function clusterView(
   } = state.about;
   const update = state.update && updateView(state.update);
   const missing = missingSlots(state);
+  const missingImages = missingImagesOf(state);
   const olderAgents = slotsWithOlderAgents(state);
   const reportDelayMs = isLargeCluster(spec, state.slots.size) ? liveness.delayMs : 0;
   return {
@@ -114,6 +116,7 @@ export function clusterView(
     ...(reportDelayMs > 0 && { reportDelayMs }),
     ...(update && (isUpdating(update) || hasLeftWork(update, nodes, missing)) && { update }),
     ...(missing.length > 0 && { missing }),
+    ...(missingImages.length > 0 && { missingImages }),
     ...(olderAgents.length > 0 && { olderAgents }),
     ...(format !== undefined && { format, oldestVersion: firstReaderOf(format) }),
     ...newerAmiOf(state, nodes),

@@ -213,6 +213,13 @@ export interface DiscardOptions {
   readonly keptBuilds: readonly string[];
 }
 
+export interface KeptImages {
+  /** The pins of tags. They are Skep's own, and end with the cluster. */
+  readonly pinned: readonly string[];
+  /** The names that cannot move in a spec. The user's file still needs them after the end of the cluster. */
+  readonly declared: readonly string[];
+}
+
 export interface Launcher {
   /** The runner's entry in `runnerAbilities`. @default none */
   readonly abilities?: Abilities | undefined;
@@ -228,7 +235,11 @@ export interface Launcher {
   /** Implemented by launchers that run a group's image, but never pull or build one. */
   hasImage?(image: string): Promise<boolean>;
   /** Returns a name that cannot move for the image that a tag stands for now. Rejects with a sentence if the runner cannot tell. */
-  resolveImage?(image: string): Promise<string>;
+  resolveImage?(image: string, serviceAccount?: string): Promise<string>;
+  /** Whether a new machine could get the image behind such a name. Rejects, or resolves with undefined, if the runner cannot tell. */
+  imageExists?(image: string, serviceAccount?: string): Promise<boolean | undefined>;
+  /** Keeps a runner from deleting these images, and releases the cluster's other pins. `forget` releases all pins. Idempotent. */
+  keepImages?(clusterUid: string, images: KeptImages): Promise<void>;
   /** Such a name for the image of a machine's group. Without this method, the agents report it. */
   imageOf?(machine: MachineRef): Promise<string | undefined>;
   /** The image of each container in a cluster. */

@@ -1,6 +1,6 @@
 /** A tag that moves changes nothing until a spec is applied. */
 import type { MachineRef } from '@skep/control-api';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Lab, params } from './lab.ts';
 
 const digestOf = (digit: number) => `sha256:${String(digit).repeat(64)}`;
@@ -89,21 +89,69 @@ it('never goes back to an image that has failed, and names the last one that has
   expect(images()).toEqual([fixed(1), fixed(1)]);
 });
 
-it('undoes in a rollback of CloudFormation only the move that its deployment has brought', async () => {
+it('follows a tag in a deployment only if the image has changed, and undoes that in its rollback', async () => {
   const registry = { now: 1 };
   const { lab, apply, images } = await start('aws', registry);
-  const deploy = (declaredAtMs: number, isRollback = false) =>
-    apply({}, { owner: 'stack', declaredAtMs, isRollback: `${isRollback}` });
+  const deploy = (declaredAtMs: number, db = {}, isRollback = false) =>
+    apply(db, { owner: 'stack', declaredAtMs, isRollback: `${isRollback}` });
   await deploy(1);
   await lab.pass(10);
   registry.now = 2;
-  await deploy(2);
-  await deploy(3, true);
+  expect(await deploy(2)).toMatchObject({ changed: [], restart: [], replace: [], notes: [] });
+  await deploy(3, { env: { A: 'b' } });
   expect(images()).toEqual([fixed(1), fixed(1)]);
-  await deploy(4);
-  await deploy(5);
-  await deploy(6, true);
+  await deploy(4, { image: 'app:next' });
   expect(images()).toEqual([fixed(2), fixed(2)]);
+  await deploy(5, { env: { A: 'b' } }, true);
+  expect(images()).toEqual([fixed(1), fixed(1)]);
+
+  await apply({ env: { A: 'b' } }, { owner: 'stack' });
+  await deploy(6, { env: { A: 'b' } });
+  await deploy(7, { env: { A: 'b' } }, true);
+  expect(images()).toEqual([fixed(2), fixed(2)]);
+});
+
+it('has the runner keep the pins of all stored versions, and no others', async () => {
+  const registry = { now: 1 };
+  const { lab, apply } = await start('docker', registry);
+  const keepImages = vi.fn(async (_uid: string, _images: object) => {});
+  Object.assign(lab.world.launcher, { keepImages });
+  await apply();
+  await lab.pass(10);
+  expect(keepImages.mock.lastCall![1]).toEqual({ pinned: [fixed(1)], declared: [] });
+  for (registry.now = 2; registry.now < 6; registry.now++) await apply();
+  await apply({ image: fixed(9) });
+  const { pinned, declared } = keepImages.mock.lastCall![1] as Record<string, string[]>;
+  expect([pinned!.includes(fixed(1)), pinned!.includes(fixed(5)), declared]).toEqual([
+    false,
+    true,
+    [fixed(9)],
+  ]);
+});
+
+it('notices a deleted image before a node dies, and forgets that when no node needs it', async () => {
+  const registry = { now: 1 };
+  const { lab, apply } = await start('aws', registry);
+  let exists: boolean | undefined = true;
+  Object.assign(lab.world.launcher, { imageExists: async (image: string) => image !== fixed(1) || exists });
+  const seen = async () => [
+    (await lab.api.getCluster({ params })).missingImages,
+    lab.world.api.countHealth().MissingImages,
+  ];
+  const missing = [[{ image: fixed(1), slots: ['db-1', 'db-2'] }], 1];
+  await apply();
+  await lab.pass(70);
+  expect(await seen()).toEqual([undefined, 0]);
+  exists = false;
+  await lab.pass(600);
+  expect(await seen()).toEqual(missing);
+  // A registry that does not answer proves nothing.
+  exists = undefined;
+  await lab.pass(70);
+  expect(await seen()).toEqual(missing);
+  registry.now = 2;
+  await apply();
+  expect(await seen()).toEqual([undefined, 0]);
 });
 
 it('pins the digest that a node reports, if only the nodes can reach the registry', async () => {

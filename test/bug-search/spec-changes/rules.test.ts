@@ -259,7 +259,12 @@ it('gives REST, Prometheus and CloudWatch the same health', async () => {
     'healthy',
   ]);
   expect(await (await api.getMetrics({})).text()).toContain('role="program",health="healthy"} 1');
-  expect(lab.world.api.countHealth()).toEqual({ ServingNodes: 1, UnreadyPrograms: 3, NearlyFullDisks: 0 });
+  expect(lab.world.api.countHealth()).toEqual({
+    ServingNodes: 1,
+    UnreadyPrograms: 3,
+    NearlyFullDisks: 0,
+    MissingImages: 0,
+  });
 });
 
 it('stops if an operator removes the node that has a bad version', async () => {

@@ -1445,6 +1445,11 @@ class Update(TypedDict):
     """
 
 
+class ClusterMissingImage(TypedDict):
+    image: str
+    slots: list[SlotName]
+
+
 class ClusterNewerAmi(TypedDict):
     """
     Set if the last deployment has found a newer default AMI than the machines of `slots` have. They are not outdated, so only an update that selects them replaces them.
@@ -3308,6 +3313,10 @@ class Cluster(TypedDict):
     missing: NotRequired[list[SlotName]]
     """
     Set if a lasting cluster lacks programs that its spec declares, and no update is adding them.
+    """
+    missingImages: NotRequired[list[ClusterMissingImage]]
+    """
+    The images that their registry or Docker has deleted, each with the nodes that healing could not start.
     """
     members: NotRequired[dict[str, Members]]
     """

@@ -29,6 +29,7 @@ import {
   describeFault,
   describeMembers,
   describeMetrics,
+  describeMissingImages,
   describeNewerAmi,
   describeOlderAgents,
   describeOlderStore,
@@ -100,6 +101,7 @@ export function statusCommand(perform: Perform): Command {
           ...describeAccess(cluster).map((line) => `  public  ${line}`),
           ...describeOlderStore(cluster).map((line) => `  store   ${line}`),
           ...describeAbsent(cluster, flags).map((line) => `  absent  ${line}`),
+          ...describeMissingImages(cluster).map((line) => `  image   ${line}`),
           ...describeMembers(cluster).map((line) => `  members ${line}`),
           ...[describeOutdated(cluster, flags) ?? []].flat().map((line) => `  update  ${line}`),
           ...[describeOlderAgents(cluster, flags) ?? []].flat().map((line) => `  agents  ${line}`),
@@ -128,7 +130,17 @@ function warnIfDiskIsFull({ env, output }: Context): void {
 }
 
 /** A cluster is well if every node serves, has finished or is stopped on request, and nothing needs an operator. */
-function verdictOn({ name, state, nodes, missing = [], lease, spec, update, olderStore }: ClusterView) {
+function verdictOn({
+  name,
+  state,
+  nodes,
+  missing = [],
+  lease,
+  spec,
+  update,
+  olderStore,
+  missingImages,
+}: ClusterView) {
   if (state === 'deleting') return { isWell: false, text: `Cluster ${name} is being deleted.` };
   const say = (slots: readonly string[], word: string) =>
     slots.length === 0 ? [] : [`${shortList(slots)} ${slots.length === 1 ? 'is' : 'are'} ${word}`];
@@ -145,6 +157,7 @@ function verdictOn({ name, state, nodes, missing = [], lease, spec, update, olde
   const problems = [
     ...withOutlook('trouble'),
     ...say(slotsOf(nodes.filter(({ program }) => isNearlyFull(program?.disk))), 'nearly out of disk space'),
+    ...(missingImages ? ['an image that healing needs no longer exists'] : []),
     ...(olderStore?.awaitsSpec ? ['its store has gone back in time'] : []),
     ...(update?.state === 'failed' ? ['the latest update has failed'] : []),
     ...(clusterKindOf(spec).electsLeader && !lease.held ? ['it has no leader'] : []),

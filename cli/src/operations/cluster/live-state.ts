@@ -113,6 +113,16 @@ export function describeAbsent({ name, nodes, missing = [], spec }: ClusterView,
   ].filter((line) => line !== undefined);
 }
 
+/** One line for each image that has vanished. */
+export function describeMissingImages({ missingImages = [], owner }: ClusterView): string[] {
+  const apply = owner === 'stack' ? 'run `skep aws up`' : 'apply the spec again with `skep up FILE`';
+  return missingImages.map(
+    ({ image, slots }) =>
+      `${printable(image)} no longer exists, so healing could not start ${shortList(slots)}. ` +
+      `Push or load that image again. To take the present image of its tag or its \`build\` instead, ${apply}.`,
+  );
+}
+
 /** For each group with `members`, the open change or else the failure of the latest one. */
 export function describeMembers({ members = {} }: ClusterView): string[] {
   return Object.values(members).flatMap(({ change, failure }) => {

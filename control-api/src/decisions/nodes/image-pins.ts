@@ -5,6 +5,7 @@ import {
   describeWaysBack,
   type ImagePin,
   type ImagePins,
+  isSameImage,
   movableImagesOf,
   movedImages,
   type NodeTemplate,
@@ -53,17 +54,19 @@ export function choosePins(
   const pins = new Map<string, ImagePin>();
   const notes: string[] = [];
   for (const name of movableImagesOf(declaration.spec)) {
-    const result = resolutions.get(name);
-    const found = result && 'image' in result ? result.image : undefined;
     const earlier = pinOf(restored, name);
     const present = pinOf(imagePins[specVersion], name);
+    // A stack also applies its spec for an upgrade of Skep or a new expiry, and its diff shows no moved tag.
+    const followsTag = declaration.declaredAtMs === undefined || present === undefined;
+    const result = followsTag ? resolutions.get(name) : undefined;
+    const found = result && 'image' in result ? result.image : undefined;
     if (earlier !== undefined) {
       pins.set(name, earlier);
-      if (found !== undefined && found !== earlier.image)
+      if (found !== undefined && !isSameImage(found, earlier.image))
         notes.push(
           `This spec has worked before, so ${name} gets the image that it had then. To follow that tag, apply the spec once more.`,
         );
-    } else if (present !== undefined && (found ?? present.image) === present.image) {
+    } else if (present !== undefined && isSameImage(found ?? present.image, present.image)) {
       pins.set(name, present);
       if (result && 'problem' in result)
         notes.push(

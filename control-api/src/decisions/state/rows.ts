@@ -77,6 +77,8 @@ export const AboutRow = ClusterView.pick({
   provenVersion: z.number().optional(),
   /** For each stored version of the spec. */
   imagePins: PinsByVersion.optional(),
+  /** The images that the registry or the engine has lacked at the latest check. */
+  missingImages: names.optional(),
   state: z.enum(['active', 'deleting']),
   /** When the user has asked to delete the cluster together with its disks. */
   deletesDisksAtMs: z.number().optional(),

@@ -72,8 +72,9 @@ export interface AwsLauncherComponents {
   /** The client's timeout must be at least as long as the timeout of the functions. */
   readonly lambda: LambdaClient;
   readonly sqs: SQSClient;
-  /** See `Launcher`. The watchdog applies no spec, so it needs none. */
+  /** See `Launcher`. The watchdog applies no spec, so it needs neither. */
   readonly resolveImage?: Launcher['resolveImage'];
+  readonly imageExists?: Launcher['imageExists'];
 }
 
 export interface AwsLauncherOptions {
@@ -130,6 +131,7 @@ export class AwsLauncher implements Launcher {
   readonly zones: readonly string[];
   readonly disks: LauncherDisks;
   readonly resolveImage?: NonNullable<Launcher['resolveImage']>;
+  readonly imageExists?: NonNullable<Launcher['imageExists']>;
   readonly restorer: DiskRestorer = {
     snapshots: async () => (await this.#deploy({ action: 'snapshots' }, SourcesAnswer)).sources,
     sources: async (ids) =>
@@ -173,6 +175,7 @@ export class AwsLauncher implements Launcher {
     this.#clock = clock;
     this.#options = options;
     if (components.resolveImage) this.resolveImage = components.resolveImage;
+    if (components.imageExists) this.imageExists = components.imageExists;
     // A host range leaves out the router of its subnet, which renews the instance's DHCP lease.
     this.nodeRanges = [...options.subnets, ...(options.peerSubnets ?? [])]
       .map(({ cidr }) => hostRange(cidr))

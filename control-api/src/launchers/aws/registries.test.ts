@@ -1,6 +1,6 @@
 import type { Host } from '@skep/host';
 import { expect, it } from 'vitest';
-import { resolveInRegistry } from './registries.ts';
+import { existsInRegistry, resolveInRegistry } from './registries.ts';
 
 const digest = `sha256:${'a'.repeat(64)}`;
 
@@ -13,6 +13,7 @@ function registry(urls: string[] = []) {
       const challenge = 'Bearer realm="https://auth.example/token",service="hub"';
       return new Response(null, { status: 401, headers: { 'www-authenticate': challenge } });
     }
+    if (url.includes('/pruned/')) return new Response(null, { status: 404 });
     return new Response(null, { headers: { 'docker-content-digest': digest } });
   }) as Host['http']['fetch'];
   return { fetch } as Host['http'];
@@ -31,3 +32,13 @@ it.each([
 
 it('says why it cannot read a private image', () =>
   expect(resolveInRegistry(registry(), 'hub.example/private:1')).rejects.toThrow(/hub.example.*status 401/));
+
+it.each([
+  ['app', true],
+  ['pruned', false],
+  ['private', undefined],
+])('says for a digest of %s whether it exists: %s', async (repository, exists) => {
+  const urls: string[] = [];
+  expect(await existsInRegistry(registry(urls), `hub.example/${repository}:1@${digest}`)).toBe(exists);
+  expect(urls.at(-1)).toBe(`https://hub.example/v2/${repository}/manifests/${digest}`);
+});

@@ -1,4 +1,4 @@
-/** Finds the digest for which a tag stands. ECR answers to the control API's role, and other registries must be public. */
+/** Finds the digest for which a tag stands, and checks that a digest still exists. ECR answers to the control API's role, and other registries must be public. */
 import { BatchGetImageCommand, ECRClient } from '@aws-sdk/client-ecr';
 import { repositoryOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
@@ -17,23 +17,39 @@ const manifestTypes = [
 interface TaggedImage {
   readonly host: string;
   readonly path: string;
+  /** A tag or a digest. */
   readonly tag: string;
 }
+
+/** The registry has answered, and does not have the image. */
+class NoSuchImage extends Error {}
 
 /** Follows Docker's rules, in which a name without a host is on Docker Hub. */
 function parse(image: string): TaggedImage {
   const repository = repositoryOf(image);
-  const tag = image.slice(repository.length + 1) || 'latest';
+  const tag = image.split('@')[1] ?? (image.slice(repository.length + 1) || 'latest');
   const [, host = 'docker.io', path] = /^(?:([^/]*[.:][^/]*|localhost)\/)?(.*)$/.exec(repository)!;
   if (host !== 'docker.io') return { host, path: path!, tag };
   return { host: 'registry-1.docker.io', path: path!.includes('/') ? path! : `library/${path}`, tag };
+}
+
+const ask = (http: Host['http'], image: TaggedImage) =>
+  ecrHost.test(image.host) ? askEcr(image) : askRegistry(http, image);
+
+/** Resolves with undefined if the registry does not say. */
+export function existsInRegistry(http: Host['http'], image: string): Promise<boolean | undefined> {
+  return ask(http, parse(image)).then(
+    () => true,
+    (error) =>
+      error instanceof NoSuchImage || error.name === 'RepositoryNotFoundException' ? false : undefined,
+  );
 }
 
 /** Returns the name with the digest. Rejects with a sentence. */
 export async function resolveInRegistry(http: Host['http'], image: string): Promise<string> {
   const tagged = parse(image);
   try {
-    const digest = await (ecrHost.test(tagged.host) ? askEcr(tagged) : askRegistry(http, tagged));
+    const digest = await ask(http, tagged);
     if (!/^sha256:[0-9a-f]{64}$/.test(digest ?? '')) throw new Error('it names no digest');
     return `${repositoryOf(image)}@${digest}`;
   } catch (error) {
@@ -52,10 +68,12 @@ async function askEcr({ host, path, tag }: TaggedImage): Promise<string | undefi
   const command = new BatchGetImageCommand({
     registryId,
     repositoryName: path,
-    imageIds: [{ imageTag: tag }],
+    imageIds: [tag.includes(':') ? { imageDigest: tag } : { imageTag: tag }],
   });
   const { images, failures } = await ecr.send(command).finally(() => ecr.destroy());
-  if (failures?.[0]) throw new Error(failures[0].failureReason);
+  const [failure] = failures ?? [];
+  if (failure?.failureCode === 'ImageNotFound') throw new NoSuchImage(failure.failureReason);
+  if (failure) throw new Error(failure.failureReason);
   return images?.[0]?.imageId?.imageDigest;
 }
 
@@ -79,6 +97,7 @@ async function askRegistry(http: Host['http'], { host, path, tag }: TaggedImage)
     ).json()) as Record<string, string>;
     answer = await head({ authorization: `Bearer ${token ?? access_token}` });
   }
+  if (answer.status === 404) throw new NoSuchImage('it has no such image');
   if (!answer.ok) throw new Error(`it answers with status ${answer.status}`);
   return answer.headers.get('docker-content-digest');
 }

@@ -160,6 +160,9 @@ function translate(container: NodeContainer, machine: Machine): ContainerCreateO
   };
 }
 
+/** Each machine has its own volume for these folders. */
+export const foldersOfMachine = ['tools', 'secrets'] as const;
+
 const slotVolume = ({ own }: SlotVolumes) => `${own}-data`;
 
 /** Docker itself knows the names of the nodes, so `hosts` needs no mount. It fills a new volume from Skep's image. */

@@ -14,6 +14,7 @@ import { VOLUME_DIRECTORY } from '@skep/linux';
 import {
   type AllocateOptions,
   calledOffError,
+  type KeptImages,
   LaunchError,
   type LaunchedMachine,
   type Launcher,
@@ -39,6 +40,7 @@ import { DeathWatch } from './deaths.ts';
 import { DockerDisks } from './disks.ts';
 import { type ContainerDetails, type DockerEngine, isAlive } from './engine.ts';
 import { asLaunch, EngineError } from './engine-error.ts';
+import { keepImages } from './kept-images.ts';
 import { containerName, type Labels, labels, machineOf, networkName, shortId } from './naming.ts';
 import { removeLabelled, removeMachine } from './remains.ts';
 
@@ -156,6 +158,14 @@ export class DockerLauncher implements Launcher {
   /** An image that was built here has no digest, so the ID stands for it. */
   resolveImage(image: string): Promise<string> {
     return this.#engine.imageId(image);
+  }
+
+  imageExists(image: string): Promise<boolean> {
+    return this.hasImage(image);
+  }
+
+  keepImages(clusterUid: string, images: KeptImages): Promise<void> {
+    return this.#queue.run(clusterUid, () => keepImages(this.#engine, clusterUid, images));
   }
 
   async imageOf(machine: MachineRef): Promise<string | undefined> {
@@ -294,6 +304,7 @@ export class DockerLauncher implements Launcher {
 
   async forget(clusterUid: string): Promise<void> {
     await removeLabelled(this.#engine, this.#ownerLabels(clusterUid));
+    await this.keepImages(clusterUid, { pinned: [], declared: [] });
     await this.#closeListener(clusterUid);
   }
 

@@ -1,6 +1,7 @@
 /** Removes Docker objects by label, including objects that a dead control API left behind. */
 import { BUILD_REPOSITORY, deleteDisks, PROGRAM_CONTAINER } from '@skep/contract';
 import type { MachineRef } from '../../ports/launcher.ts';
+import { foldersOfMachine } from './containers.ts';
 import { DockerDisks } from './disks.ts';
 import { DockerEngine, isAlive } from './engine.ts';
 import { containerName, diskNamesOf, type Labels, labels } from './naming.ts';
@@ -24,7 +25,7 @@ export async function removeLabelled(engine: DockerEngine, withLabels: Labels): 
   await Promise.all(removals);
 }
 
-/** Removes the containers of an ended machine. Its own volume and its built image go too, unless something else needs them. */
+/** Removes the containers of an ended machine. Its volumes and its built image go too, unless something else needs them. */
 export async function removeMachine(
   engine: DockerEngine,
   machine: MachineRef,
@@ -42,6 +43,7 @@ export async function removeMachine(
   const isOld = (tag: string) => tag.startsWith(`${BUILD_REPOSITORY}:`) && !keptBuilds.includes(tag);
   if (tags.every(isOld)) for (const tag of tags) await engine.removeImage(tag);
   await engine.remove(agent.id);
+  for (const folder of foldersOfMachine) await engine.removeVolume(`${name}-${folder}`);
   const used = new Set((await engine.containers(ofSlot)).flatMap(({ volumes }) => volumes));
   for (const volume of await engine.volumes(ofSlot))
     if (!used.has(volume.name) && !diskNamesOf(volume.labels)) await engine.removeVolume(volume.name);

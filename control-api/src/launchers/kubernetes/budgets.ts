@@ -6,7 +6,8 @@
  */
 import { labels, networkName } from '../docker/naming.ts';
 import { BUDGETS, type KubernetesApi } from './api.ts';
-import { groupLabels, ownersOf } from './manifests.ts';
+import { autoscalerAnnotations, GROUP_LABEL, groupLabels, ownersOf, type PodParts } from './manifests.ts';
+import type { Pod } from './status.ts';
 
 interface Budget {
   readonly metadata: { readonly name: string };
@@ -43,4 +44,21 @@ export async function applyBudgets(
     }
   }
   for (const name of unwanted.keys()) await api.delete(`${BUDGETS}/${name}`);
+}
+
+/** Lets autoscalers move only the pods whose group has a budget. The user's own annotations win. Rejects with `KubernetesError`. */
+export async function markMovablePods(
+  api: Pick<KubernetesApi, 'patch'>,
+  pods: readonly Pod[],
+  minimums: ReadonlyMap<string, number>,
+  ofUser: PodParts['pod']['annotations'] = {},
+): Promise<void> {
+  for (const { metadata } of pods) {
+    const wanted = Object.entries(autoscalerAnnotations(minimums.has(metadata.labels?.[GROUP_LABEL] ?? '')));
+    const changes = wanted.filter(
+      ([name, value]) => !(name in ofUser) && metadata.annotations?.[name] !== value,
+    );
+    if (changes.length === 0 || metadata.deletionTimestamp !== undefined) continue;
+    await api.patch(`pods/${metadata.name}`, { metadata: { annotations: Object.fromEntries(changes) } });
+  }
 }

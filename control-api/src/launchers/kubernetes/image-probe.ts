@@ -9,7 +9,7 @@ import { type PodParts, podContainersOf, podOf } from './manifests.ts';
 import { agentOf, fixedImageOf, type Pod } from './status.ts';
 
 export interface ProbedImage {
-  /** A name of the image that cannot move. */
+  /** See `fixedImageOf`. */
   readonly fixed: string;
   readonly volumes: string[];
 }
@@ -18,17 +18,31 @@ const IMAGE_PROBE = 'image-probe';
 /** containerd and Docker keep each such volume in a folder with a random name. Field 5 is the mount point. */
 const LIST_VOLUMES = `${BUSYBOX} grep -E '^([^ ]+ ){3}[^ ]*/volumes/[0-9a-f]{64}' /proc/self/mountinfo | ${BUSYBOX} cut -d ' ' -f 5 >/dev/termination-log`;
 
+export interface Probe {
+  readonly image: string;
+  /** A pod also gets the pull secrets of its service account. */
+  readonly serviceAccount?: string | undefined;
+  /** Asks the registry, even if the Kubernetes node has a copy. */
+  readonly needsRegistry?: boolean;
+}
+
 /** The pod has the placement and the pull secrets of a node. `id` makes its name unique. */
 export function imageProbePod(
   parts: PodParts,
-  { image, id }: { image: string; id: string },
+  { image, serviceAccount, needsRegistry, id }: Probe & { id: string },
   ownerUid: string,
   silentNodes: readonly string[],
 ) {
   const request = {
     // Without a token, the pod does not count as a machine.
     machine: { clusterUid: id, slot: IMAGE_PROBE, generation: 1, attempt: 1, token: '' },
-    config: { cluster: IMAGE_PROBE, role: 'peer', group: OTHERS, image } as LaunchRequest['config'],
+    config: {
+      cluster: IMAGE_PROBE,
+      role: 'peer',
+      group: OTHERS,
+      image,
+      serviceAccount,
+    } as LaunchRequest['config'],
     rules: rulesOf({ owner: 'run' }),
   };
   const { metadata, spec } = podOf(parts, request, ownerUid, silentNodes);
@@ -38,6 +52,7 @@ export function imageProbePod(
     // The functions in status.ts judge a pod by the container with this name.
     name: 'agent',
     restartPolicy: undefined,
+    ...(needsRegistry && { imagePullPolicy: 'Always' }),
     command: [BUSYBOX, 'sh', '-c', LIST_VOLUMES],
     workingDir: '/',
     volumeMounts: [{ name: 'tools', mountPath: TOOLS_DIRECTORY }],

@@ -1,11 +1,12 @@
 /** Runs the pods of image-probe.ts, and remembers the `VOLUME`s that they have found. */
+import { messageOf } from '@skep/contract/unknown-values';
 import type { Host } from '@skep/host';
 import { toHex } from '@skep/host/bytes';
 import { LaunchError } from '../../ports/launcher.ts';
 import { type KubernetesApi, KubernetesError } from './api.ts';
-import { type imageProbePod, type ProbedImage, resultOfProbe } from './image-probe.ts';
+import { type imageProbePod, type Probe, type ProbedImage, resultOfProbe } from './image-probe.ts';
 import type { PodWatch } from './pod-watch.ts';
-import { endingOf, hasEnded } from './status.ts';
+import { endingOf, hasEnded, isNotInRegistry } from './status.ts';
 
 interface ProbeComponents {
   readonly host: Host;
@@ -15,7 +16,7 @@ interface ProbeComponents {
   readonly awaitStart: (name: string, discard: () => Promise<void>) => Promise<void>;
 }
 
-type PodOfProbe = (probe: { image: string; id: string }) => ReturnType<typeof imageProbePod>;
+type PodOfProbe = (probe: Probe & { id: string }) => ReturnType<typeof imageProbePod>;
 
 const END_MS = 10_000;
 
@@ -34,29 +35,40 @@ export class ImageProbes {
   }
 
   /** Always asks again, because the tag may have moved. Kubernetes goes on with a slow pull after the pod is gone. */
-  async resolve(image: string): Promise<string> {
-    this.#volumes.delete(image);
-    return (await this.#probe(image, { keepsSlowPod: false })).fixed;
+  async resolve(probe: Probe): Promise<string> {
+    this.#volumes.delete(probe.image);
+    return (await this.#probe(probe, { keepsSlowPod: false })).fixed;
   }
 
-  async volumesOf(image: string): Promise<string[]> {
-    return this.#volumes.get(image) ?? (await this.#probe(image, { keepsSlowPod: true })).volumes;
+  async volumesOf(probe: Probe): Promise<string[]> {
+    return this.#volumes.get(probe.image) ?? (await this.#probe(probe, { keepsSlowPod: true })).volumes;
   }
 
-  #probe(image: string, options: { keepsSlowPod: boolean }): Promise<ProbedImage> {
+  /** Never rejects. A launch must not share this probe, because the copy on a Kubernetes node is enough for it. */
+  isInRegistry(probe: Probe): Promise<boolean | undefined> {
+    return this.#run({ ...probe, needsRegistry: true }, { keepsSlowPod: false }).then(
+      () => true,
+      (error) => (isNotInRegistry(messageOf(error)) ? false : undefined),
+    );
+  }
+
+  #probe(probe: Probe, options: { keepsSlowPod: boolean }): Promise<ProbedImage> {
+    const { image } = probe;
     if (!this.#running.has(image))
       this.#running.set(
         image,
-        this.#run(image, options).finally(() => this.#running.delete(image)),
+        this.#run(probe, options).finally(() => this.#running.delete(image)),
       );
     return this.#running.get(image)!;
   }
 
-  async #run(image: string, { keepsSlowPod }: { keepsSlowPod: boolean }): Promise<ProbedImage> {
+  async #run(probe: Probe, { keepsSlowPod }: { keepsSlowPod: boolean }): Promise<ProbedImage> {
+    const { image } = probe;
     const { host, api, pods, awaitStart } = this.#components;
-    const id = this.#waiting.get(image) ?? toHex(host.random.bytes(16));
-    this.#waiting.delete(image);
-    const pod = this.#podOf({ image, id });
+    const slowId = probe.needsRegistry ? undefined : this.#waiting.get(image);
+    if (slowId !== undefined) this.#waiting.delete(image);
+    const id = slowId ?? toHex(host.random.bytes(16));
+    const pod = this.#podOf({ ...probe, id });
     const { name } = pod.metadata;
     const remove = () => api.delete(`pods/${name}?gracePeriodSeconds=0`);
     try {
@@ -78,7 +90,7 @@ export class ImageProbes {
       if (isSlow && keepsSlowPod) this.#waiting.set(image, id);
       throw error;
     } finally {
-      if (!this.#waiting.has(image)) await remove();
+      if (this.#waiting.get(image) !== id) await remove();
     }
   }
 }

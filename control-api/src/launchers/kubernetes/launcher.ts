@@ -33,7 +33,7 @@ import type { SecretStore } from '../../ports/secret-store.ts';
 import { containerName, labels, machineOf } from '../docker/naming.ts';
 import { WatchedMachines } from '../watched-machines.ts';
 import { BUDGETS, type KubernetesAccess, KubernetesApi, KubernetesError } from './api.ts';
-import { applyBudgets } from './budgets.ts';
+import { applyBudgets, markMovablePods } from './budgets.ts';
 import { ClaimStore } from './claim-store.ts';
 import { Claims } from './claims.ts';
 import { endCheckName, endCheckPod, type PodTrace } from './end-check.ts';
@@ -219,7 +219,8 @@ export class KubernetesLauncher implements Launcher {
   async #prepare(request: LaunchRequest): Promise<PodRequest> {
     const { config, disk } = request;
     const imageVolumes = config.image
-      ? (config.imageVolumes ?? (await this.#probes.volumesOf(config.image)))
+      ? (config.imageVolumes ??
+        (await this.#probes.volumesOf({ image: config.image, serviceAccount: config.serviceAccount })))
       : [];
     return {
       ...request,
@@ -235,9 +236,16 @@ export class KubernetesLauncher implements Launcher {
     return `The service account ${name} belongs to a control API of Skep, so no program may have it. Create another with \`kubectl create serviceaccount\`.`;
   }
 
-  async resolveImage(image: string): Promise<string> {
+  async resolveImage(image: string, serviceAccount?: string): Promise<string> {
     await this.start();
-    return this.#probes.resolve(image);
+    return this.#probes.resolve({ image, serviceAccount });
+  }
+
+  /** An image that the user has copied to the Kubernetes nodes is in no registry. */
+  async imageExists(image: string, serviceAccount?: string): Promise<boolean | undefined> {
+    if (this.#options.pod.groupImagePullPolicy === 'Never' || !image.includes('/')) return undefined;
+    await this.start();
+    return this.#probes.isInRegistry({ image, serviceAccount });
   }
 
   async imageOf(machine: MachineRef): Promise<string | undefined> {
@@ -529,6 +537,8 @@ export class KubernetesLauncher implements Launcher {
     await this.start();
     const cluster = { release: this.#options.release, ownerUid: this.#ownerUid!, clusterUid };
     await applyBudgets(this.api, cluster, minAvailable);
+    const pods = this.#pods.all().filter(({ metadata }) => metadata.labels?.[labels.cluster] === clusterUid);
+    await markMovablePods(this.api, pods, minAvailable, this.#options.pod.annotations);
   }
 
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {

@@ -79,6 +79,15 @@ const silentNodeTolerations = ({ config, rules }: LaunchRequest) =>
     ...((!rules.protectsNodes || config.role !== 'program') && { tolerationSeconds: 0 }),
   }));
 
+/**
+ * By default, Karpenter evicts any pod when it packs its nodes, and the Cluster Autoscaler evicts no pod of Skep. A pod starts as one
+ * that must stay. budgets.ts lets both move it while its group has a budget.
+ */
+export const autoscalerAnnotations = (mayMove: boolean) => ({
+  'karpenter.sh/do-not-disrupt': String(!mayMove),
+  'cluster-autoscaler.kubernetes.io/safe-to-evict': String(mayMove),
+});
+
 /** The grace period of a machine's pod. */
 export const shutdownMsOf = ({ config }: LaunchRequest): number => config.shutdownMs ?? 5_000;
 
@@ -109,9 +118,11 @@ export const ownersOf = (release: string, ownerUid: string, isController = false
   },
 ];
 
+export const GROUP_LABEL = 'skep.group';
+
 export const groupLabels = (clusterUid: string, group: string) => ({
   [labels.cluster]: clusterUid,
-  'skep.group': group,
+  [GROUP_LABEL]: group,
 });
 
 export function metadataOf({ release }: PodParts, machine: MachineRef, ownerUid: string) {
@@ -292,7 +303,7 @@ export function podOf(
     metadata: {
       ...metadata,
       labels: { ...ownLabels, ...metadata.labels, ...group, [labels.clusterName]: config.cluster },
-      annotations: { ...annotations, ...metadata.annotations },
+      annotations: { ...autoscalerAnnotations(false), ...annotations, ...metadata.annotations },
       ownerReferences: ownersOf(parts.release, ownerUid, rules.protectsNodes),
     },
     spec: {

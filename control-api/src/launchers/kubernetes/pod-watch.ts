@@ -125,9 +125,21 @@ export class PodWatch {
     }
   }
 
-  #update({ metadata, spec: { nodeName, volumes = [] }, status }: Pod): void {
+  #update({
+    metadata,
+    spec: { nodeName, volumes = [], initContainers = [], containers = [] },
+    status,
+  }: Pod): void {
     // The spec and the managed fields are most of a pod's size.
-    const spec = { nodeName, volumes: volumes.filter((volume) => volume.persistentVolumeClaim) };
+    const spec = {
+      nodeName,
+      volumes: volumes.filter((volume) => volume.persistentVolumeClaim),
+      containers: [...initContainers, ...containers].map(({ name, image, imagePullPolicy }) => ({
+        name,
+        image,
+        imagePullPolicy,
+      })),
+    };
     const pod = { metadata: { ...metadata, managedFields: undefined }, spec, status };
     // Only the kubelet changes the states of containers.
     const states = (of?: Pod) => JSON.stringify(of ? containersOf(of).map(({ state }) => state) : []);

@@ -1,4 +1,5 @@
 /** Reads the state of a machine from its pod. */
+import { repositoryOf, withoutDockerHub } from '@skep/contract';
 import type { MachineExit } from '../../ports/launcher.ts';
 import { evidenceOf } from '../docker/containers.ts';
 import type { Labels } from '../docker/naming.ts';
@@ -21,6 +22,7 @@ interface ContainerStatus {
 interface Container {
   readonly name: string;
   readonly image: string;
+  readonly imagePullPolicy?: string | undefined;
   readonly securityContext?: { readonly runAsUser?: number };
 }
 
@@ -66,10 +68,24 @@ export function imagesOf(pod: Pod): { name: string; digest: string }[] {
   });
 }
 
-/** The image of a container that has started, under a name that cannot move. */
+/**
+ * The image of a container that has started, under a name that other pods can use. The runtime reports a plain id, or the first of
+ * all names that its node has for the content. That can be in another repository, whose digest is as good in the declared one. It can
+ * also be the name of an import, which `kind load` leaves. No pod can use that, so the image then keeps its declared name.
+ */
 export function fixedImageOf(pod: Pod, container: string): string | undefined {
   const id = containersOf(pod).find(({ name }) => name === container)?.imageID;
-  return id ? id.replace(/^[\w-]+:\/\//, '') : undefined;
+  if (!id) return undefined;
+  const [name, digest] = id.replace(/^[\w-]+:\/\//, '').split('@') as [string, string?];
+  if (digest === undefined) return name;
+  const { initContainers = [], containers = [] } = pod.spec;
+  const { image, imagePullPolicy } = [...initContainers, ...containers].find(
+    (each) => each.name === container,
+  )!;
+  const repository = repositoryOf(image);
+  if (withoutDockerHub(name) === withoutDockerHub(repository)) return `${name}@${digest}`;
+  const isCopied = imagePullPolicy === 'Never' || /(^|\/)import-[\d-]+$/.test(name);
+  return isCopied ? image : `${repository}@${digest}`;
 }
 
 /** The claim that is the disk of the pod's program. */
@@ -136,6 +152,12 @@ function whyNotStarted(pod: Pod): string {
 const COPIED_IMAGE =
   "For an image that is in no registry, set `imagePullPolicy` or a group's `groupImagePullPolicy` to Never in --values.";
 
+const DELETED_DIGEST =
+  'The registry does not have this digest. Push that image again, or apply the spec again to follow its tag.';
+
+/** The words of containerd and CRI-O for an image that a registry has denied to have. */
+export const isNotInRegistry = (message = ''): boolean => /: not found|manifest unknown/.test(message);
+
 /** Returns the scheduler's reason why no Kubernetes node takes the pod. */
 export function whyUnschedulable(pod: Pod): string | undefined {
   const condition = pod.status.conditions?.find(({ reason }) => reason === 'Unschedulable');
@@ -150,6 +172,12 @@ export function obstacleOf(pod: Pod): string | undefined {
   for (const { waiting = {} } of containersOf(pod).map(({ state }) => state)) {
     // A kubelet limits its pulls per second. Many new pods exceed that, and then succeed.
     if (waiting.message?.includes('QPS exceeded')) continue;
+    if (
+      waiting.reason?.includes('Image') &&
+      isNotInRegistry(waiting.message) &&
+      waiting.message!.includes('@sha256:')
+    )
+      return `${explain(waiting)}. ${DELETED_DIGEST}`;
     if (waiting.reason?.includes('Image'))
       return `${explain(waiting)}. Check the image and the pull secrets. ${COPIED_IMAGE}`;
     if (waiting.reason?.includes('Err')) return explain(waiting);
