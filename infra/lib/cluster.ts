@@ -23,7 +23,7 @@ import { type Architecture, DEFAULT_ARCHITECTURE, type VolumeProps } from './con
 import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
 import { type ClusterSpec, DeclaredCluster, importRepository } from './declared-cluster.ts';
-import { createLogs, deploymentLogs, grantLogs } from './deployment-logs.ts';
+import { createdLogs, createLogs, deploymentLogs, grantLogs } from './deployment-logs.ts';
 import { Functions } from './functions.ts';
 import { GroupBuilder } from './group-builder.ts';
 import { ImageBuilder, localImage } from './image-builder.ts';
@@ -197,7 +197,9 @@ export class Cluster extends Construct implements ec2.IConnectable {
   readonly imageBuilder: ImageBuilder | undefined;
   /** Builds the images of groups with `build`. Undefined with a prebuilt image, which makes a stack without CodeBuild. */
   readonly groupBuilder: GroupBuilder | undefined;
+  /** The logs of the whole deployment. A subscription or a metric filter waits until the group exists. */
   readonly logGroup: logs.ILogGroup;
+  readonly #logGroup: logs.ILogGroup;
   readonly functions: Functions;
   readonly fleet: NodeFleet;
   readonly controlPlane: ControlPlane;
@@ -242,10 +244,11 @@ export class Cluster extends Construct implements ec2.IConnectable {
       });
     this.#checkPlacement(spec?.placement, props);
     const logGroup = deploymentLogs(this, deploymentName);
-    this.logGroup = logGroup;
+    this.#logGroup = logGroup;
     this.functions = new Functions(this, 'Functions', { logGroup });
     const lifecycle = this.functions.get('lifecycle');
     const logsCreation = createLogs(this, logGroup, lifecycle, deploymentName);
+    this.logGroup = createdLogs(this, logGroup, logsCreation);
     // The build and the control API's group and load balancer wait for these resources.
     const preparations = [
       logsCreation,
@@ -405,7 +408,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     clusterName: string | undefined,
     running: CustomResource | undefined,
   ): void {
-    const { controlPlane, imageBuilder, functions, fleet, image, logGroup } = this;
+    const { controlPlane, imageBuilder, functions, fleet, image } = this;
     const { ami } = fleet.baseRevision(image);
     const addresses = Object.entries(this.elasticIps).map(([group, own]) => `${group}=${own.join(',')}`);
     const outputs: Record<string, string> = {
@@ -428,7 +431,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
         Repository: imageBuilder.repository.repositoryUri,
         SourceHash: imageBuilder.sourceHash,
       }),
-      LogGroup: logGroup.logGroupName,
+      LogGroup: this.#logGroup.logGroupName,
       ...(controlPlane.door && { LoadBalancerDnsName: controlPlane.door.loadBalancer.loadBalancerDnsName }),
       ...(controlPlane.url === undefined ? {} : { Url: controlPlane.url }),
       ...Object.fromEntries(functions.all.map((each) => [`${each.node.id}Function`, each.functionName])),
@@ -459,7 +462,7 @@ export class Cluster extends Construct implements ec2.IConnectable {
     build.addEnvironment('SKEP_SOURCE_HASH', builder.sourceHash);
     build.addEnvironment('SKEP_REPOSITORY', builder.repository.repositoryUri);
     builder.grantBuild(build);
-    grantLogs(build, this.logGroup, 'build/*', ['logs:GetLogEvents']);
+    grantLogs(build, this.#logGroup, 'build/*', ['logs:GetLogEvents']);
     const image = lifecycleResource(this, 'BuiltImage', 'Custom::SkepImage', lifecycle, {
       Kind: 'image',
       SourceHash: builder.sourceHash,

@@ -6,7 +6,7 @@
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import * as logs from 'aws-cdk-lib/aws-logs';
-import { Aws, type CustomResource } from 'aws-cdk-lib/core';
+import { Aws, type CustomResource, Fn } from 'aws-cdk-lib/core';
 import type { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import { lifecycleResource } from './invocation.ts';
@@ -15,6 +15,15 @@ import { DEPLOYMENT_TAG } from './tags.ts';
 /** Refers to the group by its name, which the `skep` command also knows. */
 export function deploymentLogs(scope: Construct, deploymentName: string): logs.ILogGroup {
   return logs.LogGroup.fromLogGroupName(scope, 'LogGroup', `/skep/${deploymentName}`);
+}
+
+/** Refers to the same group, but a resource that uses this reference waits for its creation. */
+export function createdLogs(
+  scope: Construct,
+  { logGroupName }: logs.ILogGroup,
+  creation: CustomResource,
+): logs.ILogGroup {
+  return logs.LogGroup.fromLogGroupName(scope, 'CreatedLogGroup', Fn.select(0, [logGroupName, creation.ref]));
 }
 
 /** Allows `actions` on the streams whose names match `streams`. */

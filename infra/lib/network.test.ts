@@ -68,6 +68,14 @@ describe('a new network', () => {
     expect(() => templateOf((stack) => new Network(stack, 'Network', props), inRegion)).toThrow(message);
   });
 
+  it('takes three zones from the lookup, which also has those without a default subnet', () => {
+    const zones = ['a', 'b', 'c', 'd'].map((end) => `us-west-2${end}`);
+    const context = { 'availability-zones:account=123456789012:region=us-west-2': zones };
+    const env = { account: '123456789012', region: 'us-west-2' };
+    const network = new Network(new Stack(new App({ context }), 'Test', { env }), 'Three', { zones: 3 });
+    expect(selectNodeSubnets(network).map(({ zone }) => zone)).toEqual(zones.slice(0, 3));
+  });
+
   it('rejects more zones than the account has in the region', () => {
     const context = {
       'availability-zones:account=123456789012:region=us-west-1': ['us-west-1a', 'us-west-1c'],

@@ -123,7 +123,7 @@ export class Network extends Construct implements INetwork {
     else checkZones(this, zones);
     const vpc = new ec2.Vpc(this, 'Vpc', {
       ipAddresses: ec2.IpAddresses.cidr(cidr),
-      availabilityZones: typeof zones === 'number' ? firstZones(zones) : [...zones],
+      availabilityZones: typeof zones === 'number' ? firstZones(this, zones) : [...zones],
       natGateways: 0,
       restrictDefaultSecurityGroup: false,
       subnetConfiguration: [
@@ -186,8 +186,14 @@ function checkSubnets(
   }
 }
 
-/** CloudFormation resolves these zones during deployment. The CDK's own list has only two in a stack without an account and a region. */
-function firstZones(count: number): string[] {
+/**
+ * `Fn::GetAZs` leaves out the zones whose default subnet the account has deleted, and may then lack a third one. So a stack with an
+ * account and a region takes three zones from the CDK's lookup. Two zones always come from `Fn::GetAZs`, because the lookup could
+ * move the subnets of a deployed stack.
+ */
+function firstZones(scope: Construct, count: number): string[] {
+  const known = count > DEFAULT_ZONES ? Stack.of(scope).availabilityZones : [];
+  if (known.length >= count) return known.slice(0, count);
   return Array.from({ length: count }, (_, index) => Fn.select(index, Fn.getAzs()));
 }
 

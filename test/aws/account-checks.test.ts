@@ -7,7 +7,14 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { CreateSubnetCommand, CreateVpcCommand, EC2Client, RunInstancesCommand } from '@aws-sdk/client-ec2';
+import {
+  CreateSubnetCommand,
+  CreateVpcCommand,
+  DeleteSubnetCommand,
+  DescribeSubnetsCommand,
+  EC2Client,
+  RunInstancesCommand,
+} from '@aws-sdk/client-ec2';
 import { PutParameterCommand, SSMClient } from '@aws-sdk/client-ssm';
 import { tagKeys } from '@skep/contract';
 import { runCli } from 'skep/testing';
@@ -183,6 +190,19 @@ it.each([
   writeFileSync(spec, `{ name: lab, placement: { zones: ${zones} } }`);
   const result = await skep('aws', 'deploy', spec, '--region', region);
   expect(result).toMatchObject({ code, stderr: expect.stringContaining(text) });
+});
+
+it('an account without a default subnet or without room for a VPC fails before the confirmation', async () => {
+  quotas = { 'L-F678F1CE': 1 };
+  const ec2 = new EC2Client({ ...clientOf(moto), region: 'eu-west-3' });
+  const { Subnets } = await ec2.send(new DescribeSubnetsCommand({}));
+  await ec2.send(new DeleteSubnetCommand({ SubnetId: Subnets![0]!.SubnetId }));
+  const spec = join(state, 'zones.yaml');
+  writeFileSync(spec, '{ name: lab, placement: { zones: 3 } }');
+  const { code, stderr } = await skep('aws', 'deploy', spec, '--region', 'eu-west-3');
+  expect(stderr).toContain('placement: { zones: [eu-west-3a, eu-west-3b, eu-west-3c] }');
+  expect(stderr).toMatch(/missing +room for a VPC\n.*The quota is 1, and the region has 1 VPC/);
+  expect(code).toBe(5);
 });
 
 describe('the advice for a ring of three nodes', () => {

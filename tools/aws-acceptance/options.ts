@@ -78,7 +78,10 @@ async function defaultInstanceType(): Promise<string> {
   if (isFree) return deploymentDefaults.instanceTypes[architecture];
   // Four instances with one vCPU each fit the 5 vCPUs of a new account.
   const types = smallestTypes[architecture];
-  const { all, offered } = await offeringsOf(asked, types).catch(() => ({ all: [], offered: new Set() }));
-  const zones = all.slice(0, deploymentDefaults.zones);
+  const { listed, offered } = await offeringsOf(asked, types).catch(() => ({
+    listed: [],
+    offered: new Set(),
+  }));
+  const zones = listed.slice(0, deploymentDefaults.zones);
   return types.find((type) => zones.every((zone) => offered.has(`${type} in ${zone}`))) ?? types[0]!;
 }

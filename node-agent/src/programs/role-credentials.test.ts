@@ -21,7 +21,7 @@ async function openNode({ isDown = false } = {}) {
   }
   const warnings: string[] = [];
   const directClient = () => ({ getRoleCredentials }) as unknown as AgentClient;
-  const config = { cluster: 'lab' } as AgentConfig;
+  const config = { cluster: 'lab', dataDirectory: '/data' } as AgentConfig;
   const server = new RoleCredentialServer({ host, config, directClient }, (text) => warnings.push(text));
   await world.complete(server.setRole(role));
   const variables = server.variables(role);
@@ -35,6 +35,10 @@ async function openNode({ isDown = false } = {}) {
     api,
     server,
     warnings,
+    readTokenFile: async () =>
+      new TextDecoder().decode(
+        await world.complete(host.files.read(variables.AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE!, 100)),
+      ),
     ask: (token = variables.AWS_CONTAINER_AUTHORIZATION_TOKEN!) => world.complete(read(token)),
     wait: (minutes: number) => world.complete(sleep(host.clock, minutes * MINUTE_MS)),
     removeRole: () => world.complete(server.setRole(undefined)),
@@ -42,8 +46,9 @@ async function openNode({ isDown = false } = {}) {
 }
 
 it('answers only a caller with the token', async () => {
-  const { ask } = await openNode();
+  const { ask, readTokenFile } = await openNode();
   expect(await ask()).toMatchObject({ status: 200, AccessKeyId: 'key-1' });
+  expect(await ask(await readTokenFile())).toMatchObject({ status: 200 });
   for (const token of ['', 'guess'])
     expect(await ask(token)).toEqual({ status: 401, Code: 'Unauthorized', Message: expect.any(String) });
 });

@@ -26,6 +26,8 @@ export class RoleCredentialServer {
   readonly #warn: (message: string) => void;
   /** Without it, a program that fetches URLs for its users could be made to return the credentials. */
   #token: string | undefined;
+  /** Rust's `object_store` takes the token only from a file. */
+  readonly #tokenFile: string;
   #server: HttpServer | undefined;
   #arn: string | undefined;
   #renewal: AbortController | undefined;
@@ -34,6 +36,7 @@ export class RoleCredentialServer {
   constructor(context: Context, warn: (message: string) => void) {
     this.#context = context;
     this.#warn = warn;
+    this.#tokenFile = `${context.config.dataDirectory}/aws-token`;
   }
 
   /** Whether a role is set, and its first credentials have not arrived yet. */
@@ -44,13 +47,18 @@ export class RoleCredentialServer {
   /** The variables by which AWS's SDKs find this server. The instance's metadata is blocked, so they need the region too. */
   variables(role: IamRole | undefined): Record<string, string> {
     if (role === undefined) return {};
-    this.#token ??= toHex(this.#context.host.random.bytes(32));
     return {
       AWS_CONTAINER_CREDENTIALS_FULL_URI: `http://${LOOPBACK}:${CREDENTIALS_PORT}/credentials`,
-      AWS_CONTAINER_AUTHORIZATION_TOKEN: this.#token,
+      AWS_CONTAINER_AUTHORIZATION_TOKEN: this.#ownToken(),
+      AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: this.#tokenFile,
       AWS_REGION: role.region,
       AWS_DEFAULT_REGION: role.region,
     };
+  }
+
+  #ownToken(): string {
+    this.#token ??= toHex(this.#context.host.random.bytes(32));
+    return this.#token;
   }
 
   /** Serves this role from now on, or closes the port if there is none. Rejects if the port is taken. */
@@ -65,6 +73,7 @@ export class RoleCredentialServer {
       this.#server = undefined;
       return;
     }
+    await this.#context.host.files.writeAtomic(this.#tokenFile, new TextEncoder().encode(this.#ownToken()));
     this.#renewal = new AbortController();
     void this.#renew(this.#renewal.signal);
     const local = { host: LOOPBACK, port: CREDENTIALS_PORT };

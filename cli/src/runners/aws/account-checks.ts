@@ -51,6 +51,7 @@ const quotas = {
   onDemand: { service: 'ec2', code: 'L-1216C47A', request: 64 },
   spot: { service: 'ec2', code: 'L-34B43A08', request: 64 },
   elasticIps: { service: 'ec2', code: 'L-0263D0A3', request: 6 },
+  vpcs: { service: 'vpc', code: 'L-F678F1CE', request: 6 },
   lambda: { service: 'lambda', code: 'L-B99A9384', request: 1_001 },
   arm64: { service: 'codebuild', code: 'L-5ED1D25B', request: 2 },
   x86_64: { service: 'codebuild', code: 'L-9D07B6EF', request: 2 },
@@ -113,6 +114,7 @@ export const accountChecks: readonly AccountCheck[] = [
   },
   ...typeChecks,
   { name: 'Elastic IPs', applies: ({ size }) => (size.access?.elasticIps ?? 0) > 0, check: checkElasticIps },
+  { name: 'room for a VPC', applies: ({ context }) => context.network === undefined, check: checkVpcs },
   { name: 'concurrent Lambda functions', check: checkLambda },
   buildCheck,
   {
@@ -219,8 +221,14 @@ async function checkOfferings(account: AwsAccount, needs: AccountNeeds): Promise
   const ownZones = (...kinds: (Subnets | 'controlSubnets')[]) =>
     own && kinds.flatMap((kind) => own[kind] ?? []).flatMap(({ zone }) => zone ?? []);
   const { nodeTypes, controlTypes, types } = typesOf(needs);
-  const { all, offered } = await offeringsOf(account, types);
-  const zones = zoneNamesOf(placement) ?? ownZones('nodeSubnets', 'peerSubnets') ?? all.slice(0, size.zones);
+  const { all, listed, offered } = await offeringsOf(account, types);
+  const zones =
+    zoneNamesOf(placement) ?? ownZones('nodeSubnets', 'peerSubnets') ?? listed.slice(0, size.zones);
+  if (own === undefined && zones.length < size.zones && all.length >= size.zones) {
+    const problem = `CloudFormation lists only the zones with a default subnet, and the account has ${listed.length} of those.`;
+    const named = `placement: { zones: [${all.slice(0, size.zones).join(', ')}] }`;
+    return { state: 'missing', note: `${problem} Name the zones in the cluster's file: ${named}` };
+  }
   if (own === undefined && zones.length < size.zones) {
     const problem = `The account has only ${all.length} zones in ${await account.region()}.`;
     return { state: 'missing', note: `${problem} Lower placement.zones, or choose another region.` };
@@ -236,7 +244,7 @@ async function checkOfferings(account: AwsAccount, needs: AccountNeeds): Promise
   return { state: 'missing', note };
 }
 
-/** Returns the region's zones in CloudFormation's order, and the offerings as "TYPE in ZONE". */
+/** Returns all zones of the region, those that CloudFormation's `Fn::GetAZs` lists, and the offerings as "TYPE in ZONE". */
 export async function offeringsOf(account: AwsAccount, types: string[]) {
   const sdk = await import('@aws-sdk/client-ec2');
   const client = new sdk.EC2Client(account.settings);
@@ -250,8 +258,17 @@ export async function offeringsOf(account: AwsAccount, types: string[]) {
     const describeZones = new sdk.DescribeAvailabilityZonesCommand({});
     const { AvailabilityZones = [] } = await client.send(describeZones, { abortSignal });
     const zones = AvailabilityZones.filter(({ ParentZoneName }) => !ParentZoneName);
+    const all = zones.flatMap(({ ZoneName }) => ZoneName ?? []).sort();
+    const defaults = new sdk.DescribeSubnetsCommand({
+      Filters: [{ Name: 'default-for-az', Values: ['true'] }],
+    });
+    const { Subnets = [] } = await client.send(defaults, { abortSignal });
+    const withDefault = all.filter((zone) =>
+      Subnets.some(({ AvailabilityZone }) => AvailabilityZone === zone),
+    );
     return {
-      all: zones.flatMap(({ ZoneName }) => ZoneName ?? []).sort(),
+      all,
+      listed: withDefault.length > 0 ? withDefault : all,
       offered: new Set(offerings.map(({ InstanceType, Location }) => `${InstanceType} in ${Location}`)),
     };
   });
@@ -272,6 +289,19 @@ async function checkElasticIps(account: AwsAccount, needs: AccountNeeds): Promis
   return used + needed <= limit
     ? { state: 'ok', note }
     : shortage(account, quotas.elasticIps, used + needed, note);
+}
+
+async function checkVpcs(account: AwsAccount, needs: AccountNeeds): Promise<Finding> {
+  const { EC2Client, DescribeVpcsCommand } = await import('@aws-sdk/client-ec2');
+  const [limit, { Vpcs = [] }] = await Promise.all([
+    limitOf(account, quotas.vpcs),
+    account.ask((abortSignal) =>
+      new EC2Client(account.settings).send(new DescribeVpcsCommand({}), { abortSignal }),
+    ),
+  ]);
+  const note = `The quota is ${limit}, and the region has ${countOf(Vpcs.length, 'VPC')}. Skep needs its own.`;
+  const hasRoom = Vpcs.length < limit || Vpcs.some((vpc) => isOwn(vpc, needs));
+  return hasRoom ? { state: 'ok', note } : shortage(account, quotas.vpcs, Vpcs.length + 1, note);
 }
 
 async function checkLambda(account: AwsAccount): Promise<Finding> {

@@ -4,6 +4,7 @@ export interface Limits {
   /** The on-demand vCPUs of all standard instances. */
   vcpus: number;
   elasticIps: number;
+  vpcs: number;
   /** The subnets of an imported VPC may not. */
   assignsPublicAddresses: boolean;
   /** The number of concurrent builds that Service Quotas shows. */
@@ -30,6 +31,7 @@ export interface Limits {
 export const establishedAccount: Readonly<Limits> = {
   vcpus: 10_000,
   elasticIps: 5,
+  vpcs: 5,
   assignsPublicAddresses: true,
   shownBuilds: 15,
   refusesBuilds: false,
@@ -61,7 +63,11 @@ export function vcpusOf(instanceType: string): number {
   return family === 't' ? Math.max(2, count) : count;
 }
 
-const ec2Quota = (code: string) => (code === 'L-0263D0A3' ? 'elasticIps' : 'vcpus');
+const quotasByCode: Record<string, 'elasticIps' | 'vpcs'> = {
+  'L-0263D0A3': 'elasticIps',
+  'L-F678F1CE': 'vpcs',
+};
+const ec2Quota = (code: string) => quotasByCode[code] ?? 'vcpus';
 
 /** The answer to a call of a JSON API that only the limits decide. Undefined for any other call. */
 export function answerByLimits(limits: Limits, operation: string | undefined, body: string) {
