@@ -2,6 +2,7 @@
 export type { SeparateWriters } from './files/assertion-files.ts';
 export type { Disk } from './files/disk.ts';
 export type { StageFiles } from './files/overlay.ts';
+export type { StartFolder } from './network/start-folder.ts';
 export type { Counters, KernelTarget, Nat } from './network/target.ts';
 export * from './programs/container-layout.ts';
 export { hasData, resetVolumes } from './programs/image-data.ts';

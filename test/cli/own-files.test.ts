@@ -1,9 +1,10 @@
 /** A node on processes has its own /tmp, /run, /dev/shm and IPC. Needs root and Redis. */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { chmodSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
 import { startCli } from 'skep/testing';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { expectSuccess } from '../compatibility/upgrade-journey.ts';
 import { asOrdinaryUser } from './ordinary-user.ts';
 import { type MachineRunner, machineBench } from './program-machine.ts';
 
@@ -41,19 +42,26 @@ describe.each(cases)('a node %s', { timeout: 120_000 }, (_, runnerFor, group) =>
     // Only its owner can change a folder of the computer through an overlay.
     if (runner === withoutRoot) execFileSync('chown', ['nobody:', ...existing]);
     const name = basename(folder);
-    const places = [...existing.map((each) => `${each}/new`), `/tmp/${name}.new`, `/dev/shm/${name}.new`];
+    const places = [
+      ...existing.map((each) => `${each}/new`),
+      `/tmp/${name}.new`,
+      `/dev/shm/${name}.new`,
+      'dump.rdb',
+    ];
     const socket = `/tmp/${name}.socket`;
     const command = `for file in ${places.join(' ')}; do echo $SKEP_SLOT >>$file; done
-      ipcmk --queue; echo $SKEP_SLOT >>shared
+      ipcmk --queue; echo $SKEP_SLOT >>${folder}/shared
       exec redis-server --port 0 --dir $SKEP_DATA --unixsocket ${socket}`;
     const expectations = [
       `test "$(redis-cli -s ${socket} config get dir | tail -n 1)" = "$(realpath $SKEP_DATA)"`,
       'test "$(ipcs --queues | grep -c ^0x)" = 2',
       ...places.map((file) => `test "$(xargs <${file})" = "$SKEP_SLOT $SKEP_SLOT"`),
       ...existing.map((each) => `grep old ${each}/old`),
+      `test -e shared -a -e ../${basename(existing[0]!)}/old`,
     ];
     writeFileSync(join(folder, 'shared'), '');
     chmodSync(join(folder, 'shared'), 0o666);
+    chmodSync(folder, 0o777);
     const db = { count: 2, command, ready: { log: 'accept connections' }, ...group };
     const timeline = [
       { at: '0s', fault: { kind: 'restart', nodes: 'db', disk: 'keep' } },
@@ -63,7 +71,7 @@ describe.each(cases)('a node %s', { timeout: 120_000 }, (_, runnerFor, group) =>
     const { code, stdout, stderr } = await run.finished;
     expect(code, stdout + stderr).toBe(0);
     expect(stdout).not.toContain('share');
-    expect([...places, socket].filter((path) => existsSync(path))).toEqual([]);
+    expect([...places, socket].filter((path) => existsSync(resolve(folder, path)))).toEqual([]);
     // The scenario's folder lies in /tmp too.
     const lines = readFileSync(join(folder, 'shared'), 'utf8').trim().split('\n');
     expect(lines.toSorted()).toEqual(['db-1', 'db-1', 'db-2', 'db-2']);
@@ -84,6 +92,32 @@ describe('the folders of a node', { timeout: 120_000 }, () => {
     });
     const { stdout } = await skep('exec', 'app-1', `${program} $(ipcs --queues | grep -c ^0x)`);
     expect(stdout).toBe('1\n');
+
+    // Many editors replace the file that they save.
+    for (const text of ['first', 'second']) {
+      writeFileSync(join(folder, 'draft'), text);
+      renameSync(join(folder, 'draft'), join(folder, 'note'));
+      expect((await skep('exec', 'app-1', 'cat note')).stdout).toBe(text);
+    }
+  });
+
+  it('keep what a lasting node has written, and show the edits of a script that it has made executable', async () => {
+    const { folder, skep } = machineBench();
+    const app = { command: 'chmod +x run.sh && exec ./run.sh', minReady: '1s' };
+    const edit = (version: number) =>
+      writeFileSync(join(folder, 'run.sh'), `#!/bin/sh\necho ${version} >>seen; exec sleep 1d`);
+    const succeed = (...args: string[]) => skep(...args).then(expectSuccess);
+    onTestFinished(async () => void (await skep('down', '--delete-disks', '--yes')));
+    writeFileSync(join(folder, 'lab.yaml'), JSON.stringify({ name: 'lab', groups: { app } }));
+    writeFileSync(join(folder, 'seen'), '0\n');
+    edit(1);
+    await succeed('up', join(folder, 'lab.yaml'));
+    edit(2);
+    await succeed('nodes', 'restart', 'app');
+    edit(3);
+    writeFileSync(join(folder, 'seen'), 'later\n');
+    await succeed('nodes', 'redeploy', 'app');
+    expect(await succeed('exec', 'app-1', 'xargs <seen')).toBe('0 1 2 3\n');
   });
 
   const sleepers = {

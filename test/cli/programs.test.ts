@@ -263,7 +263,7 @@ it.each([
 });
 
 it('gives each start of a program a higher incarnation, and counts machines apart from it', async () => {
-  const command = 'echo $SKEP_GENERATION $SKEP_INCARNATION >> incarnations; exec sleep 600';
+  const command = `echo $SKEP_GENERATION $SKEP_INCARNATION >>${at('incarnations')}; exec sleep 600`;
   writeFileSync(at('incarnations'), '');
   writeFileSync(
     at('rising.yaml'),

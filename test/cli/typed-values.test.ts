@@ -1,7 +1,7 @@
 /** A program gets its values as the file spells them, on processes. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { programVariables } from '@skep/contract';
 import fc from 'fast-check';
 import { runCli } from 'skep/testing';
@@ -20,6 +20,7 @@ function newProject(files: Record<string, string>) {
   });
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text, { mode: 0o755 });
   return {
+    folder,
     state,
     skep,
     spec: join(folder, 'lab.yaml'),
@@ -50,8 +51,7 @@ const scalar = fc.oneof(
 it('each field that ends as text keeps the characters of random scalars', async () => {
   const typed = fc.sample(scalar, 150);
   const command = (name: string) => `[sh, save.sh, ${name}, ${typed.join(', ')}]`;
-  const { skep, spec, read } = newProject({
-    'save.sh': 'name=$1; shift; echo "$@" >$name; [ $name = command ] || exit 0; env >env; exec sleep 1d',
+  const { folder, skep, spec, read } = newProject({
     'lab.yaml': `name: lab
 groups:
   app:
@@ -62,6 +62,8 @@ groups:
 ---
 `,
   });
+  const save = 'name=$1; shift; echo "$@" >$name; [ $name = command ] || exit 0; env >env; exec sleep 1d';
+  writeFileSync(join(folder, 'save.sh'), `cd ${folder}; ${save}`);
   expectSuccess(await skep('up', spec));
   await expect.poll(() => read('env')).toContain('V149=');
   expectSuccess(await skep('nodes', 'stop', 'app-1'));
@@ -97,14 +99,13 @@ it('names the cause for an empty file and for a script with CRLF, and counts the
 });
 
 it('a program has the PATH of the command that has applied its spec, and another terminal restarts nothing', async () => {
+  const project = newProject({});
+  const command = `which-tool >>${project.folder}/seen; exec sleep 1d`;
   const spec = (release: number) =>
-    JSON.stringify({
-      name: 'lab',
-      groups: { app: { command: 'which-tool >>seen; exec sleep 1d', minReady: '1s', env: { release } } },
-    });
-  const project = newProject({ 'lab.yaml': spec(1) });
+    JSON.stringify({ name: 'lab', groups: { app: { command, minReady: '1s', env: { release } } } });
+  writeFileSync(project.spec, spec(1));
   const skepWith = (tools: string, ...args: string[]) => {
-    const folder = join(dirname(project.spec), tools);
+    const folder = join(project.folder, tools);
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, 'which-tool'), `#!/bin/sh\necho ${tools}`, { mode: 0o755 });
     return runCli(args, project.state, { PATH: `${folder}:${process.env.PATH}` }).then(expectSuccess);
@@ -120,13 +121,13 @@ it('a program has the PATH of the command that has applied its spec, and another
 
 it('uses processes for a file with `build` only on request, and then keeps that runner', async () => {
   const groups = "groups: { app: { build: ., minReady: 1s, command: 'exec sleep 1d' } }";
-  const { skep, spec } = newProject({
+  const { folder, skep, spec } = newProject({
     Dockerfile: 'FROM scratch\n',
     'lab.yaml': `name: lab\n${groups}\n`,
     'other.yaml': `name: other\n${groups}\n`,
     'test.yaml': `name: test\ncluster: { ${groups} }\nfor: 1s\n`,
   });
-  const beside = (name: string) => join(dirname(spec), name);
+  const beside = (name: string) => join(folder, name);
   const refusal = { code: 7, stderr: expect.stringMatching(/Group app has `build`.*add --runner process/) };
   const withoutDocker = ['--image', 'skep:absent'];
   expect(await skep('up', spec, ...withoutDocker)).toMatchObject(refusal);

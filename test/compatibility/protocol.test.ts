@@ -126,8 +126,9 @@ describe('compared with the previous release', { tags: ['slow'] }, () => {
     const resolvedBy = (contract: typeof current) => {
       const { ClusterSpec, resolveGroups, runnerSettingsOf, rulesOf, runnerAbilities } = contract;
       const spec = ClusterSpec.parse({ name: 'lab', bootstrap: 3, peers: 1, groups });
+      // Only a new cluster gets `overlaysStartFolder`, so that changes no node that runs already.
       const settings = Object.values(runnerAbilities).map((runner) =>
-        runnerSettingsOf(spec, rulesOf({}), runner),
+        runnerSettingsOf(spec, rulesOf({}), { ...runner, overlaysStartFolder: undefined }),
       );
       const nodes = [...resolveGroups(spec).values()].map(({ template, policy }) => ({ template, policy }));
       return { spec, nodes, settings, format: contract.raisedFormat(spec)?.format };

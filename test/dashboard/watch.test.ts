@@ -14,8 +14,8 @@ const CTRL_C = '\x03';
 /** Until the browser has drawn this line, its text has no space after the time. */
 const FAULT_LINE = /\d app-2 was paused/;
 /** A run fails when the test creates the file `lose-RUN`, so the page has all the time that it needs. */
-const PROGRAM = `while sleep 0.2; do
-  lost=0; [ -e "lose-$RUN" ] && lost=3
+const program = (folder: string) => `while sleep 0.2; do
+  lost=0; [ -e "${folder}/lose-$RUN" ] && lost=3
   echo '{"metrics": {"lost": '$lost'}}'
 done`;
 const scenario = {
@@ -37,7 +37,7 @@ afterAll(() => browser.close());
 async function follow(args: string, changes = {}, { bench = studyBench(), target = 'study.yaml' } = {}) {
   const { root, at, file, read, skep } = bench;
   writeFileSync(file, JSON.stringify({ ...scenario, ...changes }));
-  writeFileSync(at('app.sh'), PROGRAM);
+  writeFileSync(at('app.sh'), program(root));
   mkdirSync(at('tmp'), { recursive: true });
   const command = `echo $$ >pid; exec '${process.execPath}' '${shim}' ${args} ${target} --runner process`;
   const env = { ...process.env, SKEP_STATE: at('state'), TMPDIR: at('tmp') };

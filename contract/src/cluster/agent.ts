@@ -118,6 +118,8 @@ export const AgentConfig = z
       .array(z.string().regex(/^[\d.]+-[\d.]+$/))
       .readonly()
       .optional(),
+    /** Set if a program without `files` starts in its own overlay of the spec's `directory`. */
+    ownsStartFolder: z.literal(true).optional(),
     /** The user of the node's group. */
     user: z.string().optional(),
     /** The service account of the node's pod. */

@@ -590,6 +590,7 @@ function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster):
   const hasDisk = (slot: string) => disks.has(slot);
   const empty = new Set(running.nodes.filter(({ emptyData }) => emptyData).map(({ slot }) => slot));
   const ending = [...plan.replace.map(({ slot }) => slot), ...plan.remove].filter(runsProgram);
+  const withOtherFiles = [...plan.restart, ...plan.replace].filter(({ parts }) => parts.includes('files'));
   return [
     ...noteOn('These nodes keep their disks until `skep disks delete`', plan.remove.filter(hasDisk)),
     ...noteOn(
@@ -599,6 +600,10 @@ function notesOnData(plan: Omit<ClusterPlan, 'notes'>, running: RunningCluster):
     ...noteOn(
       'These programs have no file in SKEP_DATA or a VOLUME, and all other folders end with the container',
       [...slotsLeavingContainers(plan), ...plan.remove].filter((slot) => empty.has(slot)),
+    ),
+    ...noteOn(
+      'These programs start in another folder, without the files that they have written outside SKEP_DATA',
+      withOtherFiles.map(({ slot }) => slot).filter(hasDisk),
     ),
   ];
 }

@@ -72,6 +72,8 @@ export interface Abilities {
   readonly captures?: boolean;
   /** Whether Skep passes multicast and broadcast between programs. Elsewhere, the platform's network decides. */
   readonly hasLan?: boolean;
+  /** Whether programs start in a folder of the user's computer, so that each needs its own overlay of it. */
+  readonly overlaysStartFolder?: true | undefined;
   /** Whether a group can choose the user that runs its program. */
   readonly switchesUsers?: boolean;
   /** The first two numbers of the addresses to which nodes can move. Each cluster has this /16 for itself. */
@@ -122,6 +124,7 @@ export const runnerAbilities: Readonly<Record<string, Abilities>> = {
     keepsData: true,
     captures: true,
     hasLan: true,
+    overlaysStartFolder: true,
     switchesUsers: true,
     spareNetwork: '10.78',
   },
@@ -254,7 +257,9 @@ export function chooseShaping(spec: Spec, runner: Abilities = {}): Shaping | und
 }
 
 /** The settings whose defaults depend on the runner. A cluster keeps them from its start, beside its spec. */
-export type RunnerSettings = Pick<ClusterView, 'shaping' | 'orphanMs' | 'pullsImages'>;
+export type RunnerSettings = Pick<ClusterView, 'shaping' | 'orphanMs' | 'pullsImages'> & {
+  readonly overlaysStartFolder?: true | undefined;
+};
 
 export function runnerSettingsOf(
   spec: ClusterSpec,
@@ -267,6 +272,7 @@ export function runnerSettingsOf(
     shaping: chooseShaping(spec, runner),
     orphanMs: orphanMsOf({ orphanMs }),
     pullsImages: runner.pullsImages,
+    overlaysStartFolder: runner.overlaysStartFolder,
   });
 }
 

@@ -11,6 +11,7 @@ import { listenAtFile } from '@skep/host/socket-file';
 import { assertionFiles } from '../files/assertion-files.ts';
 import { connectHelper, type HelperConnection, systemFacts } from '../network/helper.ts';
 import { type KernelOptions, openKernelNetwork } from '../network/kernel-network.ts';
+import type { StartFolder } from '../network/start-folder.ts';
 import type { KernelTarget } from '../network/target.ts';
 import type { NodeAccess } from '../programs/programs.ts';
 import { acceptHolder, accessTo, type Holder } from './holder.ts';
@@ -29,6 +30,7 @@ export interface HeldNode extends Holder {
    * `shared` remain those of the computer. Resolves with the reason for each of the three that the nodes still share.
    */
   separateFolders(shared: readonly string[]): Promise<Readonly<Record<string, string>>>;
+  readonly startFolder: StartFolder;
   /** Removes the node's own files from /run and /dev/shm, as a power cut does. Call `separateFolders` first. */
   emptyMemoryFolders(): Promise<unknown>;
   /** Relays each connection from one address to another. A text is a socket file, and an `Address` is in the node. */
@@ -111,6 +113,17 @@ function heldNode(
       // This process keeps the files of the groups in its working directory.
       const separate = { pid: holder.process.pid, layers, shared: [...shared, process.cwd()] };
       return (await helper.ask({ separate })).shared!;
+    },
+    startFolder: {
+      async mount(options) {
+        const startFolder = {
+          ...options,
+          pid: holder.process.pid,
+          layers: join(holder.folder, 'start-layers'),
+        };
+        return (await helper.ask({ startFolder })).startFolder!;
+      },
+      refresh: () => helper.ask({ refreshStartFolder: true }),
     },
     emptyMemoryFolders: () => helper.ask({ emptyMemory: true }),
     forward: (from, to) => helper.ask({ forward: [from, to] }),

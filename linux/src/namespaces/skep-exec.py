@@ -11,6 +11,7 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import os
+import re
 import signal
 import sys
 
@@ -18,6 +19,9 @@ STDIN = 0
 STDOUT = 1
 # A shell reports the end by a signal as this exit code plus the signal's number.
 SIGNAL_EXIT_CODE = 128
+MS_REMOUNT = 0x20
+# A user namespace may not take these flags away. statvfs has the same numbers for them as mount.
+LOCKED_FLAGS = os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC
 
 
 def has_terminal(group: int) -> bool:
@@ -30,6 +34,19 @@ def has_terminal(group: int) -> bool:
 def pass_terminal(old_group: int, new_group: int) -> None:
     if has_terminal(old_group):
         os.tcsetpgrp(STDIN, new_group)
+
+
+def refresh_overlays() -> None:
+    """Shows the files that the user has replaced since the node has looked at them. A remount empties the cache of names."""
+    with open("/proc/self/mounts", "rb") as mounts:
+        paths = [
+            line.split()[1] for line in mounts if line.startswith(b"skep ") and line.split()[2] == b"overlay"
+        ]
+    for escaped in paths:
+        path = re.sub(rb"\\(\d{3})", lambda code: bytes([int(code[1], 8)]), escaped)
+        if os.path.ismount(path):
+            flags = MS_REMOUNT | os.statvfs(path).f_flag & LOCKED_FLAGS
+            ctypes.CDLL(None).mount(None, path, None, ctypes.c_ulong(flags), None)
 
 
 def become(command: list[str], is_interactive: bool) -> None:
@@ -66,6 +83,7 @@ def main() -> None:
     signal.signal(signal.SIGTTOU, signal.SIG_IGN)
     child = os.fork()
     if child == 0:
+        refresh_overlays()
         become(sys.argv[1:], is_interactive)
     for each in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
         signal.signal(each, lambda number, _: pass_signal(child, number))

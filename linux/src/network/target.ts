@@ -1,5 +1,7 @@
 /** The interfaces of this folder. kernel-network.ts implements `KernelTarget`, and helper.ts `NetworkHelper`. */
+
 import type { Address, Conditions, PathConditions } from '@skep/host';
+import type { MountedFolder, StartFolder } from './start-folder.ts';
 
 export type NatKind = 'full-cone' | 'restricted' | 'port-restricted' | 'symmetric';
 
@@ -91,8 +93,12 @@ export type HelperRequest =
   | { forgetConnections: true }
   // Applies the later requests to the network of this process. `link` is the router's device that leads there.
   | { enter: { pid: number; link: string } }
-  // Gives the node of this process its own /tmp, /run and /dev/shm. The answer has those that stay `shared`, with the reasons.
+  // Removes the node's own files from /run and /dev/shm.
   | { emptyMemory: true }
+  // See `StartFolder`.
+  | { startFolder: Parameters<StartFolder['mount']>[0] & { pid: number; layers: string } }
+  | { refreshStartFolder: true }
+  // Gives the node of this process its own /tmp, /run and /dev/shm. The answer has those that stay `shared`, with the reasons.
   | { separate: { pid: number; layers: string; shared: readonly string[] } }
   // Relays each connection from one address to another. A text is the path of a Unix socket.
   | { forward: readonly [from: Address | string, to: Address | string] }
@@ -104,6 +110,7 @@ export type HelperRequest =
 /** Each request has only its own fields in the answer. */
 interface HelperAnswer extends Counters, Partial<ResetCounts> {
   readonly output: string;
+  readonly startFolder?: MountedFolder;
   readonly shared?: Readonly<Record<string, string>>;
 }
 

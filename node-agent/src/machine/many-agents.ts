@@ -88,6 +88,7 @@ async function runAgent(
     kernel,
     stageFiles: files.stage,
     separateFolders: node.separateFolders,
+    startFolder: node.startFolder,
     emptyMemoryFolders: node.emptyMemoryFolders,
     accepts: node.accepts,
     setNames: node.setNames,

@@ -12,6 +12,7 @@ import type {
   RunCommand,
   SeparateWriters,
   StageFiles,
+  StartFolder,
 } from '@skep/linux';
 import type { ComputerUse } from '@skep/linux/computer';
 import type { Node, NodeOptions } from '@skep/p2p-core';
@@ -79,6 +80,8 @@ export interface MachineParts {
   readonly separateFolders?:
     | ((shared: readonly string[]) => Promise<Readonly<Record<string, string>>>)
     | undefined;
+  /** Set if the nodes share a computer's files, and each can get its own overlay of a folder. */
+  readonly startFolder?: StartFolder;
   /** Counts the processes that the computer's kernel has killed for their memory. */
   readonly countMemoryKills?: () => number;
   /** Whether a TCP port of the node accepts connections. Set if the agent runs outside the node's network. */

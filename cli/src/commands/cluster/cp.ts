@@ -95,6 +95,10 @@ async function copy(context: Context, source: string, dest: string, flags: CopyF
     ? await copyFromNode(context, node, dest)
     : await copyToNode(context, source, node, flags.replace ?? false);
   const tookMs = Math.round(host.clock.now() - startMs);
+  if (from && copied.files === 0 && !path.startsWith('/'))
+    output.note(
+      'The copy has no file. A relative path starts in SKEP_DATA. For the folder in which the program starts, give the path that `pwd` prints in `skep exec`.',
+    );
   output.result({ source, dest: copied.dest, files: copied.files, bytes: copied.bytes, tookMs });
   output.line(
     printable(

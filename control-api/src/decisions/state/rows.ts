@@ -82,6 +82,8 @@ export const AboutRow = ClusterView.pick({
   state: z.enum(['active', 'deleting']),
   /** When the user has asked to delete the cluster together with its disks. */
   deletesDisksAtMs: z.number().optional(),
+  /** See `Abilities`. A cluster of 0.2.0 lacks it, because its nodes may keep their data in the shared folder. */
+  overlaysStartFolder: z.literal(true).optional(),
   /** See `Disk`. */
   project: z.string().optional(),
   /** By version of the spec, the PATH of the command that has applied it. It is no part of the spec, so it outdates no node. */

@@ -66,6 +66,21 @@ def read_mounts(pid: int) -> dict[str, str]:
     return {re.sub(r"\\(\d{3})", lambda code: chr(int(code[1], 8)), row[1]): row[2] for row in rows}
 
 
+def in_mounts(pid: int, work: Callable[[dict[str, str]], T]) -> T:
+    """Runs `work` in the mounts of a process, and passes it the result of `read_mounts`."""
+
+    def enter_and_work() -> T:
+        mounts = read_mounts(pid)
+        with open(f"/proc/{pid}/ns/mnt") as namespace:
+            check(libc.unshare(CLONE_FS))
+            check(libc.setns(namespace.fileno(), CLONE_NEWNS))
+        return work(mounts)
+
+    # The caller's thread must keep the computer's mounts.
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        return thread.submit(enter_and_work).result()
+
+
 def copy_folder(original: str, copy: str) -> None:
     """Creates an empty folder with the same permissions. Skep must be able to remove it later."""
     status = os.stat(original)
@@ -106,6 +121,14 @@ def build_mirror(folder: str, mirror: str, mounts: dict[str, str]) -> None:
                     os.symlink(f"{originals}/{entry.name}", copy)
 
 
+def own_mirrors() -> str:
+    """Returns the folder for the mirrors of this helper. Call it outside the mounts of a node."""
+    mirrors = os.path.abspath(f"mirrors-{os.getpid()}")
+    if not os.path.exists(mirrors):
+        remove_old_mirrors()
+    return mirrors
+
+
 def remove_old_mirrors() -> None:
     """Removes the mirrors of the helpers that have ended. Their nodes have ended with them."""
     for mirrors in glob.glob("mirrors-[0-9]*"):
@@ -120,7 +143,7 @@ def remove_old_mirrors() -> None:
 def mount_overlay(folder: str, layers: str) -> None:
     """Mounts the view in the relative path `layers`. An absolute one could have a comma, which would split the options."""
     copy_folder(folder, f"{layers}/upper")
-    os.mkdir(f"{layers}/work")
+    os.makedirs(f"{layers}/work", exist_ok=True)
     options = f"userxattr,lowerdir={layers}.lower,upperdir={layers}/upper,workdir={layers}/work"
     try:
         mount("skep", f"{layers}.view", "overlay", options=options)
@@ -201,10 +224,8 @@ class OwnFolders:
 
         `layers` is a new folder for the node's files. The folders in `shared` remain those of the computer.
         """
-        mirrors = os.path.abspath(f"mirrors-{os.getpid()}")
-        if not os.path.exists(mirrors):
-            remove_old_mirrors()
-        return self._in_mounts(lambda mounts: self._separate(layers, shared, mounts, mirrors))
+        mirrors = own_mirrors()
+        return in_mounts(self._pid, lambda mounts: self._separate(layers, shared, mounts, mirrors))
 
     def empty_memory(self) -> None:
         """Removes the node's own files from /run and /dev/shm, as a power cut does."""
@@ -213,23 +234,11 @@ class OwnFolders:
             for folder, upper in self._uppers.items():
                 remove_own_files(upper, folder, f"{folder}/{ORIGINALS}", mounts)
 
-        self._in_mounts(empty)
+        in_mounts(self._pid, empty)
 
     def close(self) -> None:
         for upper in self._uppers.values():
             os.close(upper)
-
-    def _in_mounts(self, work: Callable[[dict[str, str]], T]) -> T:
-        def enter_and_work() -> T:
-            mounts = read_mounts(self._pid)
-            with open(f"/proc/{self._pid}/ns/mnt") as namespace:
-                check(libc.unshare(CLONE_FS))
-                check(libc.setns(namespace.fileno(), CLONE_NEWNS))
-            return work(mounts)
-
-        # The caller's thread must keep the computer's mounts.
-        with concurrent.futures.ThreadPoolExecutor(1) as thread:
-            return thread.submit(enter_and_work).result()
 
     def _separate(
         self, layers: str, shared: Sequence[str], mounts: dict[str, str], mirrors: str

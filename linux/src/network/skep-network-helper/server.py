@@ -22,6 +22,7 @@ import netlink
 import relay
 from capture import Capture
 from delay_queue import Delayer, QueueHandle
+from start_folder import StartFolder
 
 Json = dict[str, Any]
 
@@ -81,6 +82,7 @@ class Session:
         self._netfilter: socket.socket | None = None
         self._queue: QueueHandle | None = None
         self._folders: folders.OwnFolders | None = None
+        self._start_folder: StartFolder | None = None
 
     def handle(self, request: Json) -> Json:
         """Returns the answer. Raises OSError if the request fails."""
@@ -92,10 +94,14 @@ class Session:
             return reset_connections(request["reset"])
         if "separate" in request:
             return self._separate(**request["separate"])
+        if "startFolder" in request:
+            return self._mount_start_folder(**request["startFolder"])
         if "enter" in request:
             self._enter(request["enter"]["pid"], request["enter"]["link"])
         elif "emptyMemory" in request and self._folders is not None:
             self._folders.empty_memory()
+        elif "refreshStartFolder" in request and self._start_folder is not None:
+            self._start_folder.refresh()
         elif "reroute" in request:
             self._reroute(*request["reroute"])
         elif "forward" in request:
@@ -135,6 +141,13 @@ class Session:
         self._folders = folders.OwnFolders(pid)
         self._resources.callback(self._folders.close)
         return {"shared": self._folders.separate(layers, shared)}
+
+    def _mount_start_folder(
+        self, pid: int, folder: str, root: str, layers: str, kept: str | None = None
+    ) -> Json:
+        self._start_folder = StartFolder(pid, folder, root)
+        self._resources.callback(self._start_folder.close)
+        return {"startFolder": self._start_folder.mount(layers, kept)}
 
     def _counters(self) -> Json:
         if self._netfilter is None:
