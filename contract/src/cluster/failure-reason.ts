@@ -1,4 +1,4 @@
-/** Takes the reason for a program's failure from its event `program-failed`, which has only what that start has printed. */
+/** Takes the reason for a program's failure from its event `program-failed`. That event has only the output of the failed start. */
 
 /** In the event's message, this separates the problem from the end of the log. */
 export const BEFORE_LOG = 'Its log ends with:\n';

@@ -1,4 +1,4 @@
-/** Has the runner keep the images of each lasting cluster, and notices one that has vanished before a node needs it. */
+/** Asks the runner to keep the images of each lasting cluster. Notices a deleted image before a node needs it. */
 import { rulesOf } from '@skep/contract';
 import { messageOf } from '@skep/contract/unknown-values';
 import type { Clock, Timer } from '@skep/host';

@@ -40,7 +40,8 @@ const hasLeft = (slot: string, { step }: MembershipRecord): boolean =>
 export function recover(situation: WithMembers): Step {
   const { state, row, nodes, input, now } = situation;
   const { group } = row;
-  // This node has returned only to leave, and a later spec wants it. Its update would wait for it to go, and the reading for that update.
+  // This node has returned only to leave, but a later spec counts it again, so it stays. Otherwise the update would wait
+  // until the node has left, while this function waits until the update has added it.
   const wanted = nodes.find(({ slot, intent }) => intent.leave?.isSurplus && isCounted(state, slot.slot));
   if (wanted !== undefined)
     return { answer: 'again', changes: [put.slot(withDeparture(wanted.slot, undefined))] };

@@ -233,7 +233,7 @@ export const MachineRow = z.object({
   gone: z.boolean(),
   /** This machine has started its program. */
   hasStarted: z.literal(true).optional(),
-  /** Why its program has last failed during an update. See `explainFailure`. */
+  /** The reason for its program's latest failure during an update. See `explainFailure`. */
   lastFailure: z.object({ reason: z.string(), log: z.string() }).optional(),
   /** This machine or an earlier one of the slot has served. */
   hasServed: z.literal(true).optional(),
@@ -338,7 +338,7 @@ export const UpdateFailure = z.object({
   message: z.string(),
   /** For the first two causes: the name of that machine. */
   machine: z.string().optional(),
-  /** What the failed start of its program has printed. Without this field, the control API reads the machine's log. */
+  /** The output of the program's failed start. Without this field, the control API reads the machine's log. */
   log: z.string().optional(),
 });
 export type UpdateFailure = Readonly<z.infer<typeof UpdateFailure>>;
